@@ -81,7 +81,7 @@ async function broadcast(connections: number, streams: number, rounds: number) {
   let reached = () => {};
   const sockets = [];
   for (let i = 0; i < connections; i++) {
-    const f = new Frames().preface([[4, 0x3fffffff]]).words(FrameType.WINDOW_UPDATE, 0, 0x3fffffff);
+    const f = new Frames().preface([[4, 0x3fffffff]]).uint32Frame(FrameType.WINDOW_UPDATE, 0, 0x3fffffff);
     for (let k = 0; k < streams / connections; k++) {
       f.headers(1 + 2 * k, head, Flag.END_HEADERS).frame(FrameType.DATA, 0, 1 + 2 * k, watch);
     }

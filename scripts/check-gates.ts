@@ -2,8 +2,8 @@
 // listed as read by code must be read.
 import { join, resolve } from "node:path";
 import { versionChanges } from "../src/api/features/changes.ts";
-import { fieldName, keptFields, reachable } from "../src/api/features/fields.ts";
-import { gatesByComponent, table } from "../src/api/features/table.ts";
+import { fieldName, keptFields, reachableMessages } from "../src/api/features/fields.ts";
+import { featureGateTable, gatesByComponent } from "../src/api/features/table.ts";
 import { kinds } from "../src/api/kinds/mod.ts";
 import { allMessages, type FieldSchema, type MessageSchema } from "../src/api/schema.ts";
 
@@ -19,7 +19,8 @@ export function ineffectiveFieldGates(messages: Iterable<MessageSchema>, written
       names.add(name);
       if (!field.featureGate) continue;
       for (const gate of field.featureGate.split(","))
-        if (!(gate in table)) found.push(`${name} names the feature gate ${gate}, which src/api/features/table.ts does not have`);
+        if (!(gate in featureGateTable))
+          found.push(`${name} names the feature gate ${gate}, which src/api/features/table.ts does not have`);
       if (!written.has(field) && !(name in keptFields))
         found.push(
           `nobody asks ${field.featureGate} for ${name}: it is in no stored kind; say why in keptFields of src/api/features/fields.ts`,
@@ -47,7 +48,7 @@ async function unusedInCode(): Promise<string[]> {
 }
 
 if (import.meta.main) {
-  const written = new Set(kinds.flatMap((kind) => [...reachable(kind.schema)]).flatMap((message) => message.jsonFields));
+  const written = new Set(kinds.flatMap((kind) => [...reachableMessages(kind.schema)]).flatMap((message) => message.jsonFields));
   const found = [...ineffectiveFieldGates(allMessages(), written), ...(await unusedInCode())];
   for (const problem of found) console.error(problem);
   if (found.length > 0) process.exit(1);

@@ -147,7 +147,7 @@ export class Connection {
   flush(): void {
     const out = this.#out;
     if (!this.#socket || out.start === out.end) return;
-    out.taken(Math.max(0, this.#socket.write(out.bytes.subarray(out.start, out.end))));
+    out.markWritten(Math.max(0, this.#socket.write(out.bytes.subarray(out.start, out.end))));
   }
 
   #frame(type: number, flags: number, stream: number, bytes: Uint8Array, start: number, end: number): void {

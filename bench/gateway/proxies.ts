@@ -3,7 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { issue } from "../../src/platform/crypto/certificate.ts";
+import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 
@@ -100,7 +100,7 @@ http {
 
 /** Ours first, then the peers that are installed. @param inside runs a command in the namespace of the cluster */
 export async function prepareContenders(dir: string, kubeconfig: string, inside: readonly string[]): Promise<Contender[]> {
-  const pair = issue({
+  const pair = issueCertificate({
     commonName: HOST,
     hosts: [HOST],
     notBefore: new Date(Date.now() - 60_000),

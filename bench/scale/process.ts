@@ -7,7 +7,7 @@ import { Simulation } from "../../src/simulation/mod.ts";
 import { Store } from "../../src/store/mod.ts";
 
 const [dataDir = "", nodes] = process.argv.slice(2);
-const store = new Store({ dataDir, unattended: true });
+const store = new Store({ dataDir, autoMaintenance: true });
 await store.start();
 const server = await startApiServer({ store: store.client() });
 const as = (name: string, ...groups: string[]) => server.api.transport({ name, groups: [...groups, "system:authenticated"] });

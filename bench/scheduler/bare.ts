@@ -21,7 +21,7 @@ export interface Measured {
 
 export class Bare {
   readonly #cache = new Cache();
-  readonly #queue = new SchedulingQueue({ maxUnschedulable: 300_000 });
+  readonly #queue = new SchedulingQueue({ maxUnschedulableDuration: 300_000 });
   readonly #topology: Topology;
   readonly #cycle: Cycle;
   readonly #workload: Workload;
@@ -36,7 +36,7 @@ export class Bare {
     this.#maxPods = max;
     const services = new Store<coreV1.Service>();
     if (workload.service) services.set(serviceOf(workload));
-    const groups = {
+    const defaultSelectorListers = {
       services,
       replicationControllers: new Store<never>(),
       replicaSets: new Store<never>(),
@@ -47,8 +47,8 @@ export class Bare {
       seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
       return seed / 2 ** 32;
     };
-    const namespaces = { of: () => ({ team: "devops" }), generation: 0 };
-    this.#topology = new Topology(this.#cache, { groups, namespaces });
+    const namespaces = { labelsOf: () => ({ team: "devops" }), generation: 0 };
+    this.#topology = new Topology(this.#cache, { defaultSelectorListers, namespaces });
     this.#cycle = new Cycle(this.#cache, this.#random, undefined, this.#topology);
     for (let i = 0; i < workload.nodes; i++) this.#cache.setNode(nodeOf(workload, i));
     if (workload.meanwhile !== "gated") return;
@@ -113,15 +113,15 @@ export class Bare {
     if (meanwhile === "churn") {
       const extra = nodeOf(this.#workload, this.#workload.nodes + this.#others);
       this.#cache.setNode(extra);
-      this.#queue.event({ resource: "node", change: "added", node: extra }, performance.now());
+      this.#queue.onClusterEvent({ resource: "node", change: "added", node: extra }, performance.now());
       this.#cache.removeNode(extra.metadata.name!);
     }
     if (meanwhile === undefined || meanwhile === "gated") return;
     const info = podInfo(otherPod(name, meanwhile), this.#cache.columns);
     const [at] = this.#cycle.run([info], false);
     if (at) return this.#cache.assumePod(info, at.name);
-    const { candidates } = diagnose(info, this.#cache, { topology: this.#topology.rules(info) });
-    const victims = findCandidates(info, candidates, this.#cache, [], () => undefined, this.#random);
+    const { preemptionCandidates } = diagnose(info, this.#cache, { topology: this.#topology.rules(info) });
+    const victims = findCandidates(info, preemptionCandidates, this.#cache, [], () => undefined, this.#random);
     if (typeof victims === "string") return;
     const { nodeInfo: where, victims: gone } = pickOneNodeForPreemption(victims);
     for (const victim of gone) this.#cache.removePod(victim.key);

@@ -2,7 +2,15 @@
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { times } from "../../src/apiserver/testing/dimensions.ts";
-import { keys, MAPS, pastLimits, pod, post, preparePastLimits, yaml } from "../../src/apiserver/testing/past-limits.ts";
+import {
+  CONFIG_MAPS,
+  keys,
+  overLimitRequests,
+  pod,
+  post,
+  prepareOverLimitRequests,
+  yaml,
+} from "../../src/apiserver/testing/past-limits.ts";
 import { type RawRequest, send, types, WIDGETS, widget } from "../../src/apiserver/testing/raw-requests.ts";
 import { mount } from "../../src/platform/linux/mount.ts";
 import type { TestApiServer } from "../../src/testing/api-server.ts";
@@ -21,7 +29,7 @@ const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 const apply = (n: number): RawRequest => ({
   method: "PATCH",
-  path: `${MAPS}/m${n}?fieldManager=bench`,
+  path: `${CONFIG_MAPS}/m${n}?fieldManager=bench`,
   type: types.apply,
   body: { apiVersion: "v1", kind: "ConfigMap", metadata: { name: `m${n}` }, data: keys(n) },
 });
@@ -90,8 +98,8 @@ async function silentMount(target: Target, seconds: number): Promise<void> {
 
 /** What happens between two cases is not measured. */
 export async function* cases(target: Target, quick: boolean): AsyncGenerator<Case> {
-  await preparePastLimits(target);
-  for (const [name, request, code] of [...pastLimits, ...withinLimits]) yield requestCase(target, name, request, code);
+  await prepareOverLimitRequests(target);
+  for (const [name, request, code] of [...overLimitRequests, ...withinLimits]) yield requestCase(target, name, request, code);
 
   const env = times(40, (i) => ({ name: `V${i}`, value: i === 0 ? "x".repeat(100) : `$(V${i - 1})$(V${i - 1})` }));
   yield ["a pod whose variables double 40 times", () => runPod(target, "doubling", "exceed the limit", { env })];

@@ -5,7 +5,7 @@ import type * as authorization from "../../src/api/gen/authorization/v1.ts";
 import type * as rbac from "../../src/api/gen/rbac/v1.ts";
 import { kindNamed } from "../../src/api/kinds/mod.ts";
 import type { FieldError } from "../../src/api/status.ts";
-import { boundUsers, partsOf, recordedUser, recordedVerbs } from "../../src/apiserver/testing/recorded-rbac.ts";
+import { boundUsers, parseResourceName, recordedUser, recordedVerbs } from "../../src/apiserver/testing/recorded-rbac.ts";
 import type { Client } from "../../test/differential/api/client.ts";
 import { RBAC } from "./inventories.ts";
 
@@ -99,7 +99,7 @@ function verbsOn(target: string, { resourceRules, nonResourceRules }: authorizat
     const covers = (url: string): boolean => url === target || (url.endsWith("*") && target.startsWith(url.slice(0, -1)));
     return nonResourceRules?.some((rule) => has(rule.verbs, "get") && rule.nonResourceURLs?.some(covers)) ? ["get"] : [];
   }
-  const { group, resource, subresource } = partsOf(target);
+  const { group, resource, subresource } = parseResourceName(target);
   const names = subresource ? [`${resource}/${subresource}`, `*/${subresource}`] : [resource];
   const rules = (resourceRules ?? []).filter((rule) => !rule.resourceNames && has(rule.apiGroups, group) && has(rule.resources, ...names));
   return recordedVerbs.filter((verb) => rules.some((rule) => has(rule.verbs, verb)));

@@ -2,7 +2,7 @@
 
 export interface DecodeOptions {
   /** A custom resource keeps the nulls that its schema does not allow, so that validation rejects them. */
-  keepsNulls?: boolean;
+  preserveNulls?: boolean;
   /** Duplicate paths from parseJsonStrict, to be reported in the result. */
   duplicates?: readonly string[];
 }
@@ -11,7 +11,7 @@ export interface Decoded {
   /** A fresh object that shares nothing with the input. */
   object: Record<string, unknown>;
   /** `unknown field "spec.foo"`, at most 100. */
-  unknown: string[];
+  unknownFields: string[];
   /** `duplicate field "spec.foo"` */
   duplicates: string[];
 }

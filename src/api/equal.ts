@@ -51,19 +51,19 @@ export function deepFreeze<T>(value: T): T {
 export function deepFreezeSharing<T>(value: T, previous: unknown): T {
   if (typeof value !== "object" || value === null || value === previous || Object.isFrozen(value)) return value;
   if (typeof previous !== "object" || previous === null || Array.isArray(value) !== Array.isArray(previous)) return deepFreeze(value);
-  const [own, other] = [value as Record<string | number, unknown>, previous as Record<string | number, unknown>];
+  const [current, other] = [value as Record<string | number, unknown>, previous as Record<string | number, unknown>];
   let isSame: boolean;
   if (Array.isArray(value)) {
     isSame = value.length === other.length;
-    for (let i = 0; i < value.length; i++) isSame = shareMember(own, i, other[i]) && isSame;
+    for (let i = 0; i < value.length; i++) isSame = shareMember(current, i, other[i]) && isSame;
     if (!isSame && !freezesArrays) return value;
   } else {
-    const [keys, others] = [Object.keys(own), Object.keys(other)];
+    const [keys, others] = [Object.keys(current), Object.keys(other)];
     isSame = keys.length === others.length;
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
       const isInPlace = key === others[i];
-      isSame = shareMember(own, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
+      isSame = shareMember(current, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
     }
   }
   return isSame ? (previous as T) : Object.freeze(value);
@@ -104,7 +104,7 @@ export function setKey(target: Record<string, unknown>, key: string, value: unkn
 }
 
 /** Returns the indexes of duplicates, excluding each value's first occurrence: ["a", "b", "a"] gives {2}. */
-export function repeatedIndexes(values: readonly (string | number)[]): ReadonlySet<number> {
+export function duplicateIndexes(values: readonly (string | number)[]): ReadonlySet<number> {
   const [seen, repeated] = [new Set<string | number>(), new Set<number>()];
   for (const [i, value] of values.entries())
     if (seen.has(value)) repeated.add(i);

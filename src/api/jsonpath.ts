@@ -45,8 +45,8 @@ const wildcard: Step = (values) => values.flatMap(members);
 
 const descend: Step = (values) =>
   values.flatMap((value) => {
-    const below = members(value);
-    return below.length > 0 ? [value, ...descend(below)] : [];
+    const children = members(value);
+    return children.length > 0 ? [value, ...descend(children)] : [];
   });
 
 const constant =
@@ -58,7 +58,7 @@ const TERMINATORS = " \t\r\n.,[]$@{}";
 
 class Parser {
   readonly #text: string;
-  #at = 0;
+  #offset = 0;
 
   constructor(text: string) {
     this.#text = text;
@@ -67,7 +67,7 @@ class Parser {
   steps(): Step[] {
     const steps: Step[] = [];
     let wasRecursive = false;
-    while (this.#at < this.#text.length) {
+    while (this.#offset < this.#text.length) {
       const recursive: boolean = this.#consume("..");
       if (recursive) {
         if (wasRecursive) throw new PathError("invalid multiple recursive descent");
@@ -79,7 +79,7 @@ class Parser {
       else if (/["']/.test(this.#next)) steps.push(this.#quoted());
       else if (/[-+\d]/.test(this.#next)) steps.push(this.#number());
       else if (/[ @$]/.test(this.#next)) {
-        this.#at++;
+        this.#offset++;
         continue;
       } else steps.push(this.#word());
       wasRecursive = recursive && steps.at(-1) === descend;
@@ -88,19 +88,19 @@ class Parser {
   }
 
   get #next(): string {
-    return this.#text[this.#at] ?? "";
+    return this.#text[this.#offset] ?? "";
   }
 
   #consume(what: string): boolean {
-    if (!this.#text.startsWith(what, this.#at)) return false;
-    this.#at += what.length;
+    if (!this.#text.startsWith(what, this.#offset)) return false;
+    this.#offset += what.length;
     return true;
   }
 
   #until(ends: (char: string) => boolean): string {
-    const from = this.#at;
-    while (this.#at < this.#text.length && !ends(this.#next)) this.#at += this.#next === "\\" ? 2 : 1;
-    return this.#text.slice(from, this.#at);
+    const from = this.#offset;
+    while (this.#offset < this.#text.length && !ends(this.#next)) this.#offset += this.#next === "\\" ? 2 : 1;
+    return this.#text.slice(from, this.#offset);
   }
 
   #field(): Step {
@@ -118,8 +118,8 @@ class Parser {
   }
 
   #number(): Step {
-    const [text = ""] = /^[-+]?[\d.]*/.exec(this.#text.slice(this.#at)) ?? [];
-    this.#at += text.length;
+    const [text = ""] = /^[-+]?[\d.]*/.exec(this.#text.slice(this.#offset)) ?? [];
+    this.#offset += text.length;
     const value = Number(text);
     if (text === "" || Number.isNaN(value)) throw new PathError(`cannot parse number ${text}`);
     return constant(value);
@@ -127,19 +127,19 @@ class Parser {
 
   #quoted(): Step {
     const quote = this.#next;
-    const from = ++this.#at;
-    for (; this.#next !== quote || this.#text[this.#at - 1] === "\\"; this.#at++)
-      if (this.#at >= this.#text.length) throw new PathError("unterminated quoted string");
-    const text = this.#text.slice(from, this.#at++).replace(/\\(.)/g, (_, c: string) => ({ n: "\n", t: "\t", r: "\r" })[c] ?? c);
+    const from = ++this.#offset;
+    for (; this.#next !== quote || this.#text[this.#offset - 1] === "\\"; this.#offset++)
+      if (this.#offset >= this.#text.length) throw new PathError("unterminated quoted string");
+    const text = this.#text.slice(from, this.#offset++).replace(/\\(.)/g, (_, c: string) => ({ n: "\n", t: "\t", r: "\r" })[c] ?? c);
     return () => [text];
   }
 
   /** Unions, keys, indexes and slices. */
   #brackets(): Step[] {
-    const end = this.#text.indexOf("]", this.#at);
+    const end = this.#text.indexOf("]", this.#offset);
     if (end < 0) throw new PathError("unterminated array");
-    const text = this.#text.slice(this.#at, end);
-    this.#at = end + 1;
+    const text = this.#text.slice(this.#offset, end);
+    this.#offset = end + 1;
     const parts = text.split(",");
     if (parts.length > 1) {
       const union = parts.map((part) => sequence(new Parser(`[${part.trim()}]`).steps()));
@@ -151,14 +151,14 @@ class Parser {
   }
 
   #filter(): Step {
-    const from = this.#at;
+    const from = this.#offset;
     let quote = "";
-    for (; quote !== "" || this.#next !== ")"; this.#at++) {
-      if (this.#at >= this.#text.length) throw new PathError("unterminated filter");
+    for (; quote !== "" || this.#next !== ")"; this.#offset++) {
+      if (this.#offset >= this.#text.length) throw new PathError("unterminated filter");
       if (quote === "" && /["']/.test(this.#next)) quote = this.#next;
-      else if (this.#next === quote && this.#text[this.#at - 1] !== "\\") quote = "";
+      else if (this.#next === quote && this.#text[this.#offset - 1] !== "\\") quote = "";
     }
-    const text = this.#text.slice(from, this.#at++);
+    const text = this.#text.slice(from, this.#offset++);
     if (!this.#consume("]")) throw new PathError("unclosed array expect ]");
     const [, left = text, operator, right = ""] = /^([^!<>=]+)([!<>=]+)(.+?)$/.exec(text) ?? [];
     return filter(sequence(new Parser(left).steps()), operator, sequence(new Parser(right).steps()));

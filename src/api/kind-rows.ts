@@ -17,7 +17,7 @@ const unversionedKinds = new Set([
 ]);
 
 /** A kind's key in `kindRows`. The row may not exist. */
-export function rowName(gvk: GroupVersionKind): string {
+export function kindRowKey(gvk: GroupVersionKind): string {
   const name = nameOfKind(gvk);
   return !kindRows.has(name) && unversionedKinds.has(gvk.kind) ? `v1/${gvk.kind}` : name;
 }

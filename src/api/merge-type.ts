@@ -7,7 +7,7 @@ export interface LeafType {
   readonly kind: "leaf";
   readonly scalar?: Scalar;
   /** The underlying type of an atomic map or struct. */
-  readonly inside?: MergeType;
+  readonly underlying?: MergeType;
   /** The element type of an atomic list. */
   readonly element?: MergeType;
 }

@@ -2,7 +2,7 @@
 // messages, or none for a valid value.
 import { memo } from "./memo.ts";
 
-const example = (message: string, regex: string, ...examples: string[]) =>
+const regexError = (message: string, regex: string, ...examples: string[]) =>
   `${message} (e.g. ${examples.map((e) => `'${e}'`).join(",  or ")}, regex used for validation is '${regex}')`;
 
 const LABEL_REGEX = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
@@ -14,8 +14,8 @@ const anchored = (regex: string) => new RegExp(`^(?:${regex})$`);
 const dnsLabel = anchored(LABEL_REGEX);
 const dnsSubdomain = anchored(SUBDOMAIN_REGEX);
 const qualified = anchored(QUALIFIED_REGEX);
-const value = anchored(LABEL_VALUE_REGEX);
-const service = anchored("[a-z]([-a-z0-9]*[a-z0-9])?");
+const labelValuePattern = anchored(LABEL_VALUE_REGEX);
+const rfc1035Pattern = anchored("[a-z]([-a-z0-9]*[a-z0-9])?");
 
 const tooLong = (limit: number, unit = "characters") => `must be no more than ${limit} ${unit}`;
 const bytes = (text: string) => (text.length < 22 ? text.length : Buffer.byteLength(text));
@@ -28,7 +28,7 @@ export function dns1123Label(text: string): string[] {
     errors.push(
       dnsSubdomain.test(text)
         ? "must not contain dots"
-        : example(
+        : regexError(
             "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character",
             LABEL_REGEX,
             "my-name",
@@ -44,7 +44,7 @@ export function dns1123Subdomain(text: string): string[] {
   if (bytes(text) > 253) errors.push(tooLong(253));
   if (!dnsSubdomain.test(text))
     errors.push(
-      example(
+      regexError(
         "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character",
         SUBDOMAIN_REGEX,
         "example.com",
@@ -57,9 +57,9 @@ export function dns1123Subdomain(text: string): string[] {
 export function dns1035Label(text: string): string[] {
   const errors: string[] = [];
   if (bytes(text) > 63) errors.push(tooLong(63));
-  if (!service.test(text))
+  if (!rfc1035Pattern.test(text))
     errors.push(
-      example(
+      regexError(
         "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character",
         "[a-z]([-a-z0-9]*[a-z0-9])?",
         "my-name",
@@ -80,14 +80,14 @@ export const qualifiedName: (text: string) => readonly string[] = memo((text) =>
     else errors.push(...dns1123Subdomain(parts[0]!).map((e) => `prefix part ${e === tooLong(253) ? tooLong(253, "bytes") : e}`));
   } else if (parts.length > 2) {
     return [
-      `a valid label key ${example("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,
+      `a valid label key ${regexError("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,
     ];
   }
   if (name === "") errors.push("name part must be non-empty");
   else if (bytes(name) > 63) errors.push(`name part ${tooLong(63, "bytes")}`);
   if (!qualified.test(name))
     errors.push(
-      `name part ${example("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")}`,
+      `name part ${regexError("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")}`,
     );
   return errors;
 });
@@ -96,9 +96,9 @@ export const qualifiedName: (text: string) => readonly string[] = memo((text) =>
 export function labelValue(text: string): string[] {
   const errors: string[] = [];
   if (bytes(text) > 63) errors.push(tooLong(63, "bytes"));
-  if (!value.test(text))
+  if (!labelValuePattern.test(text))
     errors.push(
-      example(
+      regexError(
         "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character",
         LABEL_VALUE_REGEX,
         "MyValue",

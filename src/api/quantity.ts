@@ -29,7 +29,7 @@ const decimalSuffixes = Object.fromEntries(Object.entries(decimal).map(([suffix,
 
 interface Parsed extends Quantity {
   /** Keep the original text in the cases where upstream does. */
-  keep: boolean;
+  preserveText: boolean;
 }
 
 function parseText(text: string): Parsed {
@@ -61,7 +61,7 @@ function parseText(text: string): Parsed {
   if (format === "BinarySI") amount <<= BigInt(exponent);
   else scale += exponent;
   const places = scale - 9;
-  const keep =
+  const preserveText =
     format === "BinarySI"
       ? frac === "" && int !== "" && 15 - digits.length - Math.trunc((exponent * 3) / 10) - 1 >= 0 && (Number(digits) & 7) !== 0
       : digits.length <= 18 && places >= -9 && places % 3 === 0 && digits !== "" && !digits.endsWith("000") && digits[0] !== "0";
@@ -75,7 +75,7 @@ function parseText(text: string): Parsed {
     if (nano > MAX_BINARY) nano = MAX_BINARY;
     if (nano > 0n && nano < NANO) format = "DecimalSI";
   }
-  return { nano: sign === "-" ? -nano : nano, format, keep };
+  return { nano: sign === "-" ? -nano : nano, format, preserveText };
 }
 
 /** Formats a quantity canonically, with the largest suffix that needs no fraction. */
@@ -114,7 +114,7 @@ export const parseQuantity = memo((text): Quantity => {
 /** What upstream stores for a quantity as written: "1024Mi" is "1Gi", "0.5" is "500m". Throws a RangeError. */
 export const canonicalQuantity = memo((text) => {
   const q = parseText(text);
-  return q.keep ? text : formatQuantity(q);
+  return q.preserveText ? text : formatQuantity(q);
 });
 
 const divideAwayFromZero = (nano: bigint, unit: bigint): bigint => {
@@ -127,9 +127,9 @@ const divideAwayFromZero = (nano: bigint, unit: bigint): bigint => {
 export const valueOfQuantity = (q: Quantity): number => Number(divideAwayFromZero(q.nano, NANO));
 export const toValue = memo((text) => valueOfQuantity(parseText(text)));
 /** Returns the quantity in thousandths, rounded away from zero. The result is a bigint, so large values stay exact. */
-export const thousandths = (q: Quantity): bigint => divideAwayFromZero(q.nano, 1_000_000n);
+export const exactMilliValue = (q: Quantity): bigint => divideAwayFromZero(q.nano, 1_000_000n);
 /** Thousandths, rounded away from zero, as upstream's MilliValue(): millicores. */
-export const milliOfQuantity = (q: Quantity): number => Number(thousandths(q));
+export const milliOfQuantity = (q: Quantity): number => Number(exactMilliValue(q));
 export const toMilli = memo((text) => milliOfQuantity(parseText(text)));
 /** Bytes; the same as toValue. */
 export const toBytes = toValue;
@@ -165,4 +165,4 @@ export const fromMilli = (milli: number | bigint, format: QuantityFormat = "Deci
 
 /** Rounds a canonical quantity away from zero to a multiple of 1m: "1500u" becomes "2m". */
 export const roundedUpToMilli = (text: string): string =>
-  /[nu]$|e-/.test(text) ? fromMilli(thousandths(parseQuantity(text)), parseQuantity(text).format) : text;
+  /[nu]$|e-/.test(text) ? fromMilli(exactMilliValue(parseQuantity(text)), parseQuantity(text).format) : text;

@@ -4,7 +4,7 @@
 import type { Decoded, DecodeOptions } from "./decoded.ts";
 import schemaJson from "./gen/schema.json" with { type: "text" };
 import type { StructType } from "./merge-type.ts";
-import { existsIn, type KubernetesVersion, type Lifetime } from "./version.ts";
+import { existsIn, type KubernetesVersion, type VersionRange } from "./version.ts";
 
 export type JsonForm =
   | "OBJECT"
@@ -34,7 +34,7 @@ export interface StringType {
 }
 
 /** One field of a message. Flags that are false, and empty settings, are absent. */
-export interface FieldSchema extends Lifetime {
+export interface FieldSchema extends VersionRange {
   /** The name in JSON. */
   readonly json: string;
   /** The protobuf field number. */
@@ -71,9 +71,9 @@ export interface CustomShape {
   /** Decodes parsed JSON. decodeJson() delegates to this method. */
   decode(value: unknown, options: DecodeOptions): Decoded;
   /** How objects merge in an apply. */
-  readonly merge: StructType;
+  readonly mergeType: StructType;
   /** The schema of objects in OpenAPI v2 or v3. */
-  document(dialect: 2 | 3): Record<string, unknown>;
+  openApiSchema(dialect: 2 | 3): Record<string, unknown>;
 }
 
 /** The input from which a MessageSchema is built. */
@@ -85,7 +85,7 @@ export interface MessageDefinition {
   readonly kind?: boolean;
   /** In Go's order. */
   readonly fields?: readonly FieldSchema[];
-  readonly own?: CustomShape;
+  readonly customShape?: CustomShape;
 }
 
 /**
@@ -95,16 +95,16 @@ export interface MessageDefinition {
 export class MessageSchema {
   /** Full name, as "k8s.io.api.core.v1.Pod". */
   readonly name: string;
-  /** For a result of `schemaIn`: the message with the fields of all Kubernetes versions. */
-  readonly whole: MessageSchema | undefined;
+  /** For a result of `schemaForVersion`: the message with the fields of all Kubernetes versions. */
+  readonly unfilteredSchema: MessageSchema | undefined;
   readonly #define: () => MessageDefinition;
   #definition: MessageDefinition | undefined;
   #jsonFields: readonly FieldSchema[] | undefined;
   #byJsonName: ReadonlyMap<string, FieldSchema> | undefined;
 
   /** @param define called on first access, so that messages can be recursive */
-  constructor(name: string, define: () => MessageDefinition, whole?: MessageSchema) {
-    this.whole = whole;
+  constructor(name: string, define: () => MessageDefinition, unfilteredSchema?: MessageSchema) {
+    this.unfilteredSchema = unfilteredSchema;
     this.name = name;
     this.#define = define;
   }
@@ -116,8 +116,8 @@ export class MessageSchema {
   get json(): JsonForm {
     return this.#resolved.json ?? "OBJECT";
   }
-  get own(): CustomShape | undefined {
-    return this.#resolved.own;
+  get customShape(): CustomShape | undefined {
+    return this.#resolved.customShape;
   }
   get structType(): "atomic" | "granular" | undefined {
     return this.#resolved.structType;
@@ -168,21 +168,21 @@ export function messageSchema(name: string): MessageSchema {
 const views = new Map<KubernetesVersion, WeakMap<MessageSchema, MessageSchema>>();
 
 /** Returns a message's schema for one Kubernetes version, without the fields and enum values that do not exist in that version. */
-export function schemaIn(version: KubernetesVersion, schema: MessageSchema): MessageSchema {
-  if (schema.own || schema.json !== "OBJECT") return schema;
+export function schemaForVersion(version: KubernetesVersion, schema: MessageSchema): MessageSchema {
+  if (schema.customShape || schema.json !== "OBJECT") return schema;
   if (!views.has(version)) views.set(version, new WeakMap());
   const view = views.get(version)!;
   if (!view.has(schema)) {
-    const fields = () => schema.fields.filter((field) => existsIn(version, field)).map((field) => fieldIn(version, field));
+    const fields = () => schema.fields.filter((field) => existsIn(version, field)).map((field) => fieldForVersion(version, field));
     const define = () => ({ structType: schema.structType, kind: schema.isKind, fields: fields() });
     view.set(schema, new MessageSchema(schema.name, define, schema));
   }
   return view.get(schema)!;
 }
 
-function fieldIn(version: KubernetesVersion, field: FieldSchema): FieldSchema {
+function fieldForVersion(version: KubernetesVersion, field: FieldSchema): FieldSchema {
   const { message, values: type } = field;
-  if (message) return { ...field, message: schemaIn(version, message) };
+  if (message) return { ...field, message: schemaForVersion(version, message) };
   if (!type?.since) return field;
   return { ...field, values: { ...type, values: type.values.filter((value) => existsIn(version, { since: type.since![value] })) } };
 }

@@ -39,13 +39,13 @@ export const isNamespaceTerminating = (e: unknown) =>
   e instanceof StatusError && (e.status.details?.causes ?? []).some((c) => c.reason === "NamespaceTerminating");
 export const isGone = (e: unknown) => isReason(e, "Expired") || isReason(e, "Gone");
 
-interface Named {
+interface GroupResource {
   group?: string;
   /** The resource's plural, or the kind for Invalid. */
   resource: string;
 }
 
-const qualified = (r: Named) => (r.group ? `${r.resource}.${r.group}` : r.resource);
+const qualified = (r: GroupResource) => (r.group ? `${r.resource}.${r.group}` : r.resource);
 
 function failure(code: number, reason: string, message: string, details?: metaV1.StatusDetails): StatusError {
   return new StatusError({
@@ -60,20 +60,20 @@ function failure(code: number, reason: string, message: string, details?: metaV1
   });
 }
 
-const detailsOf = (r: Named, name: string): metaV1.StatusDetails => ({
+const detailsOf = (r: GroupResource, name: string): metaV1.StatusDetails => ({
   ...(name ? { name } : {}),
   ...(r.group ? { group: r.group } : {}),
   kind: r.resource,
 });
 
-export const notFound = (r: Named, name: string) =>
+export const notFound = (r: GroupResource, name: string) =>
   failure(404, "NotFound", `${qualified(r)} ${JSON.stringify(name)} not found`, detailsOf(r, name));
-export const alreadyExists = (r: Named, name: string) =>
+export const alreadyExists = (r: GroupResource, name: string) =>
   failure(409, "AlreadyExists", `${qualified(r)} ${JSON.stringify(name)} already exists`, detailsOf(r, name));
-export const conflict = (r: Named, name: string, why: string) =>
+export const conflict = (r: GroupResource, name: string, why: string) =>
   failure(409, "Conflict", `Operation cannot be fulfilled on ${qualified(r)} ${JSON.stringify(name)}: ${why}`, detailsOf(r, name));
 export const unauthorized = (why = "Unauthorized") => failure(401, "Unauthorized", why);
-export const forbidden = (r: Named, name: string, why: string) =>
+export const forbidden = (r: GroupResource, name: string, why: string) =>
   failure(
     403,
     "Forbidden",
@@ -85,7 +85,7 @@ export const entityTooLarge = (why: string) => failure(413, "RequestEntityTooLar
 export const gone = (why: string) => failure(410, "Expired", why);
 export const methodNotAllowed = () =>
   failure(405, "MethodNotAllowed", "the server does not allow this method on the requested resource", {});
-export const notAcceptableAs = (why: string) => failure(406, "NotAcceptable", why);
+export const notAcceptableWithMessage = (why: string) => failure(406, "NotAcceptable", why);
 export const notAcceptable = (types: string[]) =>
   failure(406, "NotAcceptable", `only the following media types are accepted: ${types.join(", ")}`);
 export const unsupportedMediaType = (types: string[]) =>
@@ -98,7 +98,7 @@ export const tooManyRequests = (why: string, seconds: number) => failure(429, "T
 export const internalError = (why: string) =>
   failure(500, "InternalError", `Internal error occurred: ${why}`, { causes: [{ message: why }] });
 /** A 500 error without a reason, and with the message unchanged. */
-export const unknown = (why: string) => failure(500, "", why);
+export const unknownError = (why: string) => failure(500, "", why);
 export const serviceUnavailable = (why: string) => failure(503, "ServiceUnavailable", why);
 export const timeout = (why: string, seconds = 0) => failure(504, "Timeout", `Timeout: ${why}`, { retryAfterSeconds: seconds });
 
@@ -130,7 +130,7 @@ export interface FieldError {
 }
 
 /** Several errors as one message, in the form of upstream's aggregate errors. */
-export function aggregated(errors: readonly string[]): string {
+export function aggregateMessages(errors: readonly string[]): string {
   const distinct = [...new Set(errors)];
   return distinct.length === 1 ? distinct[0]! : `[${distinct.join(", ")}]`;
 }

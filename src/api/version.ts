@@ -20,13 +20,13 @@ export const LATEST_VERSION: KubernetesVersion = "1.37";
 export const minorOf = (version: string): number => Number.parseInt(version.slice(version.indexOf(".") + 1), 10);
 
 /** The Kubernetes versions that have a kind, a field or a value. If `since` or `until` is omitted, the range is unbounded on that side. */
-export interface Lifetime {
+export interface VersionRange {
   readonly since?: string | undefined;
   /** The version that removed the kind, field or value. */
   readonly until?: string | undefined;
 }
 
-export const existsIn = (version: KubernetesVersion, { since, until }: Lifetime): boolean =>
+export const existsIn = (version: KubernetesVersion, { since, until }: VersionRange): boolean =>
   (!since || minorOf(since) <= minorOf(version)) && (!until || minorOf(version) < minorOf(until));
 
 /** "v1.36.8" for "1.36". */

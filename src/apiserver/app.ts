@@ -3,8 +3,8 @@
 
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
-import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
-import { type ComponentInfo, zPage, zPaths } from "../api/features/z-pages.ts";
+import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
+import { type ComponentInfo, enabledZPagePaths, renderZPage } from "../api/features/z-pages.ts";
 import { internalError, StatusError, timeout, unauthorized } from "../api/status.ts";
 import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
@@ -14,28 +14,28 @@ import { TUNNEL_PATH } from "../rpc/tunnel.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
-import { allows, Impersonation } from "./auth/impersonation.ts";
+import { Impersonation, passesAuthorization } from "./auth/impersonation.ts";
 import type { NodeRevocation } from "./auth/node-revocation.ts";
-import type { Fairness, ReleaseSeats } from "./fairness/fairness.ts";
+import type { FlowController, ReleaseSeats } from "./fairness/fairness.ts";
 import { estimateWork, oneSeat } from "./fairness/work-estimator.ts";
 import type { FaultInjector } from "./faults/injector.ts";
-import type { Documents } from "./http/documents.ts";
-import { Failure } from "./http/failure.ts";
+import type { DiscoveryDocuments } from "./http/documents.ts";
+import { ErrorReply } from "./http/failure.ts";
 import { injectFaults } from "./http/faults.ts";
 import type { FrontProxy } from "./http/front-proxy.ts";
 import { type HealthChecks, health } from "./http/health.ts";
-import { wantedUser } from "./http/impersonation.ts";
+import { parseImpersonationHeaders } from "./http/impersonation.ts";
 import { type Incoming, sourceIPsOf } from "./http/incoming.ts";
 import type { InFlight } from "./http/inflight.ts";
 import { ApiMetrics } from "./http/metrics.ts";
 import { documentPath, isLegacyWatchPath, type ResourcePath } from "./http/path.ts";
-import { json, Reply, UpgradeReply } from "./http/reply.ts";
+import { jsonReply, Reply, UpgradeReply } from "./http/reply.ts";
 import { requestedTimeout, withRequestDeadline } from "./http/request-deadline.ts";
 import { attributesOf, dryRunOf, isRead, labelsOf, parseRequestInfo, type RequestInfo, wantsWebSocket } from "./http/request-info.ts";
 import { handleResource } from "./http/resources.ts";
 import type { StallMonitor } from "./http/stalls.ts";
 import { Warnings } from "./http/warnings.ts";
-import type { Connect } from "./kubelet/connect.ts";
+import type { ConnectHandler } from "./kubelet/connect.ts";
 import { acceptTunnel, checkKubelet } from "./kubelet/tunnel-endpoint.ts";
 import { type Attributes, anonymous, type Grant, impersonators, type UserInfo } from "./model/request.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
@@ -49,50 +49,58 @@ export interface AppOptions {
   revocation: NodeRevocation;
   frontProxy?: FrontProxy | undefined;
   /** Whether requests without credentials are served as system:anonymous. */
-  anonymous: (path: string) => boolean;
+  allowsAnonymous: (path: string) => boolean;
   inflight: InFlight;
   /** API Priority and Fairness. Without it, only `inflight` limits requests. */
-  fairness: Fairness | undefined;
+  fairness: FlowController | undefined;
   health: HealthChecks;
-  documents: Documents;
+  documents: DiscoveryDocuments;
   metrics: { countObjects: boolean; sizes: StorageSizes };
   stalls: StallMonitor;
   /** Absent unless the cluster was started for testing. */
   faults?: FaultInjector | undefined;
-  connect: Connect;
+  connect: ConnectHandler;
   aggregation: AggregationProxy;
   /** The optional components that have their own metrics. */
-  configured: readonly ({ metrics(): string } | undefined)[];
+  metricsSources: readonly ({ metrics(): string } | undefined)[];
   /** Undefined if auditing is off. */
   audit: Audit | undefined;
   componentInfo: ComponentInfo;
 }
 
-interface Routed extends RequestInfo {
+interface RoutedRequest extends RequestInfo {
   incoming: Incoming;
   user: UserInfo;
 }
 
-type Env = { Bindings: Routed };
+type Env = { Bindings: RoutedRequest };
 
 export class App {
   readonly #options: AppOptions;
   readonly #hono: Hono<Env>;
   readonly #impersonation: Impersonation;
   readonly metrics = new ApiMetrics();
-  readonly #native: readonly Histogram[] | undefined;
+  readonly #nativeHistograms: readonly Histogram[] | undefined;
 
   constructor(options: AppOptions) {
     this.#options = options;
     const { api } = options;
-    this.#impersonation = new Impersonation((attributes) => api.check(attributes), api.registry.gates.enabled("ConstrainedImpersonation"));
-    this.#native = nativeHistograms(api.registry.gates, this.metrics, options.fairness?.metrics, api.registry.metrics.queues);
+    this.#impersonation = new Impersonation(
+      (attributes) => api.authorizeAttributes(attributes),
+      api.registry.gates.enabled("ConstrainedImpersonation"),
+    );
+    this.#nativeHistograms = enableNativeHistograms(
+      api.registry.gates,
+      this.metrics,
+      options.fairness?.metrics,
+      api.registry.metrics.queues,
+    );
     this.#hono = this.#routes();
     api.registry.resources.onChange((removed) => {
       if (!removed) return;
       const { group, version, plural: resource } = removed;
-      this.metrics.forget({ group, version, resource });
-      options.stalls.forget({ group, resource });
+      this.metrics.deleteResourceSeries({ group, version, resource });
+      options.stalls.deleteResourceSeries({ group, resource });
     });
   }
 
@@ -108,22 +116,22 @@ export class App {
 
   /** Answers a request to upgrade the connection; never rejects. */
   async upgrade(incoming: Incoming, socket: Duplex, head: Uint8Array): Promise<void> {
-    const { refuse } = await import("../rpc/remotecommand/mod.ts");
-    const upgrade = { request: incoming.message, socket, head };
-    const refuseWith = ({ code, fields, payload }: Reply) =>
-      refuse(upgrade, code, String(payload), { "Content-Type": String(fields["content-type"]) });
+    const { rejectUpgrade } = await import("../rpc/remotecommand/mod.ts");
+    const upgrade = { request: incoming.nodeRequest, socket, head };
+    const refuseWith = ({ code, headerFields, payload }: Reply) =>
+      rejectUpgrade(upgrade, code, String(payload), { "Content-Type": String(headerFields["content-type"]) });
     const reply = (await this.#serve(incoming, true)) as Reply;
-    if (incoming.followRevocation && !socket.destroyed)
+    if (incoming.subscribeToRevocation && !socket.destroyed)
       socket.once(
         "close",
-        incoming.followRevocation(() => socket.destroy()),
+        incoming.subscribeToRevocation(() => socket.destroy()),
       );
     try {
       if (reply instanceof UpgradeReply) await reply.session(upgrade);
       else if (socket.writable) refuseWith(reply);
     } catch (error) {
-      const refusal = failure(error, incoming);
-      if (socket.writable) refuseWith(refusal);
+      const errorReply = errorResponse(error, incoming);
+      if (socket.writable) refuseWith(errorReply);
     }
     incoming.onDone?.(0);
   }
@@ -134,17 +142,17 @@ export class App {
     const requestInfo = parseRequestInfo(incoming);
     let code = 200;
     try {
-      const authenticatedUser = await this.#identify(incoming, requestInfo);
+      const authenticatedUser = await this.#authenticateAndAudit(incoming, requestInfo);
       const attributes = attributesOf(requestInfo, incoming.method, await this.#impersonate(incoming, requestInfo, authenticatedUser));
-      await api.check(attributes, incoming.audit);
-      const requestedUser = wantedUser(incoming);
-      const check = async (wider: Attributes): Promise<void> => {
-        if (requestedUser) await this.#impersonation.authorize({ ...wider, user: authenticatedUser }, requestedUser);
-        await api.check(wider);
+      await api.authorizeAttributes(attributes, incoming.audit);
+      const requestedUser = parseImpersonationHeaders(incoming);
+      const check = async (otherAttributes: Attributes): Promise<void> => {
+        if (requestedUser) await this.#impersonation.authorize({ ...otherAttributes, user: authenticatedUser }, requestedUser);
+        await api.authorizeAttributes(otherAttributes);
       };
-      return { user: attributes.user, covers: (resource) => allows(check, { ...attributes, resource }) };
+      return { user: attributes.user, covers: (resource) => passesAuthorization(check, { ...attributes, resource }) };
     } catch (error) {
-      code = failure(error, incoming).code;
+      code = errorResponse(error, incoming).code;
       throw error;
     } finally {
       incoming.audit?.logResponseCode(code);
@@ -164,34 +172,35 @@ export class App {
       const { target, watch } = requestInfo;
       incoming.longRunning =
         isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.isLongRunning(requestInfo);
-      const authenticatedUser = await this.#identify(incoming, requestInfo);
+      const authenticatedUser = await this.#authenticateAndAudit(incoming, requestInfo);
       const user = await this.#impersonate(incoming, requestInfo, authenticatedUser);
       const dropResponse = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
       if (!incoming.longRunning) release = inflight.acquire(!isRead(incoming.method));
       const seats = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
       if (seats) {
         const releaseInflight = release;
-        const done = seats instanceof Promise ? await incoming.waits.during(seats) : seats;
+        const done = seats instanceof Promise ? await incoming.waitTracker.track(seats) : seats;
         release = () => {
           releaseInflight?.();
           done();
         };
       }
       const limit = incoming.longRunning ? undefined : requestedTimeout(requestInfo.query);
-      const cause = () => ({ labels: labelsOf(incoming, this.#served(requestInfo)), path: requestInfo!.path, user: user.name });
-      incoming.resumed = () => stalls.mark(cause);
-      incoming.resumed();
+      const cause = () => ({ labels: labelsOf(incoming, this.#infoIfServed(requestInfo)), path: requestInfo!.path, user: user.name });
+      incoming.markActive = () => stalls.mark(cause);
+      incoming.markActive();
       reply = await withRequestDeadline(limit, this.#dispatch(incoming, user, requestInfo, isUpgrade));
       if (dropResponse && reply.ok) await dropResponse();
     } catch (error) {
-      reply = failure(error, incoming);
+      reply = errorResponse(error, incoming);
       // Handlers return their errors as responses, so a thrown 429 or 504 comes from load shedding or the request timeout.
       if (error instanceof StatusError && (error.code === 429 || error.code === 504))
-        this.metrics.terminated(labelsOf(incoming, this.#served(requestInfo)), error.code);
+        this.metrics.recordTermination(labelsOf(incoming, this.#infoIfServed(requestInfo)), error.code);
     }
     const plain = reply;
     // Fall back to JSON if the Status cannot be encoded as protobuf, which can happen with a Status from a webhook.
-    if (plain instanceof Failure && requestInfo && !isUpgrade) reply = await plain.negotiated(incoming, requestInfo).catch(() => plain);
+    if (plain instanceof ErrorReply && requestInfo && !isUpgrade)
+      reply = await plain.inNegotiatedFormat(incoming, requestInfo).catch(() => plain);
     stalls.mark(undefined);
     // A long-running request holds its seats only during initialization.
     if (incoming.longRunning) release?.();
@@ -199,22 +208,30 @@ export class App {
     const { audit } = incoming;
     if (audit) reply = auditResponse(audit, incoming.longRunning, code, reply);
     else incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
-    const labels = labelsOf(incoming, this.#served(requestInfo));
-    if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated) this.metrics.deprecated(labels);
-    const onFinish = incoming.longRunning ? this.metrics.enter(labels) : release;
+    const labels = labelsOf(incoming, this.#infoIfServed(requestInfo));
+    if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated)
+      this.metrics.recordDeprecatedRequest(labels);
+    const onFinish = incoming.longRunning ? this.metrics.trackLongRunning(labels) : release;
     incoming.onDone = (bytes) => {
       onFinish?.();
       audit?.emitStage("ResponseComplete");
       // The resource's CRD may have been deleted during the request.
-      const finalLabels = this.#served(requestInfo) ? labels : labelsOf(incoming, undefined);
-      this.metrics.observe(finalLabels, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(requestInfo));
+      const finalLabels = this.#infoIfServed(requestInfo) ? labels : labelsOf(incoming, undefined);
+      this.metrics.observe(
+        finalLabels,
+        code,
+        (performance.now() - started) / 1000,
+        bytes,
+        incoming.waitTracker.seconds,
+        dryRunOf(requestInfo),
+      );
     };
     return reply;
   }
 
   /** Waits for flow control. Long-running requests other than watches are exempt. */
   #acquireSeats(
-    fairness: Fairness,
+    fairness: FlowController,
     incoming: Incoming,
     requestInfo: RequestInfo,
     user: UserInfo,
@@ -234,54 +251,54 @@ export class App {
   /** Routes a request. Non-resource URLs are authorized here; resources are authorized in `Api`, which in-process clients also call. */
   async #dispatch(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo, isUpgrade: boolean): Promise<Response> {
     if (!requestInfo.target)
-      await this.#options.api.check({ user, verb: incoming.method.toLowerCase(), path: requestInfo.path }, incoming.audit);
+      await this.#options.api.authorizeAttributes({ user, verb: incoming.method.toLowerCase(), path: requestInfo.path }, incoming.audit);
     return isUpgrade ? this.#routeUpgrade(incoming, user, requestInfo) : this.#route(incoming, user, requestInfo);
   }
 
   /** The response to a request that timed out. */
   timeoutResponse(incoming: Incoming): Response {
-    const reply = failure(timeout("request did not complete within the allotted timeout"), incoming);
-    this.metrics.terminated(labelsOf(incoming, this.#served(parseRequestInfo(incoming))), reply.code);
+    const reply = errorResponse(timeout("request did not complete within the allotted timeout"), incoming);
+    this.metrics.recordTermination(labelsOf(incoming, this.#infoIfServed(parseRequestInfo(incoming))), reply.code);
     return incoming.audit ? auditResponse(incoming.audit, false, reply.code, reply) : reply;
   }
 
   #route(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo): Response | Promise<Response> {
     const { aggregation } = this.#options;
-    const server = aggregation.serverOf(requestInfo.path);
+    const server = aggregation.apiServiceForPath(requestInfo.path);
     if (server) return aggregation.handle(server, { incoming, user, ...requestInfo });
     const peer = aggregation.peerOf(incoming, requestInfo);
-    if (peer) return aggregation.handleAtPeer(peer, { incoming, user, ...requestInfo });
-    if (requestInfo.target) return this.#resource(requestInfo.target, { incoming, user, ...requestInfo });
+    if (peer) return aggregation.proxyToPeer(peer, { incoming, user, ...requestInfo });
+    if (requestInfo.target) return this.#serveResource(requestInfo.target, { incoming, user, ...requestInfo });
     // For HEAD, Hono would replace the Reply with a plain Response and lose its fields.
     const request = incoming.method === "HEAD" ? { method: "GET", url: incoming.url } : incoming;
     return this.#hono.fetch(request as Request, { incoming, user, ...requestInfo });
   }
 
   /** The request info, or undefined if its resource is not served. */
-  #served(requestInfo: RequestInfo | undefined): RequestInfo | undefined {
+  #infoIfServed(requestInfo: RequestInfo | undefined): RequestInfo | undefined {
     return requestInfo?.target && !this.#options.api.serves(requestInfo.target) ? undefined : requestInfo;
   }
 
   async #routeUpgrade(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo): Promise<Response> {
     const { aggregation, connect } = this.#options;
     const { target, query } = requestInfo;
-    const server = aggregation.serverOf(requestInfo.path);
+    const server = aggregation.apiServiceForPath(requestInfo.path);
     if (server) return aggregation.upgrade(server, { incoming, user, ...requestInfo });
     const peer = aggregation.peerOf(incoming, requestInfo);
-    if (peer) return aggregation.upgradeAtPeer(peer, { incoming, user, ...requestInfo });
+    if (peer) return aggregation.proxyUpgradeToPeer(peer, { incoming, user, ...requestInfo });
     if (requestInfo.path === TUNNEL_PATH) return acceptTunnel(this.#options.api.registry.resources, user);
     if (wantsWebSocket(incoming, requestInfo)) {
       const reply = await this.#route(incoming, user, requestInfo);
       if (!(reply instanceof Reply) || typeof reply.payload !== "function") return reply;
       return new UpgradeReply(async ({ socket, head }) =>
-        (await import("./http/websocket.ts")).sendMessages(incoming, socket, head, reply),
+        (await import("./http/websocket.ts")).streamOverWebSocket(incoming, socket, head, reply),
       );
     }
     if (!target || !connect.handles(target)) throw unknownPath();
     return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
   }
 
-  async #identify(incoming: Incoming, requestInfo: RequestInfo): Promise<UserInfo> {
+  async #authenticateAndAudit(incoming: Incoming, requestInfo: RequestInfo): Promise<UserInfo> {
     const { audit } = this.#options;
     const authenticatedUser = await this.#authenticate(incoming, requestInfo).catch((error: unknown) => {
       // Audit the failed authentication.
@@ -290,14 +307,14 @@ export class App {
     });
     if (audit) {
       incoming.audit = this.#beginAudit(audit, incoming, requestInfo, authenticatedUser);
-      const audited = incoming.audit && audit.confirmed(incoming.audit);
+      const audited = incoming.audit && audit.waitForDelivery(incoming.audit);
       if (audited) await audited;
     }
     return authenticatedUser;
   }
 
   async #impersonate(incoming: Incoming, requestInfo: RequestInfo, authenticatedUser: UserInfo): Promise<UserInfo> {
-    const requestedUser = wantedUser(incoming);
+    const requestedUser = parseImpersonationHeaders(incoming);
     if (!requestedUser) return authenticatedUser;
     const { user, constraint } = await this.#impersonation.authorize(
       attributesOf(requestInfo, incoming.method, authenticatedUser),
@@ -317,11 +334,11 @@ export class App {
       authorization: incoming.header("authorization"),
     });
     if (incoming.certificate) {
-      this.metrics.authenticated(incoming.certificate);
+      this.metrics.observeClientCertificate(incoming.certificate);
       const resourceRead = isRead(incoming.method) ? target?.resource : undefined;
-      incoming.followRevocation = this.#options.revocation.check(authenticatedUser, incoming.certificate, resourceRead);
+      incoming.subscribeToRevocation = this.#options.revocation.check(authenticatedUser, incoming.certificate, resourceRead);
     }
-    if (authenticatedUser === anonymous && !this.#options.anonymous(path)) throw unauthorized();
+    if (authenticatedUser === anonymous && !this.#options.allowsAnonymous(path)) throw unauthorized();
     return authenticatedUser;
   }
 
@@ -350,16 +367,19 @@ export class App {
     }
     app.get(TUNNEL_PATH, (c) => checkKubelet(this.#options.api.registry.resources, c.env.user));
     // The calls of proto/kubun/test are authorized and audited as requests for these paths.
-    app.on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () => json(200, { enabled: this.#options.faults !== undefined }));
+    app.on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () => jsonReply(200, { enabled: this.#options.faults !== undefined }));
     const { componentInfo } = this.#options;
-    for (const path of zPaths(componentInfo.gates))
+    for (const path of enabledZPagePaths(componentInfo.gates))
       app.get(path, async (c) => {
-        const { status, headers, body } = await zPage(componentInfo, path, c.env.incoming.header("accept"));
+        const { status, headers, body } = await renderZPage(componentInfo, path, c.env.incoming.header("accept"));
         return new Reply(status, headers, body);
       });
     app.get("/version", () => documents.version());
     app.get("/metrics", async (c) => {
-      const { type, body } = await scrape({ text: () => this.#metricsText(), native: this.#native }, c.env.incoming.header("accept"));
+      const { type, body } = await scrape(
+        { text: () => this.#metricsText(), native: this.#nativeHistograms },
+        c.env.incoming.header("accept"),
+      );
       return new Reply(200, { "content-type": type }, body);
     });
     app.get("/metrics/slis", () => new Reply(200, prometheus, results.text()));
@@ -370,7 +390,7 @@ export class App {
     app.get("/openapi/v3/*", async (c) =>
       orNotFound(await documents.openapiV3(c.env.path.slice("/openapi/v3/".length), c.env.query, c.env.incoming)),
     );
-    app.get("/", () => json(200, { paths: this.#paths() }));
+    app.get("/", () => jsonReply(200, { paths: this.#paths() }));
     app.get("/api", (c) => documents.root("api", c.env.incoming));
     app.get("/apis", (c) => documents.root("apis", c.env.incoming));
     app.get("/api/:version", async (c) => orNotFound(await documents.resources("", c.req.param("version"), c.env.incoming)));
@@ -378,23 +398,23 @@ export class App {
     app.get("/apis/:group/:version", async (c) =>
       orNotFound(await documents.resources(c.req.param("group"), c.req.param("version"), c.env.incoming)),
     );
-    for (const path of ["/api/*", "/apis/*"]) app.all(path, (c) => failure(unknownPath(), c.env.incoming));
-    app.onError((error, c) => failure(error, c.env.incoming));
-    app.notFound((c) => failure(unknownPath(), c.env.incoming));
+    for (const path of ["/api/*", "/apis/*"]) app.all(path, (c) => errorResponse(unknownPath(), c.env.incoming));
+    app.onError((error, c) => errorResponse(error, c.env.incoming));
+    app.notFound((c) => errorResponse(unknownPath(), c.env.incoming));
     return app;
   }
 
   /** The fast path for resource requests, which bypasses the router. */
-  async #resource(target: ResourcePath, { incoming, user, query, path }: Routed): Promise<Response> {
+  async #serveResource(target: ResourcePath, { incoming, user, query, path }: RoutedRequest): Promise<Response> {
     const { api, connect } = this.#options;
     const warnings = new Warnings();
     try {
       // Another API server may already have reported the CRD as established.
       if (!api.kind(target)) await api.whenServed(target);
       if (connect.handles(target)) return await connect.handle({ incoming, context: { user, audit: incoming.audit }, target, query });
-      return await handleResource(api, { incoming, user, target, query, oldWatch: isLegacyWatchPath(path) }, warnings);
+      return await handleResource(api, { incoming, user, target, query, isLegacyWatch: isLegacyWatchPath(path) }, warnings);
     } catch (error) {
-      return failure(error, incoming, warnings);
+      return errorResponse(error, incoming, warnings);
     }
   }
 
@@ -417,15 +437,15 @@ export class App {
       "/readyz",
       "/version",
     ];
-    return [...new Set([...fixed, ...zPaths(this.#options.api.registry.gates), ...groups, ...versions])].sort();
+    return [...new Set([...fixed, ...enabledZPagePaths(this.#options.api.registry.gates), ...groups, ...versions])].sort();
   }
 
   #metricsText(): string {
     const objects = new Map<string, number>();
     const { countObjects, sizes } = this.#options.metrics;
     if (countObjects)
-      for (const { info, stored, watchCache } of this.#options.api.registry.resources.all())
-        if (info === stored) objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, watchCache.size);
+      for (const { info, storageKind, watchCache } of this.#options.api.registry.resources.all())
+        if (info === storageKind) objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, watchCache.size);
     return (
       this.metrics.text(this.#options.inflight, objects, sizes.all()) +
       (this.#options.audit?.metrics() ?? "") +
@@ -434,7 +454,7 @@ export class App {
       this.#options.api.registry.metrics.text() +
       this.#options.aggregation.metrics() +
       this.#options.stalls.metrics() +
-      this.#options.configured.map((part) => part?.metrics() ?? "").join("")
+      this.#options.metricsSources.map((part) => part?.metrics() ?? "").join("")
     );
   }
 }
@@ -448,30 +468,30 @@ function auditResponse(audit: AuditRecord, isLongRunning: boolean, code: number,
   if (isLongRunning || audit.isUnauthenticated) audit.emitStage("ResponseStarted");
   if (!isLongRunning) audit.emitStage("ResponseComplete");
   if (reply instanceof UpgradeReply) return reply;
-  if (reply instanceof Reply) return new Reply(reply.code, { ...reply.fields, "audit-id": audit.id }, reply.payload);
+  if (reply instanceof Reply) return new Reply(reply.code, { ...reply.headerFields, "audit-id": audit.id }, reply.payload);
   const headers = new Headers(reply.headers);
   headers.set("audit-id", audit.id);
   return new Response(reply.body, { status: reply.status, headers });
 }
 
 /** Converts an error to a Status response. */
-function failure(error: unknown, incoming: Incoming, warnings?: Warnings): Reply {
+function errorResponse(error: unknown, incoming: Incoming, warnings?: Warnings): Reply {
   let status: StatusError;
   if (error instanceof StatusError) status = error;
   else {
     // Errors after a client disconnect are not logged.
-    if (!incoming.rest.disconnected) log.error("Failed to handle request", error, { path: incoming.target });
+    if (!incoming.bodyReader.disconnected) log.error("Failed to handle request", error, { path: incoming.target });
     status = internalError(error instanceof Error ? error.message : String(error));
   }
   incoming.audit?.logResponseStatus(status.status);
   incoming.audit?.logResponseObject(JSON.stringify(status.status));
   const retry = status.status.details?.retryAfterSeconds;
-  return new Failure(
+  return new ErrorReply(
     status.code,
     {
       "content-type": "application/json",
       "cache-control": "no-cache, private",
-      ...warnings?.fields,
+      ...warnings?.headerFields,
       ...(retry ? { "retry-after": String(retry) } : {}),
       ...(status.code === 401 ? { "www-authenticate": 'Bearer realm="kubernetes-master"' } : {}),
     },

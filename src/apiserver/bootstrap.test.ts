@@ -3,7 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import type * as rbac from "../api/gen/rbac/v1.ts";
 import { MemoryStore } from "../store/memory.ts";
-import { withdrawn } from "./auth/bootstrap-roles.ts";
+import { revokedRules } from "./auth/bootstrap-roles.ts";
 import { AUTOUPDATE } from "./auth/reconcile.ts";
 import { ApiServer } from "./mod.ts";
 
@@ -56,7 +56,7 @@ test("the Endpoints write permission of earlier releases is removed", async () =
   for (const name of ["edit", "admin"]) {
     const role = await before.get<rbac.ClusterRole>({ ...roles, name });
     expect(writes(role)).toEqual([]);
-    await before.update({ ...roles, name }, { ...role, rules: [...withdrawn[name]!, own, ...role.rules!] });
+    await before.update({ ...roles, name }, { ...role, rules: [...revokedRules[name]!, own, ...role.rules!] });
   }
   const after = await start(store);
   for (const name of ["edit", "admin"]) {

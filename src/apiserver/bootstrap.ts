@@ -8,15 +8,15 @@ import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SYSTEM_CLUSTER_CRITICAL, SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
 import { builtinServices } from "./aggregation/registration.ts";
-import { bootstrapRbac, withdrawn } from "./auth/bootstrap-roles.ts";
-import { keepAdditions, reconciled } from "./auth/reconcile.ts";
-import { fairnessObjects, upToDate } from "./fairness/defaults.ts";
+import { bootstrapRbac, revokedRules } from "./auth/bootstrap-roles.ts";
+import { migrateToAggregatedRoles, reconcileRbacObject } from "./auth/reconcile.ts";
+import { bootstrapFlowControlObjects, reconcileFlowControlObject } from "./fairness/defaults.ts";
 import type { MutableObject } from "./model/object.ts";
-import { loopback } from "./model/request.ts";
+import { loopbackUser } from "./model/request.ts";
 import type { Resource, Resources } from "./registry/registry.ts";
 import { objectKey } from "./storage/keys.ts";
 
-export const namespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
+export const systemNamespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
 const priorityClasses: [name: string, value: number, description: string][] = [
   [
@@ -29,8 +29,8 @@ const priorityClasses: [name: string, value: number, description: string][] = [
 
 /** Objects that are recreated at run time if deleted. All other bootstrap objects are only recreated at the next start. */
 const systemObjects = (creationTimestamp: string): KubeObject[] => [
-  ...namespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
-  ...fairnessObjects(creationTimestamp),
+  ...systemNamespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
+  ...bootstrapFlowControlObjects(creationTimestamp),
 ];
 
 function startupObjects(gates: FeatureGates): KubeObject[] {
@@ -57,7 +57,7 @@ export async function bootstrap(resources: Resources, now: number, gates: Featur
   const all = [...systemObjects(timestamp(now)), ...startupObjects(gates), ...builtinServices(now, resources.disabled)];
   const { watchCache: roles } = resources.mustFind("rbac.authorization.k8s.io", "v1", "clusterroles");
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
-  keepAdditions(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, withdrawn);
+  migrateToAggregatedRoles(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, revokedRules);
   await ensureObjects(resources, all, now, gates);
 }
 
@@ -74,8 +74,8 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
     if (resource.watchCache.get(key)) return [];
     const { kind, apiVersion, metadata, ...rest } = o;
     const object = { kind, apiVersion, metadata: { ...metadata, uid: crypto.randomUUID(), creationTimestamp }, ...rest } as MutableObject;
-    if (resource.info.generation && resource.info.countsFromCreation) object.metadata.generation = 1;
-    resource.strategy.prepareCreate?.(object, { user: loopback }, gates);
+    if (resource.info.generation && resource.info.setGenerationOnCreate) object.metadata.generation = 1;
+    resource.strategy.prepareCreate?.(object, { user: loopbackUser }, gates);
     return [{ storage: resource.storage, watchCache: resource.watchCache, key, object: deepFreeze(object) }];
   });
   for (const [storage, part] of Map.groupBy(missing, (o) => o.storage)) await storage.createAll(part);
@@ -83,8 +83,9 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
 
 /** The reconciled object, or undefined if it needs no update. */
 function reconciledObject(live: KubeObject, wanted: KubeObject): KubeObject | undefined {
-  if (wanted.kind === "FlowSchema" || wanted.kind === "PriorityLevelConfiguration") return upToDate(live as never, wanted as never);
-  return reconciled(live, wanted, wanted.kind === "ClusterRole" ? withdrawn[wanted.metadata.name!] : undefined);
+  if (wanted.kind === "FlowSchema" || wanted.kind === "PriorityLevelConfiguration")
+    return reconcileFlowControlObject(live as never, wanted as never);
+  return reconcileRbacObject(live, wanted, wanted.kind === "ClusterRole" ? revokedRules[wanted.metadata.name!] : undefined);
 }
 
 async function update(resources: Resources, wanted: readonly KubeObject[]): Promise<void> {

@@ -15,7 +15,7 @@ let servers: TestApiServer[] = [];
 beforeAll(async () => {
   servers = await Promise.all(
     versions.map((kubernetesVersion, i) =>
-      startApiServer({ kubernetesVersion, store: stores[i]!, tokens, disabledAdmission: ["ServiceAccount"], mayReach: () => true }),
+      startApiServer({ kubernetesVersion, store: stores[i]!, tokens, disabledAdmission: ["ServiceAccount"], isProxyableIp: () => true }),
     ),
   );
 });

@@ -10,19 +10,19 @@ export function healthChecks(options: CompleteOptions, storages: Storages, notRe
   const live = new Map<string, Check>([
     ["ping", ping],
     ["log", ping],
-    ["etcd", () => main!.check(healthcheckTimeout)],
-    ...others.map((s, i): [string, Check] => [`etcd-override-${i}`, () => s.check(healthcheckTimeout)]),
+    ["etcd", () => main!.checkHealth(healthcheckTimeout)],
+    ...others.map((s, i): [string, Check] => [`etcd-override-${i}`, () => s.checkHealth(healthcheckTimeout)]),
   ]);
   // This check is not in /livez, because restarting the API server does not bring a plugin back.
   const healthy = new Map<string, Check>(live);
-  if (encryption) healthy.set("kms-providers", () => encryption.problem());
+  if (encryption) healthy.set("kms-providers", () => encryption.healthError());
   return {
     live,
     healthy,
     ready: new Map<string, Check>([
       ...healthy,
-      ["etcd-readiness", () => main!.check(readycheckTimeout)],
-      ...others.map((s, i): [string, Check] => [`etcd-override-readiness-${i}`, () => s.check(readycheckTimeout)]),
+      ["etcd-readiness", () => main!.checkHealth(readycheckTimeout)],
+      ...others.map((s, i): [string, Check] => [`etcd-override-readiness-${i}`, () => s.checkHealth(readycheckTimeout)]),
       ["informer-sync", informers],
       ["shutdown", notReady],
     ]),

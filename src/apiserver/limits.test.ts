@@ -4,17 +4,17 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { decodeYaml } from "../api/codec/yaml.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { times } from "./testing/dimensions.ts";
-import { keys, MAPS, nested, pastLimits, post, preparePastLimits, yaml } from "./testing/past-limits.ts";
+import { CONFIG_MAPS, keys, nested, overLimitRequests, post, prepareOverLimitRequests, yaml } from "./testing/past-limits.ts";
 import { type RawRequest, send, types, WIDGETS, widget } from "./testing/raw-requests.ts";
 
 let s: TestApiServer;
 beforeAll(async () => {
   s = await startApiServer();
-  await preparePastLimits(s);
+  await prepareOverLimitRequests(s);
 });
 afterAll(() => s?.[Symbol.asyncDispose]());
 
-test.each(pastLimits)("%s: a short error with the reason", async (_, request, code, why) => {
+test.each(overLimitRequests)("%s: a short error with the reason", async (_, request, code, why) => {
   const response = await send(s, request);
   expect([response.code, JSON.parse(response.text).message]).toEqual([code, expect.stringContaining(why)]);
   expect(response.text.length).toBeLessThan(200_000);
@@ -27,7 +27,7 @@ test("thousands of small YAML aliases are accepted", async () => {
 });
 
 test("warnings are truncated as upstream does", async () => {
-  const { code, warnings } = await send(s, post(`${MAPS}?dryRun=All`, { metadata: { name: "m" }, ...keys(100, "x".repeat(1000)) }));
+  const { code, warnings } = await send(s, post(`${CONFIG_MAPS}?dryRun=All`, { metadata: { name: "m" }, ...keys(100, "x".repeat(1000)) }));
   expect([code, warnings.match(/299 - /g)?.length]).toEqual([201, 16]);
   expect(warnings.length).toBeLessThan(4500);
 });
@@ -58,7 +58,7 @@ describe.each([
   test("is applied, and its conflicts are reported", async () => {
     const apply = (manager: string, value: string): RawRequest => ({
       method: "PATCH",
-      path: `${MAPS}/${name}?fieldManager=${manager}`,
+      path: `${CONFIG_MAPS}/${name}?fieldManager=${manager}`,
       type: types.apply,
       body: { apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { ...keys(n), k0: value } },
     });
@@ -66,7 +66,7 @@ describe.each([
     expect(Object.keys(created.metadata.managedFields[0].fieldsV1["f:data"])).toHaveLength(n);
     expect(JSON.parse((await send(s, apply("a", "1"))).text)).toEqual(created);
     expect(JSON.parse((await send(s, apply("b", "2"))).text).message).toBe('Apply failed with 1 conflict: conflict with "a": .data.k0');
-    const asYaml = await send(s, { method: "GET", path: `${MAPS}/${name}`, headers: { accept: types.yaml } });
+    const asYaml = await send(s, { method: "GET", path: `${CONFIG_MAPS}/${name}`, headers: { accept: types.yaml } });
     expect(asYaml.text).toStartWith("apiVersion: v1\n");
     expect(decodeYaml(asYaml.text).value).toEqual(created);
   });

@@ -16,7 +16,7 @@ export const localFetch =
     const bytes = Buffer.from((body as string | undefined) ?? "");
     if (bytes.length) fields.push("content-length", String(bytes.length));
     const incoming = new Incoming(fields, bytes.length === 0);
-    if (bytes.length) incoming.rest.data(bytes, true);
-    signal?.addEventListener("abort", () => incoming.rest.failed(), { once: true });
+    if (bytes.length) incoming.bodyReader.data(bytes, true);
+    signal?.addEventListener("abort", () => incoming.bodyReader.failed(), { once: true });
     return responseOf(await app.fetchAs(user, incoming), incoming);
   };

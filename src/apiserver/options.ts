@@ -59,7 +59,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   /** Request header authentication, for front proxies and aggregated API servers. */
   requestHeaders?: RequestHeaders;
   /** Whether the proxy may connect to a pod IP. By default, as upstream, only global unicast addresses are allowed. */
-  mayReach?: (ip: string) => boolean;
+  isProxyableIp?: (ip: string) => boolean;
   /** Whether requests without credentials are anonymous rather than rejected. Defaults to true. */
   anonymous?: boolean;
   /** JWT issuers, the token webhook and the anonymous paths. Closed with the server. */
@@ -73,7 +73,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   /** The admission plugins to disable. */
   disabledAdmission?: readonly string[];
   /** The configuration of admission plugins, by name. */
-  configuredAdmission?: PluginConfigurations;
+  admissionConfig?: PluginConfigurations;
   /** Explains scheduling and network policy decisions. */
   explainers?: Explainers;
   /** Serves /console; without it that path is not found. */

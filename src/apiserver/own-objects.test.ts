@@ -4,14 +4,14 @@ import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
-import { issue } from "../platform/crypto/certificate.ts";
+import { issueCertificate } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { proxiedHeaders } from "./aggregation/trust.ts";
 import { ApiServer, type ApiServerOptions } from "./mod.ts";
 
 const DAY = 86_400_000;
 const newCa = (commonName: string, days = 1) =>
-  issue({ commonName, isCa: true, notBefore: new Date(Date.now() - 2 * DAY), notAfter: new Date(Date.now() + days * DAY) }).cert;
+  issueCertificate({ commonName, isCa: true, notBefore: new Date(Date.now() - 2 * DAY), notAfter: new Date(Date.now() + days * DAY) }).cert;
 
 async function started(options: Partial<ApiServerOptions> = {}) {
   const api = new ApiServer({

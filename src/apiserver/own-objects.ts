@@ -8,13 +8,13 @@ import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { hostPortOf, type PeerAddress, PeerLease } from "./aggregation/peer-lease.ts";
 import { authenticationConfig } from "./aggregation/trust.ts";
-import { ensureSystemObjects, namespaces } from "./bootstrap.ts";
-import { trackingSince } from "./kinds/core/secret-use.ts";
+import { ensureSystemObjects, systemNamespaces } from "./bootstrap.ts";
+import { tokenTrackingConfigMap } from "./kinds/core/secret-use.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
-import { BootstrapController, type Task } from "./post-start/bootstrap-controller.ts";
-import { Identity, identityOf } from "./post-start/identity.ts";
+import { BootstrapController, type BootstrapTask } from "./post-start/bootstrap-controller.ts";
+import { IdentityLease, identityOf } from "./post-start/identity.ts";
 import type { Registry } from "./registry/registry.ts";
-import { ensure, ensureKubernetesService, service } from "./services/kubernetes.ts";
+import { ensureKubernetesService, ensureObject, kubernetesService } from "./services/kubernetes.ts";
 import { objectKey } from "./storage/keys.ts";
 
 /** Upstream's intervals. */
@@ -24,53 +24,58 @@ const MINUTE = 60_000;
 const RELEASE_TIMEOUT = 1000;
 const log = logger("kube-apiserver");
 
-export interface OwnObjectsOptions {
+export interface SystemObjectsOptions {
   readonly registry: Registry;
-  readonly networks: readonly Network[];
+  readonly serviceCidrs: readonly Network[];
   readonly address: string;
   /** Where other API servers reach this one, if they forward requests. */
   readonly peerAddress: PeerAddress | undefined;
   /** The currently trusted CAs. */
-  trusted(): readonly [clientCa: string, requestHeaders: RequestHeaders | undefined];
+  trustedCas(): readonly [clientCa: string, requestHeaders: RequestHeaders | undefined];
 }
 
-export class OwnObjects {
-  readonly #identity: Identity | undefined;
+export class SystemObjects {
+  readonly #identity: IdentityLease | undefined;
   readonly #peerLease: PeerLease | undefined;
   readonly #controller: BootstrapController;
-  readonly #authentication: Task;
+  readonly #authentication: BootstrapTask;
 
-  constructor({ registry, networks, address, peerAddress, trusted }: OwnObjectsOptions) {
+  constructor({ registry, serviceCidrs, address, peerAddress, trustedCas }: SystemObjectsOptions) {
     const { resources, gates } = registry;
     const port = Number(new URL(address).port || 443);
     if (gates.enabled("APIServerIdentity"))
-      this.#identity = new Identity(registry, nodeNameOf(), address, peerAddress && hostPortOf(peerAddress));
+      this.#identity = new IdentityLease(registry, nodeNameOf(), address, peerAddress && hostPortOf(peerAddress));
     if (peerAddress) this.#peerLease = new PeerLease(registry, identityOf(nodeNameOf(), address), peerAddress);
-    const configMap = (wanted: (stored?: core.ConfigMap) => KubeObject & Record<string, unknown>, fields: string[]): Task => {
+    const configMap = (wanted: (stored?: core.ConfigMap) => KubeObject & Record<string, unknown>, fields: string[]): BootstrapTask => {
       const { name, namespace } = wanted().metadata;
       return {
         name: name!,
         interval: MINUTE,
-        objects: [{ watchCache: resources.mustFind("", "v1", "configmaps").watchCache, key: objectKey(namespace, name!) }],
-        run: () => ensure(registry, "", "configmaps", wanted, fields),
+        watchedObjects: [{ watchCache: resources.mustFind("", "v1", "configmaps").watchCache, key: objectKey(namespace, name!) }],
+        run: () => ensureObject(registry, "", "configmaps", wanted, fields),
       };
     };
-    this.#authentication = configMap((stored) => authenticationConfig(...trusted(), stored?.data, registry.now()), ["data"]);
+    this.#authentication = configMap((stored) => authenticationConfig(...trustedCas(), stored?.data, registry.now()), ["data"]);
     this.#controller = new BootstrapController([
       {
         name: "service kubernetes",
         interval: SERVICE_INTERVAL,
-        objects: [{ watchCache: resources.mustFind("", "v1", "services").watchCache, key: objectKey(service.namespace, service.name) }],
-        run: () => ensureKubernetesService(registry, networks, port),
+        watchedObjects: [
+          {
+            watchCache: resources.mustFind("", "v1", "services").watchCache,
+            key: objectKey(kubernetesService.namespace, kubernetesService.name),
+          },
+        ],
+        run: () => ensureKubernetesService(registry, serviceCidrs, port),
       },
       {
         name: "system objects",
         interval: MINUTE,
-        objects: namespaces.map((name) => ({ watchCache: resources.mustFind("", "v1", "namespaces").watchCache, key: name })),
+        watchedObjects: systemNamespaces.map((name) => ({ watchCache: resources.mustFind("", "v1", "namespaces").watchCache, key: name })),
         run: () => ensureSystemObjects(resources, registry.now(), gates),
       },
       this.#authentication,
-      configMap(() => trackingSince(registry.now()), []),
+      configMap(() => tokenTrackingConfigMap(registry.now()), []),
       ...(this.#identity?.tasks ?? []),
       ...(this.#peerLease ? [this.#peerLease] : []),
     ]);
@@ -82,7 +87,7 @@ export class OwnObjects {
   }
 
   /** Publishes changed CAs to aggregated API servers. */
-  trustChanged(): void {
+  onTrustedCasChanged(): void {
     this.#controller.runSoon(this.#authentication);
   }
 

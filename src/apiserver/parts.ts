@@ -1,4 +1,4 @@
-import { nativeHistograms } from "../api/features/component-metrics.ts";
+import { enableNativeHistograms } from "../api/features/component-metrics.ts";
 import { gatesOf } from "../api/features/gates.ts";
 import type { Kind } from "../api/kinds/model/kind.ts";
 import { type Network, parseNetwork } from "../api/rules/ip.ts";
@@ -12,55 +12,59 @@ import type { ProxyClient } from "./aggregation/service-resolver.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { nodeRules } from "./auth/bootstrap-roles.ts";
 import type { EscalationOptions } from "./auth/escalation.ts";
-import { ModesAuthorizer } from "./auth/modes.ts";
+import { UnionAuthorizer } from "./auth/modes.ts";
 import { NodeAuthorizer } from "./auth/node.ts";
 import { RbacAuthorizer } from "./auth/rbac.ts";
 import { ServiceAccountTokens } from "./auth/service-account-tokens.ts";
 import { bootstrapTokens } from "./auth/tokens/bootstrap.ts";
 import { CustomResources } from "./customresources/mod.ts";
 import { strategies } from "./gen/strategies.ts";
-import { Documents } from "./http/documents.ts";
-import { secretUse } from "./kinds/core/secret-use.ts";
+import { DiscoveryDocuments } from "./http/documents.ts";
+import { createLegacyTokenTracker } from "./kinds/core/secret-use.ts";
 import { ControllerMetrics } from "./model/controller-metrics.ts";
 import { nodeSource } from "./node-source.ts";
 import type { CompleteOptions } from "./options.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { ResourceTable, virtualKinds } from "./registry/resources.ts";
 import { ServiceAllocation } from "./services/services.ts";
-import { admissionSource, rbacSource, storedRole, tokenLookup } from "./sources.ts";
+import { admissionSource, rbacSource, roleGetter, tokenLookup } from "./sources.ts";
 import { StorageSizes } from "./storage/sizes.ts";
 import { Storage } from "./storage/storage.ts";
 import { Storages } from "./storage/storages.ts";
-import { protobufForm } from "./stored-form.ts";
-import { usage } from "./usage/mod.ts";
+import { protobufSerializer } from "./stored-form.ts";
+import { metricsApiResources } from "./usage/mod.ts";
 import { Api } from "./verbs/api.ts";
-import { components } from "./verbs/components.ts";
-import { reviews } from "./verbs/reviews.ts";
+import { coreVirtualResources } from "./verbs/components.ts";
+import { reviewResources } from "./verbs/reviews.ts";
 
-export interface Parts {
+export interface ServerComponents {
   storages: Storages;
   registry: Registry;
   api: Api;
   authenticator: Authenticator;
-  documents: Documents;
+  documents: DiscoveryDocuments;
   services: ServiceAllocation;
   /** The Service CIDRs. */
-  networks: readonly Network[];
+  serviceCidrs: readonly Network[];
   customResources: CustomResources;
   availability: AvailabilityController;
   peers: Peers;
-  sizes: StorageSizes;
+  storageSizes: StorageSizes;
   /** Read for each connection, so that a renewed certificate takes effect. */
   clientTls: { kubelet: TlsClientOptions; proxy: ProxyClient };
 }
 
 /** @param serverAddress returns the HOST:PORT that clients use to reach this server; valid only once the server is listening */
-export function createParts(options: CompleteOptions, serverAddress: () => string, colocated: readonly Component[]): Parts {
+export function createServerComponents(
+  options: CompleteOptions,
+  serverAddress: () => string,
+  colocated: readonly Component[],
+): ServerComponents {
   const clientTls = { kubelet: { ...options.kubeletClient }, proxy: { ...options.proxyClient } };
   const { storePrefix = "/registry", storageMediaType: mediaType, leaseReuse } = options;
   const { encryption } = options;
   const open = (client: StoreClient) =>
-    new Storage(encryption?.wrap(client, storePrefix) ?? client, storePrefix, protobufForm, {
+    new Storage(encryption?.wrap(client, storePrefix) ?? client, storePrefix, protobufSerializer, {
       mediaType,
       leaseReuse,
       recordsAuthors: options.history !== undefined && client === options.store,
@@ -73,7 +77,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   const rbac = new RbacAuthorizer(rbacSource(resources));
   const node = new NodeAuthorizer(nodeSource(resources), nodeRules(gates), readsAccounts);
   const { authorization, authorizationModes } = options;
-  const authorizer = new ModesAuthorizer(authorization ? () => authorization.steps : authorizationModes, node, rbac);
+  const authorizer = new UnionAuthorizer(authorization ? () => authorization.steps : authorizationModes, node, rbac);
   const { issuer, signingKeyPem, publicKeysPem, signer, apiAudiences } = options.serviceAccount;
   const serviceAccounts = new ServiceAccountTokens({
     issuer,
@@ -84,19 +88,19 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     audiences: apiAudiences,
     maxSeconds: Math.floor(options.serviceAccountMaxTokenExpiration / 1000),
     lookup: tokenLookup(resources),
-    usedSecret: secretUse(() => registry),
+    onLegacyTokenUsed: createLegacyTokenTracker(() => registry),
   });
-  const networks = options.serviceCidr.split(",").map(parseNetwork);
+  const serviceCidrs = options.serviceCidr.split(",").map(parseNetwork);
   const now = options.now ?? Date.now;
-  const services = new ServiceAllocation({ storage, resources, networks, nodePorts: options.nodePorts, now });
+  const services = new ServiceAllocation({ storage, resources, serviceCidrs, nodePorts: options.nodePorts, now });
   const escalation: EscalationOptions = {
     allowed: authorizer.allowed,
-    held: (user, namespace) => rbac.held(user, namespace),
-    role: storedRole(resources),
+    rulesFor: (user, namespace) => rbac.rulesFor(user, namespace),
+    getRole: roleGetter(resources),
   };
   const metrics = new ControllerMetrics();
   // Enable native histograms for the work queues now, because the controllers start before the /metrics handler is created.
-  nativeHistograms(gates, metrics.queues);
+  enableNativeHistograms(gates, metrics.queues);
   const registry: Registry = {
     storage,
     resources,
@@ -107,28 +111,27 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
       {
         enabled: options.enabledAdmission,
         disabled: options.disabledAdmission,
-        configured: options.configuredAdmission,
+        configured: options.admissionConfig,
       },
     ),
     gates,
-    parts: {
+    dependencies: {
       services: services,
       tokens: serviceAccounts,
       escalation,
       eventTtlSeconds: Math.ceil(options.eventTtl / 1000),
       minWatchSeconds: options.minRequestTimeout,
-      definitionOf: (name) =>
-        resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache.get(name)?.object as never,
-      labelsOf: (namespace) => resources.mustFind("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata.labels,
+      getCrd: (name) => resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache.get(name)?.object as never,
+      getNamespaceLabels: (namespace) => resources.mustFind("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata.labels,
     },
     now,
   };
   const customResources = new CustomResources(registry);
-  const availability: AvailabilityController = new AvailabilityController(registry, clientTls.proxy, () => documents.changed());
+  const availability: AvailabilityController = new AvailabilityController(registry, clientTls.proxy, () => documents.invalidate());
   const peers: Peers = new Peers(registry, {
     client: clientTls.proxy,
     ca: options.peers?.ca ?? "",
-    changed: () => documents.peersChanged(),
+    onGroupsChanged: () => documents.invalidatePeerDiscovery(),
   });
   const lookup = tokenLookup(resources);
   const bootstrapSources = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
@@ -139,26 +142,39 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     registry: registry,
     authorizer,
     virtual: [
-      ...reviews({ authorizer, authenticator, gates: registry.gates }),
-      ...components(registry, options.store, colocated),
-      ...usage(resources, clientTls.kubelet, now),
+      ...reviewResources({ authorizer, authenticator, gates: registry.gates }),
+      ...coreVirtualResources(registry, options.store, colocated),
+      ...metricsApiResources(resources, clientTls.kubelet, now),
     ],
     whenServed: (target) => customResources.whenServed(target),
   });
-  resources.onChange(() => documents.changed());
-  const documents: Documents = new Documents({
+  resources.onChange(() => documents.invalidate());
+  const documents: DiscoveryDocuments = new DiscoveryDocuments({
     version: gates.version,
-    resources: () => served(resources),
-    remote: () => availability.served(),
+    resources: () => servedKinds(resources),
+    remote: () => availability.remoteVersions(),
     peers: () => peers.groups(),
     serverAddress,
     issuer,
     publicKeysPem,
     signer,
   });
-  const sizes = new StorageSizes(storages.all.map(({ client }) => client));
-  return { storages, registry, api, authenticator, documents, services, networks, customResources, availability, peers, sizes, clientTls };
+  const storageSizes = new StorageSizes(storages.all.map(({ client }) => client));
+  return {
+    storages,
+    registry,
+    api,
+    authenticator,
+    documents,
+    services,
+    serviceCidrs,
+    customResources,
+    availability,
+    peers,
+    storageSizes,
+    clientTls,
+  };
 }
 
-const served = (resources: Resources): Kind[] =>
+const servedKinds = (resources: Resources): Kind[] =>
   [...[...resources.all()].map(({ info }) => info), ...virtualKinds].filter((info) => !resources.disabled.has(info));

@@ -8,7 +8,15 @@ import type { Kind } from "../api/kinds/model/kind.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { isExhaustive } from "../testing/needs.ts";
 import { rounds, seed, seeded } from "../testing/seed.ts";
-import { all, builtin, field, type Json, type Subject, shapes, times } from "./testing/dimensions.ts";
+import {
+  builtinKindGenerator,
+  generatorForField,
+  type Json,
+  type SizedObjectGenerator,
+  scalableFields,
+  shapes,
+  times,
+} from "./testing/dimensions.ts";
 import { defineWidgets, type RawRequest, send, types, WIDGETS, widget } from "./testing/raw-requests.ts";
 
 const N = 1000;
@@ -53,7 +61,7 @@ async function expectLinear(make: Case): Promise<void> {
   expect(large).toBeLessThan(MAX_GROWTH * small + SLACK);
 }
 
-type Operation = (subject: Subject) => Case;
+type Operation = (subject: SizedObjectGenerator) => Case;
 
 const create =
   (type: string, encode: (object: Json, kind: Kind | undefined) => RawRequest["body"] = (object) => object): Operation =>
@@ -88,7 +96,7 @@ const operations = {
   delete: onStored((path) => ({ method: "DELETE", path })),
 } satisfies Record<string, Operation>;
 
-const custom = (spec: (n: number, version: number) => object): Subject => ({
+const custom = (spec: (n: number, version: number) => object): SizedObjectGenerator => ({
   path: WIDGETS,
   object: (n, name, version) => widget(name, spec(n, version)) as Json,
 });
@@ -105,12 +113,12 @@ const deep = (depth: number, leaf: unknown): unknown => times(depth, () => 0).re
 
 /** Cases that were once quadratic, and dimensions that built-in schemas lack. */
 const known: [string, Case][] = [
-  ["apply of map keys", operations.apply(field("ConfigMap.data"))],
-  ["conflicts", operations["conflicting apply"](field("ConfigMap.data"))],
-  ["ports", operations["create as JSON"](field("Pod.spec.containers.ports"))],
-  ["equal ports", operations.update(field("Pod.spec.containers.ports", "equal"))],
-  ["equal paths", operations["create as CBOR"](field("Pod.spec.volumes.configMap.items", "equal"))],
-  ["reordered variables", operations["strategic merge patch"](field("Pod.spec.containers.env", "reversed"))],
+  ["apply of map keys", operations.apply(generatorForField("ConfigMap.data"))],
+  ["conflicts", operations["conflicting apply"](generatorForField("ConfigMap.data"))],
+  ["ports", operations["create as JSON"](generatorForField("Pod.spec.containers.ports"))],
+  ["equal ports", operations.update(generatorForField("Pod.spec.containers.ports", "equal"))],
+  ["equal paths", operations["create as CBOR"](generatorForField("Pod.spec.volumes.configMap.items", "equal"))],
+  ["reordered variables", operations["strategic merge patch"](generatorForField("Pod.spec.containers.env", "reversed"))],
   ["schema errors", operations["create as JSON"](custom((n) => ({ numbers: times(n, () => "x") })))],
   ["a keyed list", operations.apply(custom((n, v) => ({ keyed: times(n, (i) => ({ name: `n${i}`, value: `${v}` })) })))],
   ["a set", operations["merge patch"](custom((n, v) => ({ set: times(n, (i) => `${i + v}`) })))],
@@ -133,14 +141,14 @@ test.each(known)("%s", (_, make) => expectLinear(make));
 const random = seeded();
 const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)]!;
 const entries = Object.entries(operations);
-const collections = all.filter(({ path }) => path.at(-1)!.list || path.at(-1)!.map);
+const collections = scalableFields.filter(({ path }) => path.at(-1)!.list || path.at(-1)!.map);
 
 /** Each operation on a random field, and on many in the exhaustive run. */
-const generated = times(rounds(entries.length * (isExhaustive ? 20 : 1)), (i) => pick(i % 4 === 3 ? all : collections)).map(
+const generated = times(rounds(entries.length * (isExhaustive ? 20 : 1)), (i) => pick(i % 4 === 3 ? scalableFields : collections)).map(
   ({ kind, path, text }, i): [string, Case] => {
     const [name, operation] = entries[(i + seed) % entries.length]!;
     const shape = pick(Object.keys(shapes) as (keyof typeof shapes)[]);
-    return [`${name}: ${text}, ${shape} (seed ${seed})`, operation(builtin(kind, path, shape))];
+    return [`${name}: ${text}, ${shape} (seed ${seed})`, operation(builtinKindGenerator(kind, path, shape))];
   },
 );
 

@@ -8,86 +8,90 @@ import type { Component } from "../platform/component.ts";
 import { ComponentGroup, type Member } from "../platform/component-group.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
-import { PolicyStatus } from "./admission/policies/status.ts";
+import { PolicyStatusController } from "./admission/policies/status.ts";
 import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
-import { Registration } from "./aggregation/registration.ts";
+import { AutoRegisterController } from "./aggregation/registration.ts";
 import { remoteServiceOf } from "./aggregation/service-resolver.ts";
 import { bootstrap } from "./bootstrap.ts";
 import { healthChecks } from "./health-checks.ts";
-import { loopback, type UserInfo } from "./model/request.ts";
+import { loopbackUser, type UserInfo } from "./model/request.ts";
 import { apiServerOptions } from "./model/settings.ts";
 import type { ApiServerOptions, CompleteOptions } from "./options.ts";
-import { OwnObjects } from "./own-objects.ts";
-import { createParts, type Parts } from "./parts.ts";
+import { SystemObjects } from "./own-objects.ts";
+import { createServerComponents, type ServerComponents } from "./parts.ts";
 import { identityOf } from "./post-start/identity.ts";
 import type { Resources } from "./registry/registry.ts";
 import { EndpointLeases } from "./services/endpoint-leases.ts";
-import { Serving } from "./serving.ts";
+import { SecureServing } from "./serving.ts";
 import { Codec } from "./storage/codec.ts";
 import { Compactor } from "./storage/compactor.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
-import { protobufForm } from "./stored-form.ts";
+import { protobufSerializer } from "./stored-form.ts";
 import { DirectTransport } from "./verbs/direct.ts";
 
-const loop = (name: string, part: Pick<Member, "start" | "stop">): Member => ({ name, start: () => part.start(), stop: () => part.stop() });
+const groupMember = (name: string, part: Pick<Member, "start" | "stop">): Member => ({
+  name,
+  start: () => part.start(),
+  stop: () => part.stop(),
+});
 
 export class ApiServer implements Component {
   readonly name = "kube-apiserver";
   /** The other components in this process, whose health `componentstatuses` reports. */
-  readonly colocated: Component[] = [];
+  readonly colocatedComponents: Component[] = [];
   readonly #options: CompleteOptions;
-  readonly #parts: Parts;
-  readonly #serving: Serving;
+  readonly #components: ServerComponents;
+  readonly #serving: SecureServing;
   /** Components that requests depend on. They stop after the last request. */
-  readonly #base = new ComponentGroup<Member>();
+  readonly #coreComponents = new ComponentGroup<Member>();
   /** The loops that write through the API. They stop first. */
   readonly #writers = new ComponentGroup<Member>();
   #clientCa: string;
-  #ownObjects: OwnObjects | undefined;
-  #problem: string | undefined = "not started";
+  #systemObjects: SystemObjects | undefined;
+  #notReadyReason: string | undefined = "not started";
 
   constructor(given: ApiServerOptions) {
     const options = { ...given, ...withDefaults(apiServerOptions, given) };
     this.#options = options;
     this.#clientCa = options.tls.clientCa;
-    this.#parts = createParts(options, () => this.#externalHostPort, this.colocated);
-    if (this.#hasPeers) peerLeases(this.#parts.registry);
-    const health = healthChecks(options, this.#parts.storages, () => this.#problem);
-    this.#serving = new Serving(options, this.#parts, health, () => this.transport(loopback));
+    this.#components = createServerComponents(options, () => this.#externalHostPort, this.colocatedComponents);
+    if (this.#hasPeers) peerLeases(this.#components.registry);
+    const health = healthChecks(options, this.#components.storages, () => this.#notReadyReason);
+    this.#serving = new SecureServing(options, this.#components, health, () => this.transport(loopbackUser));
   }
 
   async start(): Promise<void> {
     const { listen } = this.#options;
-    const { storages, registry, customResources, services, availability, peers } = this.#parts;
+    const { storages, registry, customResources, services, availability, peers } = this.#components;
     // Import the HTTP layer while the cache loads.
-    const opened = listen.length ? this.#serving.app() : undefined;
-    opened?.catch(() => undefined);
+    const appLoaded = listen.length ? this.#serving.app() : undefined;
+    appLoaded?.catch(() => undefined);
     await this.#options.encryption?.waitForStart();
-    await this.#base.start(loop("watch cache", storages));
+    await this.#coreComponents.start(groupMember("watch cache", storages));
     // The RBAC roles must exist before the first request, or it would be denied.
     await bootstrap(registry.resources, registry.now(), registry.gates);
     if (this.#options.history) await this.#startHistory(this.#options.history);
-    await this.#base.start(loop("custom resources", customResources));
-    await opened;
+    await this.#coreComponents.start(groupMember("custom resources", customResources));
+    await appLoaded;
     for (const at of listen) await this.#serving.listen(at);
-    await this.#base.start(loop("service allocation", services));
-    const written = this.#writers.startTogether(this.#ownWriters());
+    await this.#coreComponents.start(groupMember("service allocation", services));
+    const written = this.#writers.startTogether(this.#systemObjectWriters());
     // Limit the wait: these writes may call a webhook whose pod cannot start until this server is ready.
     await (hasWebhooks(registry.resources) ? waitAtMost(written, WEBHOOK_WAIT) : written);
     await this.#writers.startTogether([
-      loop("APIService availability", availability),
-      loop("APIService registration", new Registration(registry)),
-      loop("admission policy status", new PolicyStatus(registry.resources)),
+      groupMember("APIService availability", availability),
+      groupMember("APIService registration", new AutoRegisterController(registry)),
+      groupMember("admission policy status", new PolicyStatusController(registry.resources)),
     ]);
     if (this.#hasPeers && this.#options.peers?.ca)
-      await this.#base.start({
+      await this.#coreComponents.start({
         name: "peers",
         start: async () => peers.start(identityOf(nodeNameOf(), this.#url)),
         stop: async () => peers.stop(),
       });
-    await this.#base.startTogether(this.#etcdMaintenance());
-    this.#serving.startMeasuring();
-    this.#problem = undefined;
+    await this.#coreComponents.startTogether(this.#etcdMaintenance());
+    this.#serving.startMonitoring();
+    this.#notReadyReason = undefined;
   }
 
   async #startHistory(historyOptions: NonNullable<CompleteOptions["history"]>): Promise<void> {
@@ -98,38 +102,45 @@ export class ApiServer implements Component {
       store,
       storePrefix,
       encryption,
-      codec: new Codec(protobufForm, "application/json"),
+      codec: new Codec(protobufSerializer, "application/json"),
     });
     this.#serving.history = history;
-    await this.#base.start({ name: "history", start: () => history.start(this.#parts.storages.main.revision), stop: () => history.stop() });
+    await this.#coreComponents.start({
+      name: "history",
+      start: () => history.start(this.#components.storages.main.revision),
+      stop: () => history.stop(),
+    });
   }
 
   /** The loops that publish this server: the Service `kubernetes`, its endpoints, and the CAs that it trusts. */
-  #ownWriters(): Member[] {
-    const { registry, networks } = this.#parts;
+  #systemObjectWriters(): Member[] {
+    const { registry, serviceCidrs } = this.#components;
     const { advertiseAddress, endpointReconciler } = this.#options;
     const address = this.#url;
-    const trusted = () => [this.#clientCa, this.#serving.requestHeaders] as const;
-    this.#ownObjects = new OwnObjects({ registry, networks, address, peerAddress: this.#peerAddress, trusted });
-    const own = loop("own objects", this.#ownObjects);
-    if (!advertiseAddress || endpointReconciler !== "lease") return [own];
+    const trustedCas = () => [this.#clientCa, this.#serving.requestHeaders] as const;
+    this.#systemObjects = new SystemObjects({ registry, serviceCidrs, address, peerAddress: this.#peerAddress, trustedCas });
+    const systemObjects = groupMember("own objects", this.#systemObjects);
+    if (!advertiseAddress || endpointReconciler !== "lease") return [systemObjects];
     const leases = new EndpointLeases({ registry, address: advertiseAddress });
-    return [own, { name: "endpoint leases", start: () => leases.start(Number(new URL(address).port || 443)), stop: () => leases.stop() }];
+    return [
+      systemObjects,
+      { name: "endpoint leases", start: () => leases.start(Number(new URL(address).port || 443)), stop: () => leases.stop() },
+    ];
   }
 
   #etcdMaintenance(): Member[] {
-    const { storages, sizes } = this.#parts;
+    const { storages, storageSizes } = this.#components;
     const { compactionInterval, sizeInterval } = this.#options;
     const periodic = (interval: number, name: string, part: Compactor | StorageSizes): Member[] =>
       interval === 0 ? [] : [{ name, start: () => part.start(interval), stop: () => part.stop() }];
     return [
       ...storages.all.flatMap(({ client }) => periodic(compactionInterval, "compaction", new Compactor(client))),
-      ...periodic(sizeInterval, "etcd size", sizes),
+      ...periodic(sizeInterval, "etcd size", storageSizes),
     ];
   }
 
   /** Listens on one more address, with the same port. Resolves with a function that closes that listener. */
-  listenAlso(host: string): Promise<() => Promise<void>> {
+  addListenAddress(host: string): Promise<() => Promise<void>> {
     return this.#serving.listen({ host, port: 0 });
   }
 
@@ -141,7 +152,7 @@ export class ApiServer implements Component {
 
   /** Replaces the client certificate used for new connections to kubelets or to aggregated API servers. */
   useClientCertificate(to: "kubelet" | "proxy", { cert, key }: KeyPair): void {
-    Object.assign(this.#parts.clientTls[to], { cert, key });
+    Object.assign(this.#components.clientTls[to], { cert, key });
   }
 
   /** Replaces the client CAs. Throws if the server is not listening. */
@@ -149,13 +160,13 @@ export class ApiServer implements Component {
     for (const listener of this.#serving.listeners) await listener.useClientCa(clientCa);
     this.#serving.renewedTls.clientCa = clientCa;
     this.#clientCa = clientCa;
-    this.#ownObjects?.trustChanged();
+    this.#systemObjects?.onTrustedCasChanged();
   }
 
   /** Replaces the front proxy CAs. */
   useProxyCa(clientCa: string): void {
     this.#serving.requestHeaders &&= { ...this.#serving.requestHeaders, clientCa };
-    this.#ownObjects?.trustChanged();
+    this.#systemObjects?.onTrustedCasChanged();
   }
 
   get #url(): string {
@@ -163,7 +174,7 @@ export class ApiServer implements Component {
   }
 
   get #hasPeers(): boolean {
-    return this.#parts.registry.gates.enabled("UnknownVersionInteroperabilityProxy");
+    return this.#components.registry.gates.enabled("UnknownVersionInteroperabilityProxy");
   }
 
   get #peerAddress(): PeerAddress | undefined {
@@ -178,12 +189,12 @@ export class ApiServer implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#problem;
+    return this.#notReadyReason;
   }
 
   /** The served kinds. Kinds can be added and removed while the server runs. */
   get resources(): Resources {
-    return this.#parts.registry.resources;
+    return this.#components.registry.resources;
   }
 
   get address(): string | undefined {
@@ -202,12 +213,12 @@ export class ApiServer implements Component {
 
   /** Returns an in-process transport that acts as this user. */
   transport(user: UserInfo): ApiTransport {
-    const { resources } = this.#parts.registry;
+    const { resources } = this.#components.registry;
     const raw = async (path: string): Promise<unknown> => {
       const [, group, version] = /^\/apis\/([^/]+)\/([^/?]+)/.exec(path) ?? [];
       if (group && version && remoteServiceOf(resources, group, version)) return aggregatedTransport().raw(path);
-      const [app, { Incoming, contentOf }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
-      return contentOf(await app.fetchAs(user, Incoming.local(path)));
+      const [app, { Incoming, parseReplyBody }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
+      return parseReplyBody(await app.fetchAs(user, Incoming.local(path)));
     };
     // Requests for aggregated APIs go through the HTTP handlers.
     let httpTransport: ApiTransport | undefined;
@@ -215,7 +226,7 @@ export class ApiServer implements Component {
       httpTransport ??= new HttpTransport({ server: "http://apiserver" }, { fetch: (url, init) => this.fetchAs(user, url, init) });
       return httpTransport;
     };
-    return new DirectTransport(this.#parts.api, user, raw, ({ group, version }) =>
+    return new DirectTransport(this.#components.api, user, raw, ({ group, version }) =>
       remoteServiceOf(resources, group, version) ? aggregatedTransport() : undefined,
     );
   }
@@ -224,14 +235,14 @@ export class ApiServer implements Component {
   async stop(): Promise<void> {
     const { shutdownDelay, requestTimeout, encryption, authentication, authorization } = this.#options;
     const { isListening } = this.#serving;
-    this.#problem = "process is shutting down";
+    this.#notReadyReason = "process is shutting down";
     await this.#writers.stop();
     if (shutdownDelay > 0 && isListening) await delay(shutdownDelay);
     // If etcd is down, in-flight requests cannot succeed and would only delay the shutdown.
-    const isStoreHealthy = !isListening || (await this.#parts.storages.main.check(STORE_CHECK_TIMEOUT)) === undefined;
+    const isStoreHealthy = !isListening || (await this.#components.storages.main.checkHealth(STORE_CHECK_TIMEOUT)) === undefined;
     await this.#serving.close(isStoreHealthy ? requestTimeout : SHORT_GRACE_PERIOD);
-    for (const opened of [encryption, authentication, authorization]) opened?.close();
-    await this.#base.stop();
+    for (const closable of [encryption, authentication, authorization]) closable?.close();
+    await this.#coreComponents.stop();
   }
 }
 

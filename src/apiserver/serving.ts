@@ -1,7 +1,7 @@
 // The API server's listeners. This code loads with the first listener or HTTP request.
 
 import { createRequire } from "node:module";
-import { describe } from "../api/features/z-pages.ts";
+import { componentInfo } from "../api/features/z-pages.ts";
 import { tlsLimitsOf } from "../api/options/tls.ts";
 import { GENERATION_HEADER } from "../api/rules/generation.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -9,7 +9,7 @@ import { healthPaths } from "../platform/health-endpoints.ts";
 import { lacksRequire } from "../platform/program.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
-import type { Fairness } from "./fairness/fairness.ts";
+import type { FlowController } from "./fairness/fairness.ts";
 import type { HistoryRecorder } from "./history/recorder.ts";
 import type { HealthChecks } from "./http/health.ts";
 import type { InFlight } from "./http/inflight.ts";
@@ -18,17 +18,17 @@ import { StallMonitor } from "./http/stalls.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
 import { apiServerOptions } from "./model/settings.ts";
 import type { CompleteOptions } from "./options.ts";
-import type { Parts } from "./parts.ts";
+import type { ServerComponents } from "./parts.ts";
 import { fairnessSource } from "./sources.ts";
-import { Recorder } from "./usage/recorder.ts";
+import { StatsRecorder } from "./usage/recorder.ts";
 
-export class Serving {
+export class SecureServing {
   /** Read for each request, so that a replaced CA takes effect. */
   requestHeaders: RequestHeaders | undefined;
   /** Set before the first listener opens. */
   history: HistoryRecorder | undefined;
   readonly #options: CompleteOptions;
-  readonly #parts: Parts;
+  readonly #components: ServerComponents;
   readonly #health: HealthChecks;
   readonly #loopback: () => ApiTransport;
   readonly #stalls = new StallMonitor();
@@ -37,14 +37,14 @@ export class Serving {
   readonly renewedTls: { cert?: string; key?: string; clientCa?: string } = {};
   #app: Promise<App> | undefined;
   #audit: Audit | undefined;
-  #recorder: Recorder | undefined;
+  #recorder: StatsRecorder | undefined;
   #address: string | undefined;
 
   /** @param loopback returns an in-process transport that uses the API server's own identity */
-  constructor(options: CompleteOptions, parts: Parts, health: HealthChecks, loopback: () => ApiTransport) {
+  constructor(options: CompleteOptions, components: ServerComponents, health: HealthChecks, loopback: () => ApiTransport) {
     this.requestHeaders = options.requestHeaders;
     this.#options = options;
-    this.#parts = parts;
+    this.#components = components;
     this.#health = health;
     this.#loopback = loopback;
   }
@@ -66,31 +66,31 @@ export class Serving {
 
   app(): Promise<App> {
     this.#app ??= import("./sockets.ts").then(
-      async ({ AggregationProxy, App, Connect, Fairness, FrontProxy, InFlight, KubeletClient, NodeRevocation }) =>
+      async ({ AggregationProxy, App, ConnectHandler, FlowController, FrontProxy, InFlight, KubeletClient, NodeRevocation }) =>
         new App({
-          api: this.#parts.api,
+          api: this.#components.api,
           audit: await this.#openAudit(),
-          configured: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
-          authenticator: this.#parts.authenticator,
+          metricsSources: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
+          authenticator: this.#components.authenticator,
           revocation: new NodeRevocation(
-            this.#parts.registry.resources.mustFind("", "v1", "configmaps").watchCache,
+            this.#components.registry.resources.mustFind("", "v1", "configmaps").watchCache,
             this.#options.tls.clientCa,
           ),
           frontProxy:
-            this.requestHeaders && new FrontProxy(this.requestHeaders, this.#parts.registry.now, () => this.requestHeaders!.clientCa),
-          anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
-          ...this.#concurrencyLimits(InFlight, Fairness),
+            this.requestHeaders && new FrontProxy(this.requestHeaders, this.#components.registry.now, () => this.requestHeaders!.clientCa),
+          allowsAnonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
+          ...this.#concurrencyLimits(InFlight, FlowController),
           health: this.#health,
-          componentInfo: describe("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
-          documents: this.#parts.documents,
-          metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
+          componentInfo: componentInfo("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
+          documents: this.#components.documents,
+          metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#components.storageSizes },
           stalls: this.#stalls,
           faults: this.#options.testing?.faults,
-          aggregation: new AggregationProxy(this.#parts.api, this.#parts.clientTls.proxy, this.#parts.peers),
-          connect: new Connect(
-            this.#parts.api,
-            new KubeletClient({ tls: this.#parts.clientTls.kubelet, tunnels: this.#parts.registry.resources.tunnels }),
-            this.#options.mayReach,
+          aggregation: new AggregationProxy(this.#components.api, this.#components.clientTls.proxy, this.#components.peers),
+          connect: new ConnectHandler(
+            this.#components.api,
+            new KubeletClient({ tls: this.#components.clientTls.kubelet, tunnels: this.#components.registry.resources.tunnels }),
+            this.#options.isProxyableIp,
           ),
         }),
     );
@@ -98,10 +98,10 @@ export class Serving {
   }
 
   /** With API Priority and Fairness, the two in-flight limits only set the total number of seats. */
-  #concurrencyLimits(makeInFlight: typeof InFlight, makeFairness: typeof Fairness): Pick<AppOptions, "inflight" | "fairness"> {
+  #concurrencyLimits(makeInFlight: typeof InFlight, makeFairness: typeof FlowController): Pick<AppOptions, "inflight" | "fairness"> {
     const { maxRequestsInFlight: reads, maxMutatingRequestsInFlight: writes, fairness, requestTimeout } = this.#options;
     if (!fairness) return { inflight: new makeInFlight(reads, writes), fairness: undefined };
-    const source = fairnessSource(this.#parts.registry.resources, this.#parts.registry.now);
+    const source = fairnessSource(this.#components.registry.resources, this.#components.registry.now);
     return {
       inflight: new makeInFlight(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY),
       fairness: new makeFairness(source, { seats: reads + writes, maxQueueWait: requestTimeout / 4 }),
@@ -136,20 +136,20 @@ export class Serving {
       timeoutResponse: (request) => app.timeoutResponse(request),
       handshakeFailed: () => app.metrics.handshakeFailed(),
       upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
-      calls: (port) =>
-        loadCalls().createCalls({
+      createGrpcHandler: (shutdownHooks) =>
+        loadGrpcServices().createGrpcHandler({
           rest: app,
-          api: this.#parts.api,
-          documents: this.#parts.documents,
+          api: this.#components.api,
+          documents: this.#components.documents,
           timeout: this.#options.requestTimeout,
-          port,
+          shutdownHooks,
           explainers: this.#options.explainers,
           store: this.#options.store,
           recorder,
           testing: this.#options.testing,
           history: this.history,
           execThroughProxy: this.#options.grpcExecThroughProxy,
-          kubeletTls: this.#parts.clientTls.kubelet,
+          kubeletTls: this.#components.clientTls.kubelet,
         }),
     });
     const bound = await listener.listen();
@@ -162,9 +162,9 @@ export class Serving {
   }
 
   /** Samples are only served over the network, so the recorder is created with a listener. */
-  #recorderOf(app: App): Recorder {
-    const sizeOf = (plural: string) => () => this.#parts.registry.resources.mustFind("", "v1", plural).watchCache.size;
-    this.#recorder ??= new Recorder({
+  #recorderOf(app: App): StatsRecorder {
+    const sizeOf = (plural: string) => () => this.#components.registry.resources.mustFind("", "v1", plural).watchCache.size;
+    this.#recorder ??= new StatsRecorder({
       store: this.#options.store,
       api: this.#loopback(),
       nodes: sizeOf("nodes"),
@@ -175,7 +175,7 @@ export class Serving {
   }
 
   /** Starts the statistics recorder and the stall monitor, which only a listening server needs. */
-  startMeasuring(): void {
+  startMonitoring(): void {
     this.#recorder?.start();
     if (this.isListening) this.#stalls.start();
   }
@@ -185,7 +185,7 @@ export class Serving {
     // Requests that wait out an injected delay would hold up the shutdown.
     this.#options.testing?.faults.clear();
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(timeout)));
-    this.#parts.registry.resources.tunnels.close();
+    this.#components.registry.resources.tunnels.close();
     await this.#audit?.close();
     this.#recorder?.stop();
     this.#stalls.stop();
@@ -193,5 +193,5 @@ export class Serving {
 }
 
 /** Loads the gRPC services, on the first call. */
-const loadCalls = () =>
+const loadGrpcServices = () =>
   (lacksRequire ? createRequire(import.meta.url)("./grpc/mod.ts") : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");

@@ -2,13 +2,13 @@
 export { AggregationProxy } from "./aggregation/proxy.ts";
 export { App } from "./app.ts";
 export { NodeRevocation } from "./auth/node-revocation.ts";
-export { Fairness } from "./fairness/fairness.ts";
+export { FlowController } from "./fairness/fairness.ts";
 export { withConsole } from "./http/console.ts";
 export { FrontProxy } from "./http/front-proxy.ts";
 export { Incoming } from "./http/incoming.ts";
 export { InFlight } from "./http/inflight.ts";
 export { Listener } from "./http/listener.ts";
-export { contentOf } from "./http/reply.ts";
+export { parseReplyBody } from "./http/reply.ts";
 export { KubeletClient } from "./kubelet/client.ts";
-export { Connect } from "./kubelet/connect.ts";
+export { ConnectHandler } from "./kubelet/connect.ts";
 export { localFetch } from "./local-fetch.ts";

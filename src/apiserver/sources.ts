@@ -12,13 +12,13 @@ import type { RbacSource } from "./auth/rbac.ts";
 import type { ServiceAccountTokenOptions } from "./auth/service-account-tokens.ts";
 import type { FairnessSource } from "./fairness/fairness.ts";
 import type { AdmissionMetrics } from "./model/admission-metrics.ts";
-import { type Allowed, loopback } from "./model/request.ts";
+import { type AuthorizationCheck, loopbackUser } from "./model/request.ts";
 import { get } from "./registry/read.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { create } from "./registry/write.ts";
-import { Chains } from "./storage/chain.ts";
+import { PipelinedUpdates } from "./storage/chain.ts";
 import { objectKey } from "./storage/keys.ts";
-import { spanOf } from "./storage/watch-cache.ts";
+import { namespaceKeySpan } from "./storage/watch-cache.ts";
 import { callWebhook } from "./webhooks/client.ts";
 
 const RBAC_GROUP = "rbac.authorization.k8s.io";
@@ -40,7 +40,7 @@ export function rbacSource(resources: Resources): RbacSource {
   };
 }
 
-export function storedRole(resources: Resources): EscalationOptions["role"] {
+export function roleGetter(resources: Resources): EscalationOptions["getRole"] {
   return async (resource, namespace, name) =>
     (await get(resources.mustFind(RBAC_GROUP, "v1", resource), namespace, name)).object as rbac.ClusterRole;
 }
@@ -85,12 +85,12 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
 /** @param registry returns the registry, which is used to create namespaces. It is a function because the registry is built later. */
 export function admissionSource(
   resources: Resources,
-  authorizer: { readonly allowed: Allowed },
+  authorizer: { readonly allowed: AuthorizationCheck },
   gates: FeatureGates,
   metrics: AdmissionMetrics,
   registry: () => Registry,
 ): AdmissionSource {
-  const chains = new Chains();
+  const pipelinedUpdates = new PipelinedUpdates();
   return {
     gates,
     metrics,
@@ -103,7 +103,7 @@ export function admissionSource(
     list(group, resource, namespace) {
       const { watchCache } = resources.mustFind(group, "v1", resource);
       // Fail closed: admission must not skip a webhook configuration or a quota that cannot be decrypted.
-      watchCache.checkDecrypted(spanOf(namespace));
+      watchCache.checkDecrypted(namespaceKeySpan(namespace));
       return (namespace === undefined ? watchCache.all() : watchCache.inNamespace(namespace)).map((e) => e.object);
     },
     async updateInTxn(primary, group, resource, objects, change) {
@@ -119,16 +119,16 @@ export function admissionSource(
       }
       // Compute all changes before adding any, so that a denial has no side effects.
       const changed = keys.map((key) => {
-        const latest = chains.latest(watchCache, key);
+        const latest = pipelinedUpdates.latest(watchCache, key);
         return latest && change(latest);
       });
-      return changed.flatMap((next, i) => (next ? [chains.add(storage, watchCache, keys[i]!, next)] : []));
+      return changed.flatMap((next, i) => (next ? [pipelinedUpdates.add(storage, watchCache, keys[i]!, next)] : []));
     },
     resourceForKind: (version, kind) => [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
     equivalentResources: (resource) => [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache),
     async ensureNamespace(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
-      await create(registry(), resources.mustFind("", "v1", "namespaces"), { user: loopback }, undefined, object).catch((error) => {
+      await create(registry(), resources.mustFind("", "v1", "namespaces"), { user: loopbackUser }, undefined, object).catch((error) => {
         if (!isAlreadyExists(error)) throw error;
       });
     },

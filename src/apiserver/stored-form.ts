@@ -5,9 +5,9 @@ import { encodeProtobuf } from "../api/codec/protobuf-encode.ts";
 import type * as apps from "../api/gen/apps/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
-import type { ProtobufForm } from "./storage/codec.ts";
+import type { ProtobufSerializer } from "./storage/codec.ts";
 
-export const protobufForm: ProtobufForm = {
+export const protobufSerializer: ProtobufSerializer = {
   decode: decodeStored,
   encode(object) {
     const { apiVersion = "", kind = "" } = object;

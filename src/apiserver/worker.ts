@@ -1,6 +1,6 @@
 // The entry of the worker thread for large requests (offload/thread.ts).
 
-import { parseExact } from "../api/codec/exact.ts";
+import { parseJsonInt64 } from "../api/codec/exact.ts";
 import { defaultGates, gatesOf } from "../api/features/gates.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
@@ -8,8 +8,8 @@ import { nameOfKind } from "../api/object.ts";
 import { badRequest, entityTooLarge, StatusError } from "../api/status.ts";
 import { collectGarbage } from "../platform/runtime/memory.ts";
 import { type CodecMessage, codecTasks } from "./offload/codec.ts";
-import type { Outcome } from "./offload/thread.ts";
-import type { Checker } from "./registry/checks.ts";
+import type { TaskOutcome } from "./offload/thread.ts";
+import type { ValidationScope } from "./registry/checks.ts";
 import type { Strategy } from "./registry/registry.ts";
 import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
 
@@ -18,12 +18,12 @@ const MAX_WARNINGS = 1000;
 /** A task that takes this many milliseconds leaves tens of MiB of garbage, so the garbage collector runs after it. */
 const LONG_TASK = 50;
 
-type Rules = Pick<Checker, "info" | "strategy">;
+type KindAndStrategy = Pick<ValidationScope, "info" | "strategy">;
 
 /** Caches the last CRD's kinds, so that the steps of one write compile its CEL rules only once. */
-let cachedCrd: { definition: string; kinds: readonly Rules[] } | undefined;
+let cachedCrd: { definition: string; kinds: readonly KindAndStrategy[] } | undefined;
 
-async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
+async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndStrategy> {
   if (definition === undefined) {
     const strategies: Readonly<Record<string, Strategy | undefined>> = (await import("./gen/strategies.ts")).strategies;
     return { info: kindOf(kind)!, strategy: strategies[nameOfKind(kind)] ?? {} };
@@ -42,11 +42,11 @@ async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
 }
 
 async function runTask(message: TaskMessage): Promise<TaskResult> {
-  const [{ tasks }, rules] = await Promise.all([import("./registry/tasks.ts"), rulesOf(message)]);
+  const [{ tasks }, rules] = await Promise.all([import("./registry/tasks.ts"), resolveKind(message)]);
   const warnings: string[] = [];
   const warn = (text: string) => void (warnings.length < MAX_WARNINGS && warnings.push(text));
-  const scope: Checker = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
-  const input = message.definition === undefined ? JSON.parse(message.input) : parseExact(message.input);
+  const scope: ValidationScope = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
+  const input = message.definition === undefined ? JSON.parse(message.input) : parseJsonInt64(message.input);
   try {
     return { warnings, value: checkResultSize(await tasks[message.task](scope, input)) };
   } catch (error) {
@@ -68,7 +68,7 @@ async function run(message: TaskMessage | CodecMessage): Promise<unknown> {
   return message.codec === "parse" ? checkResultSize(await codecTasks.parse(...message.args)) : codecTasks.toYaml(...message.args);
 }
 
-function failed(error: unknown): Outcome {
+function errorOutcome(error: unknown): TaskOutcome {
   if (error instanceof StatusError) return { status: error.status };
   if (error instanceof RangeError && /call stack/.test(error.message))
     return { status: badRequest("exceeded max depth: the object is nested too deeply for this operation").status };
@@ -78,9 +78,9 @@ function failed(error: unknown): Outcome {
 self.onmessage = async ({ data }: MessageEvent<TaskMessage | CodecMessage>) => {
   const started = performance.now();
   try {
-    self.postMessage({ value: await run(data) } satisfies Outcome);
+    self.postMessage({ value: await run(data) } satisfies TaskOutcome);
   } catch (error) {
-    self.postMessage(failed(error));
+    self.postMessage(errorOutcome(error));
   }
   if (performance.now() - started > LONG_TASK) setTimeout(collectGarbage);
 };

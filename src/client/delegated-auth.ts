@@ -65,7 +65,7 @@ export class DelegatedAuth {
   }
 
   /** Authenticates and authorizes a GET of a non-resource path. Returns a 401 or 403 response, or undefined if the request is allowed. */
-  async refusal(path: string, authorization: string | undefined, peer: Partial<Peer> = {}): Promise<Response | undefined> {
+  async denialResponse(path: string, authorization: string | undefined, peer: Partial<Peer> = {}): Promise<Response | undefined> {
     const hasCredentials = authorization !== undefined || peer.certificateError !== undefined;
     const user = (await this.authenticate(peer.certificate, authorization)) ?? (hasCredentials ? undefined : anonymous);
     if (!user) return new Response("Unauthorized\n", { status: 401 });

@@ -57,7 +57,7 @@ export class Endpoints {
   }
 
   /** Opens a separate channel to a member. The caller closes it. */
-  to(endpoint: string): Channel {
+  openChannel(endpoint: string): Channel {
     return this.#connect(endpoint);
   }
 
@@ -66,7 +66,7 @@ export class Endpoints {
   }
 
   /** Moves to the next endpoint, unless another call already has. */
-  next(failed: Channel): void {
+  failOver(failed: Channel): void {
     if (this.channel === failed) this.#current = (this.#current + 1) % this.#channels.length;
   }
 
@@ -96,7 +96,7 @@ export class Endpoints {
         }
         const timedOut = error instanceof RpcError && error.code === Code.DeadlineExceeded;
         if (!timedOut && !isUnreachable(error)) throw error;
-        this.next(channel);
+        this.failOver(channel);
         if (!idempotent && (timedOut || !neverSent(error as RpcError))) throw error;
         const pause = attempt % this.#channels.length === 0 ? backoff.next() : 0;
         if (performance.now() + pause >= end) throw error;
@@ -111,7 +111,7 @@ export class Endpoints {
 }
 
 /** A queue of requests for a stream. */
-export class Requests<T> implements AsyncIterable<T> {
+export class RequestQueue<T> implements AsyncIterable<T> {
   readonly #items: T[] = [];
   #wake: (() => void) | undefined;
   #ended = false;

@@ -10,7 +10,7 @@ import type { Endpoints } from "./etcd-grpc-endpoints.ts";
 const REQUEST_TIMEOUT = 5000;
 
 /** Whether an etcd version sends pending events before a progress notification. */
-export function progressInOrder(version: string): boolean {
+export function sendsProgressInOrder(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number);
   if (major !== 3) return major > 3;
   if (minor === 4) return patch >= 25;
@@ -20,7 +20,7 @@ export function progressInOrder(version: string): boolean {
 /** Checks the member's version. Returns false if that fails. */
 export async function supportsProgressRequests(channel: Channel): Promise<boolean> {
   try {
-    return progressInOrder((await createClient(Maintenance, channel).status({}, { timeout: REQUEST_TIMEOUT })).version);
+    return sendsProgressInOrder((await createClient(Maintenance, channel).status({}, { timeout: REQUEST_TIMEOUT })).version);
   } catch (error) {
     logger("etcd-client").info("Failed to get the version of an etcd member", { err: error as Error }, 2);
     return false;
@@ -43,12 +43,12 @@ export interface TrackedWatch {
   readonly key: Uint8Array;
   readonly options: { end?: Uint8Array };
   /** The first revision not yet delivered; 0 until the watch is created. */
-  readonly next: number;
+  readonly nextRevision: number;
   revision(): Promise<number>;
-  /** Watches every key of the store from `next` on. */
+  /** Watches every key of the store from `nextRevision` on. */
   watchAll(handler: WatchHandler): Watch;
-  progressed(revision: number): void;
-  lost(reason: { error: Error; compacted?: number }): void;
+  onProgress(revision: number): void;
+  onCompacted(reason: { error: Error; compacted?: number }): void;
 }
 
 const inRange = ({ key, options }: TrackedWatch, candidate: Uint8Array) =>
@@ -76,7 +76,7 @@ export class ProgressEmulator {
       return;
     }
     this.#running = true;
-    void this.#find()
+    void this.#emulateProgress()
       .catch((error: unknown) => logger("etcd-client").info("Watch progress request failed", { err: error as Error }, 1))
       .finally(() => {
         this.#running = false;
@@ -87,20 +87,20 @@ export class ProgressEmulator {
   }
 
   /** Call after the watch has delivered events. */
-  delivered(): void {
+  onEventsDelivered(): void {
     const pending = this.#pending;
-    if (!pending || this.#watch.next <= pending.lastEvent) return;
+    if (!pending || this.#watch.nextRevision <= pending.lastEvent) return;
     this.#pending = undefined;
-    this.#watch.progressed(Math.max(pending.revision, this.#watch.next - 1));
+    this.#watch.onProgress(Math.max(pending.revision, this.#watch.nextRevision - 1));
     pending.done();
   }
 
-  async #find(): Promise<void> {
+  async #emulateProgress(): Promise<void> {
     const revision = await this.#watch.revision();
-    const lastEvent = this.#watch.next > revision ? 0 : await this.#lastEventRevision(revision);
+    const lastEvent = this.#watch.nextRevision > revision ? 0 : await this.#lastEventRevision(revision);
     await new Promise<void>((done) => {
       this.#pending = { lastEvent, revision, done };
-      this.delivered();
+      this.onEventsDelivered();
     });
   }
 
@@ -119,7 +119,7 @@ export class ProgressEmulator {
       closed: (reason) => {
         const error = reason.error ?? new Error("the watch of all keys ended");
         // The events in between were compacted, so the caller must list again.
-        if (reason.compacted !== undefined) this.#watch.lost({ error, compacted: reason.compacted });
+        if (reason.compacted !== undefined) this.#watch.onCompacted({ error, compacted: reason.compacted });
         reject(error);
       },
     });

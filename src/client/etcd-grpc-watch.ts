@@ -2,19 +2,20 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { logger } from "../platform/log.ts";
 import { Backoff } from "../platform/time/backoff.ts";
-import { streamWith } from "../rpc/client.ts";
+import { streamWithDecoder } from "../rpc/client.ts";
 import { type WatchRequestSchema, type WatchResponse, WatchResponseSchema, Watch as WatchService } from "../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../rpc/model/protobuf.ts";
 import { StoreError, type Watch, type WatchEvent, type WatchHandler, type WatchOptions } from "./etcd.ts";
 import { storeError } from "./etcd-errors.ts";
-import { type Endpoints, isUnreachable, Requests, requireLeader } from "./etcd-grpc-endpoints.ts";
+import { type Endpoints, isUnreachable, RequestQueue, requireLeader } from "./etcd-grpc-endpoints.ts";
 import { watchEvent } from "./etcd-grpc-messages.ts";
 import { currentRevision, ProgressEmulator, supportsProgressRequests, type TrackedWatch } from "./etcd-grpc-progress.ts";
 import { decodeEvents, type WatchEvents } from "./etcd-grpc-wire.ts";
 
 type Request = MessageInitShape<typeof WatchRequestSchema>;
 
-const read = (bytes: Uint8Array): WatchEvents | WatchResponse => decodeEvents(bytes) ?? fromBinary(WatchResponseSchema, bytes);
+const decodeWatchResponse = (bytes: Uint8Array): WatchEvents | WatchResponse =>
+  decodeEvents(bytes) ?? fromBinary(WatchResponseSchema, bytes);
 
 const isEvents = (response: WatchEvents | WatchResponse): response is WatchEvents => typeof response.watchId === "number";
 
@@ -32,7 +33,7 @@ class RemoteWatch implements Watch, TrackedWatch {
   /** The watch ID on the current stream. */
   id: bigint;
   /** The first revision not yet delivered; 0 until etcd has reported its current revision. */
-  next: number;
+  nextRevision: number;
   created = false;
   /** The events of a fragmented response so far. */
   fragments: WatchEvent[] = [];
@@ -46,7 +47,7 @@ class RemoteWatch implements Watch, TrackedWatch {
     this.key = key;
     this.options = options;
     this.handler = handler;
-    this.next = options.startRevision ?? 0;
+    this.nextRevision = options.startRevision ?? 0;
   }
 
   requestProgress(): void {
@@ -59,19 +60,19 @@ class RemoteWatch implements Watch, TrackedWatch {
   }
 
   watchAll(handler: WatchHandler): Watch {
-    return this.#mux.watch(allKeys, { end: allKeys, startRevision: this.next }, handler);
+    return this.#mux.watch(allKeys, { end: allKeys, startRevision: this.nextRevision }, handler);
   }
 
   revision(): Promise<number> {
     return this.#mux.revision();
   }
 
-  progressed(revision: number): void {
-    this.#mux.progressed(this, revision);
+  onProgress(revision: number): void {
+    this.#mux.reportProgress(this, revision);
   }
 
-  lost(reason: { error: Error; compacted?: number }): void {
-    this.#mux.lost(this, reason);
+  onCompacted(reason: { error: Error; compacted?: number }): void {
+    this.#mux.endCompactedWatch(this, reason);
   }
 
   cancel(): void {
@@ -83,10 +84,10 @@ export class WatchMux {
   readonly #endpoints: Endpoints;
   readonly #watches = new Map<bigint, RemoteWatch>();
   #nextId = 1n;
-  #requests: Requests<Request> | undefined;
+  #requests: RequestQueue<Request> | undefined;
   /** Whether the stream's member supports progress requests. */
-  #inOrder: Promise<boolean> | undefined;
-  /** The resolved value of #inOrder. */
+  #progressSupport: Promise<boolean> | undefined;
+  /** The resolved value of #progressSupport. */
   hasImmediateProgress = true;
   #running = false;
   #closed = false;
@@ -119,22 +120,22 @@ export class WatchMux {
   requestProgress(watch: RemoteWatch): void {
     const requests = this.#requests;
     if (!requests) return;
-    void this.#supportsProgress(requests).then((inOrder) => {
+    void this.#supportsProgress(requests).then((isSupported) => {
       if (this.#requests !== requests || !watch.wantsProgress) return;
-      if (inOrder) requests.push({ requestUnion: { case: "progressRequest", value: {} } });
-      else if (watch.next > 0) {
+      if (isSupported) requests.push({ requestUnion: { case: "progressRequest", value: {} } });
+      else if (watch.nextRevision > 0) {
         watch.emulator ??= new ProgressEmulator(watch);
         watch.emulator.request();
       }
     });
   }
 
-  #supportsProgress(requests: Requests<Request>): Promise<boolean> {
-    this.#inOrder ??= supportsProgressRequests(this.#endpoints.channel).then((inOrder) => {
-      if (this.#requests === requests) this.hasImmediateProgress = inOrder;
-      return inOrder;
+  #supportsProgress(requests: RequestQueue<Request>): Promise<boolean> {
+    this.#progressSupport ??= supportsProgressRequests(this.#endpoints.channel).then((isSupported) => {
+      if (this.#requests === requests) this.hasImmediateProgress = isSupported;
+      return isSupported;
     });
-    return this.#inOrder;
+    return this.#progressSupport;
   }
 
   /** Returns the store's current revision. Throws StoreError. */
@@ -143,12 +144,12 @@ export class WatchMux {
   }
 
   /** Reports that all events up to the revision have been delivered. */
-  progressed(watch: RemoteWatch, revision: number): void {
+  reportProgress(watch: RemoteWatch, revision: number): void {
     if (this.#watches.get(watch.id) === watch) this.#progress(watch, revision);
   }
 
   /** Ends a watch whose missing events were compacted. */
-  lost(watch: RemoteWatch, reason: { error: Error; compacted?: number }): void {
+  endCompactedWatch(watch: RemoteWatch, reason: { error: Error; compacted?: number }): void {
     if (this.#watches.get(watch.id) !== watch) return;
     this.#requests?.push({ requestUnion: { case: "cancelRequest", value: { watchId: watch.id } } });
     this.#end(watch, reason);
@@ -173,13 +174,13 @@ export class WatchMux {
     const backoff = new Backoff({ initial: 50, max: 5000, factor: 2, jitter: 0.5 });
     while (this.#watches.size > 0 && !this.#closed) {
       const { channel } = this.#endpoints;
-      const requests = new Requests<Request>();
+      const requests = new RequestQueue<Request>();
       this.#requests = requests;
-      this.#inOrder = undefined;
+      this.#progressSupport = undefined;
       for (const watch of this.#watches.values()) this.#create(watch);
       try {
         const options = { signal: this.#stop.signal, headers: requireLeader };
-        for await (const response of streamWith(channel, WatchService.method.watch, requests, options, read)) {
+        for await (const response of streamWithDecoder(channel, WatchService.method.watch, requests, options, decodeWatchResponse)) {
           backoff.reset();
           if (isEvents(response)) this.#events(response);
           else this.#handle(response);
@@ -188,7 +189,7 @@ export class WatchMux {
         if (this.#requests === requests) {
           logger("etcd-client").info("etcd watch stream failed; reconnecting", { err: error as Error, watches: this.#watches.size }, 1);
           if (!isUnreachable(error)) this.#failAll(error);
-          this.#endpoints.next(channel);
+          this.#endpoints.failOver(channel);
         }
       }
       requests.end();
@@ -215,7 +216,7 @@ export class WatchMux {
         value: {
           key: watch.key,
           rangeEnd: end,
-          startRevision: BigInt(watch.next),
+          startRevision: BigInt(watch.nextRevision),
           prevKv,
           progressNotify,
           watchId: watch.id,
@@ -275,14 +276,14 @@ export class WatchMux {
     if (more) return;
     // Do not use the header's revision, which may be ahead of the events sent.
     const last = events.at(-1)!.kv.modRevision;
-    watch.next = last + 1;
+    watch.nextRevision = last + 1;
     this.#call(watch, () => watch.handler.events(events, last));
-    watch.emulator?.delivered();
+    watch.emulator?.onEventsDelivered();
   }
 
   #created(watch: RemoteWatch, revision: number): void {
-    if (watch.next === 0) {
-      watch.next = revision + 1;
+    if (watch.nextRevision === 0) {
+      watch.nextRevision = revision + 1;
       if (watch.wantsProgress) this.requestProgress(watch);
     }
     if (watch.created) return;
@@ -292,7 +293,7 @@ export class WatchMux {
 
   #progress(watch: RemoteWatch, revision: number): void {
     watch.wantsProgress = false;
-    watch.next = Math.max(watch.next, revision + 1);
+    watch.nextRevision = Math.max(watch.nextRevision, revision + 1);
     this.#call(watch, () => watch.handler.progress?.(revision));
   }
 

@@ -11,41 +11,41 @@ const tag = (field: number, type: number) => (field << 3) | type;
 /** Writes from the end to the beginning, so that lengths are known when they are written. */
 class ReverseWriter {
   readonly bytes: Uint8Array;
-  at: number;
+  offset: number;
 
   constructor(size: number) {
     this.bytes = Buffer.allocUnsafe(size);
-    this.at = size;
+    this.offset = size;
   }
 
   varint(value: number): void {
     let groups = 1;
     for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) groups++;
-    this.at -= groups;
+    this.offset -= groups;
     let rest = value;
-    for (let i = this.at; i < this.at + groups - 1; i++) {
+    for (let i = this.offset; i < this.offset + groups - 1; i++) {
       this.bytes[i] = (rest % 0x80) | 0x80;
       rest = Math.floor(rest / 0x80);
     }
-    this.bytes[this.at + groups - 1] = rest;
+    this.bytes[this.offset + groups - 1] = rest;
   }
 
   number(field: number, value: number): void {
     this.varint(value);
-    this.bytes[--this.at] = tag(field, VARINT);
+    this.bytes[--this.offset] = tag(field, VARINT);
   }
 
   data(field: number, value: Uint8Array): void {
-    this.at -= value.length;
-    this.bytes.set(value, this.at);
+    this.offset -= value.length;
+    this.bytes.set(value, this.offset);
     this.varint(value.length);
-    this.bytes[--this.at] = tag(field, BYTES);
+    this.bytes[--this.offset] = tag(field, BYTES);
   }
 
   /** Wraps the bytes written since `end` as a nested message. */
   message(field: number, end: number): void {
-    this.varint(end - this.at);
-    this.bytes[--this.at] = tag(field, BYTES);
+    this.varint(end - this.offset);
+    this.bytes[--this.offset] = tag(field, BYTES);
   }
 }
 
@@ -68,11 +68,11 @@ export function encodeTxn(compare: readonly Compare[], success: readonly Op[], f
     size += op.key.length + OVERHEAD + (op.type === "put" ? op.value.length : 0);
   }
   const out = new ReverseWriter(size);
-  for (let i = failure.length - 1; i >= 0; i--) operation(out, 3, failure[i]!);
-  for (let i = success.length - 1; i >= 0; i--) operation(out, 2, success[i]!);
+  for (let i = failure.length - 1; i >= 0; i--) writeOperation(out, 3, failure[i]!);
+  for (let i = success.length - 1; i >= 0; i--) writeOperation(out, 2, success[i]!);
   for (let i = compare.length - 1; i >= 0; i--) {
     const { key, op, target, value } = compare[i] as Extract<Compare, { value: number }>;
-    const end = out.at;
+    const end = out.offset;
     const kind = targets[target as keyof typeof targets];
     out.number(4 + kind, value);
     out.data(3, key);
@@ -80,11 +80,11 @@ export function encodeTxn(compare: readonly Compare[], success: readonly Op[], f
     if (op !== "=") out.number(1, compareResults[op]);
     out.message(1, end);
   }
-  return out.bytes.subarray(out.at);
+  return out.bytes.subarray(out.offset);
 }
 
-function operation(out: ReverseWriter, field: number, op: Op): void {
-  const end = out.at;
+function writeOperation(out: ReverseWriter, field: number, op: Op): void {
+  const end = out.offset;
   if (op.type === "range") {
     if (op.countOnly) out.number(9, 1);
   } else if (op.prevKv) out.number(op.type === "put" ? 4 : 3, 1);
@@ -97,7 +97,7 @@ function operation(out: ReverseWriter, field: number, op: Op): void {
 /** The revision in a response's header. */
 function readHeader(r: Reader): number {
   let revision = 0;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 3) revision = r.uint();
     else r.skip();
   }
@@ -108,7 +108,7 @@ const noBytes = new Uint8Array(0);
 
 function readKeyValue(r: Reader): KeyValue {
   const kv: KeyValue = { key: noBytes, value: noBytes, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) kv.key = r.bytes();
     else if (field === 2) kv.createRevision = r.uint();
     else if (field === 3) kv.modRevision = r.uint();
@@ -125,7 +125,7 @@ export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => tryFastDe
 
 function readTxn(r: Reader): TxnResult {
   const result: TxnResult = { revision: 0, succeeded: false, results: [] };
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) result.revision = readHeader(r.nested());
     else if (field === 2) result.succeeded = r.bool();
     else if (field === 3) result.results.push(readPutResult(r.nested()));
@@ -135,11 +135,11 @@ function readTxn(r: Reader): TxnResult {
 }
 
 function readPutResult(op: Reader): OpResult {
-  if (op.next() !== 2) leaveFastPath();
+  if (op.nextField() !== 2) leaveFastPath();
   const r = op.nested();
   if (!op.done) leaveFastPath();
   let prevKv: KeyValue | undefined;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) r.skip();
     else if (field === 2) prevKv = readKeyValue(r.nested());
     else leaveFastPath();
@@ -160,7 +160,7 @@ export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => tryF
 
 function readEvents(r: Reader): WatchEvents | undefined {
   const response = { watchId: 0, revision: 0, fragment: false, events: [] as WatchEvent[] };
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) response.revision = readHeader(r.nested());
     else if (field === 2) response.watchId = r.uint();
     else if (field === 7) response.fragment = r.bool();
@@ -176,7 +176,7 @@ function readEvent(r: Reader): WatchEvent {
   let type: WatchEvent["type"] = "put";
   let kv: KeyValue | undefined;
   let prevKv: KeyValue | undefined;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) type = eventTypes[r.uint()] ?? leaveFastPath();
     else if (field === 2) kv = readKeyValue(r.nested());
     else if (field === 3) prevKv = readKeyValue(r.nested());

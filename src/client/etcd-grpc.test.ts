@@ -12,7 +12,7 @@ import { lacks } from "../testing/needs.ts";
 import { Collector } from "../testing/store-contract.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 import { EtcdClient, type EtcdClientOptions } from "./etcd-grpc.ts";
-import { progressInOrder } from "./etcd-grpc-progress.ts";
+import { sendsProgressInOrder } from "./etcd-grpc-progress.ts";
 
 const open: (() => unknown)[] = [];
 afterEach(async () => {
@@ -56,8 +56,8 @@ function client(endpoints: string[], options: Omit<EtcdClientOptions, "endpoints
 }
 
 test("versions that send progress ahead of events are recognized", () => {
-  for (const v of ["3.4.23", "3.4.24", "3.5.0", "3.5.7", "3.3.10"]) expect([v, progressInOrder(v)]).toEqual([v, false]);
-  for (const v of ["3.4.25", "3.5.8", "3.5.21", "3.6.0", "3.6.0-alpha.0", "4.0.0"]) expect([v, progressInOrder(v)]).toEqual([v, true]);
+  for (const v of ["3.4.23", "3.4.24", "3.5.0", "3.5.7", "3.3.10"]) expect([v, sendsProgressInOrder(v)]).toEqual([v, false]);
+  for (const v of ["3.4.25", "3.5.8", "3.5.21", "3.6.0", "3.6.0-alpha.0", "4.0.0"]) expect([v, sendsProgressInOrder(v)]).toEqual([v, true]);
 });
 
 test.skipIf(lacks("etcd"))(
@@ -93,7 +93,7 @@ test.skipIf(lacks("etcd"))("a watch whose missed events were compacted ends with
   const seen = new Collector();
   const w = c.watch(bytes("/own/"), { end: bytes("/own0") }, seen);
   await seen.until((s) => s.createdAt !== undefined);
-  if (progressInOrder((await c.status()).version)) return;
+  if (sendsProgressInOrder((await c.status()).version)) return;
   await put(c, "/other/a");
   const last = await put(c, "/other/a");
   await c.compact(last, { physical: true });

@@ -1,6 +1,6 @@
 // A StoreClient over etcd's gRPC API, for kubun's etcd or upstream's from 3.4 on.
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { type Channel, callWith, createClient } from "../rpc/client.ts";
+import { type Channel, callWithDecoder, createClient } from "../rpc/client.ts";
 import {
   Cluster,
   KV,
@@ -26,7 +26,7 @@ import {
   type WatchOptions,
 } from "./etcd.ts";
 import { storeError } from "./etcd-errors.ts";
-import { Endpoints, Requests, requireLeader } from "./etcd-grpc-endpoints.ts";
+import { Endpoints, RequestQueue, requireLeader } from "./etcd-grpc-endpoints.ts";
 import type { StoreUser } from "./etcd-grpc-login.ts";
 import { compareMessage, opResult, rangeRequest, rangeResult, requestOp } from "./etcd-grpc-messages.ts";
 import { WatchMux } from "./etcd-grpc-watch.ts";
@@ -79,7 +79,7 @@ export class EtcdClient implements StoreClient {
           failure: failure.map(requestOp),
         }),
       );
-    return this.#call(isReadOnly, (channel, timeout) => callWith(channel, KV.method.txn, request, { timeout }, txnResult));
+    return this.#call(isReadOnly, (channel, timeout) => callWithDecoder(channel, KV.method.txn, request, { timeout }, txnResult));
   }
 
   watch(key: Uint8Array, options: WatchOptions, handler: WatchHandler): Watch {
@@ -125,7 +125,7 @@ export class EtcdClient implements StoreClient {
 
   async #statusAt(url: string | undefined): Promise<{ leader?: bigint; latency?: number; problem?: string }> {
     if (url === undefined) return { problem: "has not started" };
-    using channel = this.#endpoints.to(url);
+    using channel = this.#endpoints.openChannel(url);
     const { status } = createClient(Maintenance, channel);
     try {
       // The first call includes connecting, so only the second is timed.
@@ -181,7 +181,7 @@ interface PendingKeepAlive {
 /** Multiplexes lease keep-alives on one stream. */
 class KeepAlives {
   readonly #endpoints: Endpoints;
-  #requests: Requests<KeepAliveRequest> | undefined;
+  #requests: RequestQueue<KeepAliveRequest> | undefined;
   #waiting = new Map<bigint, PendingKeepAlive[]>();
 
   constructor(endpoints: Endpoints) {
@@ -204,8 +204,8 @@ class KeepAlives {
     this.#requests?.end();
   }
 
-  #open(): Requests<KeepAliveRequest> {
-    const requests = new Requests<KeepAliveRequest>();
+  #open(): RequestQueue<KeepAliveRequest> {
+    const requests = new RequestQueue<KeepAliveRequest>();
     const waiting = new Map<bigint, PendingKeepAlive[]>();
     this.#requests = requests;
     this.#waiting = waiting;
@@ -216,7 +216,7 @@ class KeepAlives {
     return requests;
   }
 
-  async #read(requests: Requests<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>): Promise<void> {
+  async #read(requests: RequestQueue<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>): Promise<void> {
     const { channel } = this.#endpoints;
     try {
       for await (const { ID, TTL } of createClient(Lease, channel).leaseKeepAlive(requests, { headers: requireLeader })) {
@@ -225,12 +225,12 @@ class KeepAlives {
         if (list?.length === 0) waiting.delete(ID);
       }
     } catch (error) {
-      this.#endpoints.next(channel);
+      this.#endpoints.failOver(channel);
       throw error;
     }
   }
 
-  #failStream(requests: Requests<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>, error: Error): void {
+  #failStream(requests: RequestQueue<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>, error: Error): void {
     requests.end();
     if (this.#requests === requests) this.#requests = undefined;
     for (const list of waiting.values()) for (const w of list) w.reject(error);

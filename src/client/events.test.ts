@@ -61,9 +61,9 @@ test("stopping does not wait for an unreachable server, and leaves no timer", as
   };
   const r = new EventRecorder(api, { component: "c", clock });
   r.event(pod, "Normal", "A", "a");
-  while (clock.next === undefined) await Bun.sleep(1);
+  while (clock.nextTimerDelay === undefined) await Bun.sleep(1);
   await r.stop();
-  expect(clock.next).toBeUndefined();
+  expect(clock.nextTimerDelay).toBeUndefined();
   expect(tried).toBe(2);
 });
 

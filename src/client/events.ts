@@ -61,11 +61,11 @@ const STOP_GRACE = 500;
 const MAX_QUEUED = 1000;
 
 /** How many events are written concurrently. */
-const LANES = 16;
+const WRITE_QUEUE_COUNT = 16;
 
-interface Lane {
+interface WriteQueue {
   readonly queue: (() => Promise<void>)[];
-  busy: Promise<void> | undefined;
+  draining: Promise<void> | undefined;
 }
 
 /** Writes the events of one object in order, so that the patch that increments an Event's count is never sent before the Event exists. */
@@ -74,7 +74,7 @@ abstract class Writer {
   protected readonly options: RecorderOptions;
   protected readonly clock: Clock;
   readonly #log: Logger;
-  readonly #lanes = Array.from({ length: LANES }, (): Lane => ({ queue: [], busy: undefined }));
+  readonly #writeQueues = Array.from({ length: WRITE_QUEUE_COUNT }, (): WriteQueue => ({ queue: [], draining: undefined }));
   #waiting = 0;
   #dropped = 0;
   readonly #end = new AbortController();
@@ -93,13 +93,13 @@ abstract class Writer {
       return;
     }
     this.#waiting++;
-    const lane = this.#lanes[laneOf(uid ?? name ?? "")]!;
-    lane.queue.push(write);
-    lane.busy ??= this.#drain(lane);
+    const writeQueue = this.#writeQueues[writeQueueIndex(uid ?? name ?? "")]!;
+    writeQueue.queue.push(write);
+    writeQueue.draining ??= this.#drain(writeQueue);
   }
 
-  async #drain(lane: Lane): Promise<void> {
-    for (let next = lane.queue.shift(); next; next = lane.queue.shift()) {
+  async #drain(writeQueue: WriteQueue): Promise<void> {
+    for (let next = writeQueue.queue.shift(); next; next = writeQueue.queue.shift()) {
       this.#waiting--;
       for (let attempt = 1; ; attempt++) {
         try {
@@ -119,14 +119,14 @@ abstract class Writer {
         }
       }
     }
-    lane.busy = undefined;
+    writeQueue.draining = undefined;
     if (this.#waiting > 0 || this.#dropped === 0) return;
     this.#log.warn("Dropped events because the queue was full", { events: this.#dropped });
     this.#dropped = 0;
   }
 
   #allWritten(): Promise<unknown> {
-    return Promise.all(this.#lanes.map(({ busy }) => busy));
+    return Promise.all(this.#writeQueues.map(({ draining }) => draining));
   }
 
   /** Resolves when every event recorded so far has been written or dropped. */
@@ -136,18 +136,18 @@ abstract class Writer {
 
   async stop(): Promise<void> {
     this.#end.abort();
-    for (const { queue } of this.#lanes) queue.length = 0;
-    if (this.#lanes.every(({ busy }) => !busy)) return;
+    for (const { queue } of this.#writeQueues) queue.length = 0;
+    if (this.#writeQueues.every(({ draining }) => !draining)) return;
     const written = new AbortController();
     void this.#allWritten().finally(() => written.abort());
     await wait(realClock, STOP_GRACE, written.signal);
   }
 }
 
-function laneOf(id: string): number {
+function writeQueueIndex(id: string): number {
   let hash = 0;
   for (let i = 0; i < id.length; i++) hash = (Math.imul(hash, 31) + id.charCodeAt(i)) | 0;
-  return (hash >>> 0) % LANES;
+  return (hash >>> 0) % WRITE_QUEUE_COUNT;
 }
 
 /** Events for the same object and reason are combined once they have more than this many distinct messages. */
@@ -161,12 +161,12 @@ interface RecordedEvent {
   name: string;
   namespace: string;
   count: number;
-  first: string;
+  firstTimestamp: string;
 }
 
 /** Records core v1 events, with client-go's correlator: spam filter, aggregation, count. */
 export class EventRecorder extends Writer implements EventSink {
-  readonly #spam = new LruCache<TokenBucket>(CACHE_SIZE, () => this.clock.now());
+  readonly #spamFilter = new LruCache<TokenBucket>(CACHE_SIZE, () => this.clock.now());
   readonly #groups = new LruCache<Set<string>>(CACHE_SIZE, () => this.clock.now());
   readonly #written = new LruCache<RecordedEvent>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;
@@ -179,7 +179,7 @@ export class EventRecorder extends Writer implements EventSink {
     );
 
     // The spam filter's token bucket expires from the cache after two idle hours, because it has almost refilled by then.
-    const bucket = this.#spam.set(sourceKey, this.#spam.get(sourceKey) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
+    const bucket = this.#spamFilter.set(sourceKey, this.#spamFilter.get(sourceKey) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
 
     const group = [sourceKey, type, reason].join("\0");
     const messages = this.#groups.get(group) ?? new Set<string>();
@@ -223,7 +223,7 @@ export class EventRecorder extends Writer implements EventSink {
         reportingInstance: host ?? "",
       };
       await this.transport.create({ ...coreEvents, namespace }, event);
-      this.#written.set(key, { name, namespace, count: 1, first: time }, EVENT_LIFETIME);
+      this.#written.set(key, { name, namespace, count: 1, firstTimestamp: time }, EVENT_LIFETIME);
     });
   }
 }

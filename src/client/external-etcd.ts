@@ -35,18 +35,18 @@ export function isUnavailable(error: unknown): boolean {
 export const pingStore = (store: StoreClient) => store.range(Uint8Array.of(0), { limit: 1, keysOnly: true });
 
 /**
- * Waits until etcd responds. Returns false if `ended` resolves first.
+ * Waits until etcd responds. Returns false if `shutdown` resolves first.
  * @throws Error with etcd's last error after a minute
  */
-export async function waitForStore(store: StoreClient, ended: Promise<void>): Promise<boolean> {
+export async function waitForStore(store: StoreClient, shutdown: Promise<void>): Promise<boolean> {
   const stop = new AbortController();
-  void ended.then(() => stop.abort());
+  void shutdown.then(() => stop.abort());
   const read = () =>
     pingStore(store).catch((error: Error) => {
       logger("kube-apiserver").warn("Waiting for etcd connection", { err: error.message });
       throw new Error(`error waiting for etcd connection: ${error.message}`);
     });
-  await Promise.race([ended, retry(read, { interval: INTERVAL, timeout: TIMEOUT, signal: stop.signal })]);
+  await Promise.race([shutdown, retry(read, { interval: INTERVAL, timeout: TIMEOUT, signal: stop.signal })]);
   return !stop.signal.aborted;
 }
 

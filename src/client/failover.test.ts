@@ -121,7 +121,7 @@ test("a server of a generation that is not accepted gets only health checks, and
   };
   using pool = new ServerPool({
     servers: ["a", "b"].map(urlOf),
-    accepts: (generation) => generation >= 5,
+    acceptsGeneration: (generation) => generation >= 5,
     clock: new SimulatedClock(),
     fetch,
   });

@@ -1,8 +1,8 @@
 // Client-side failover between the API servers of one cluster, in place of a load balancer.
 
-import { generationOf } from "../api/rules/generation.ts";
+import { clusterGenerationOf } from "../api/rules/generation.ts";
 import { logger } from "../platform/log.ts";
-import { fetchWith } from "../platform/runtime/direct-fetch.ts";
+import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 
 const log = logger("failover");
@@ -23,7 +23,7 @@ export interface ServerPoolOptions {
    * Whether the pool may use a server that reports this cluster generation, which changes when the cluster is restored or recovered.
    * Called for every response, including health checks. By default, every generation is accepted.
    */
-  accepts?: (generation: number, server: string) => boolean;
+  acceptsGeneration?: (generation: number, server: string) => boolean;
   clock?: Clock;
   fetch?: Fetch;
 }
@@ -33,8 +33,8 @@ interface Session {
   readonly server: string;
   readonly reads: AbortController;
   readonly writes: AbortController;
-  /** Set while `accepts` rejects the server's cluster generation. Only health checks are then sent to the server. */
-  isRefused?: boolean;
+  /** Set while `acceptsGeneration` rejects the server's cluster generation. Only health checks are then sent to the server. */
+  isGenerationRejected?: boolean;
 }
 
 const newSession = (server: string): Session => ({ server, reads: new AbortController(), writes: new AbortController() });
@@ -49,21 +49,21 @@ const newSession = (server: string): Session => ({ server, reads: new AbortContr
 export class ServerPool implements Disposable {
   readonly #clock: Clock;
   readonly #fetch: Fetch;
-  readonly #accepts: NonNullable<ServerPoolOptions["accepts"]>;
+  readonly #acceptsGeneration: NonNullable<ServerPoolOptions["acceptsGeneration"]>;
   readonly #listeners = new Set<() => void>();
   #servers: readonly string[];
   #session: Session;
   /** Health checks use the credentials and the connection of the latest request. */
-  #latest: RequestInit | undefined;
+  #latestRequest: RequestInit | undefined;
   #checking: Promise<void> | undefined;
   #timer: Timer | undefined;
   #closed = false;
 
-  constructor({ servers, accepts = () => true, clock = realClock, fetch = fetchWith }: ServerPoolOptions) {
+  constructor({ servers, acceptsGeneration = () => true, clock = realClock, fetch = portableFetch }: ServerPoolOptions) {
     if (servers[0] === undefined) throw new RangeError("a pool needs at least one server");
     this.#clock = clock;
     this.#fetch = fetch;
-    this.#accepts = accepts;
+    this.#acceptsGeneration = acceptsGeneration;
     this.#servers = [...new Set(servers)];
     this.#session = newSession(servers[0]);
   }
@@ -96,13 +96,13 @@ export class ServerPool implements Disposable {
   readonly fetch: Fetch = async (url, init) => {
     const path = url.slice(url.indexOf("/", "https://".length));
     const isRead = init.method === "GET";
-    this.#latest = init;
+    this.#latestRequest = init;
     this.#schedule();
     for (let attempt = 1; ; attempt++) {
       const session = this.#session;
       const failoverSignal = (isRead ? session.reads : session.writes).signal;
       try {
-        if (session.isRefused) await this.#probe(session.server);
+        if (session.isGenerationRejected) await this.#probe(session.server);
         return await this.#send(session.server, path, {
           ...init,
           signal: init.signal ? AbortSignal.any([init.signal, failoverSignal]) : failoverSignal,
@@ -123,8 +123,8 @@ export class ServerPool implements Disposable {
 
   async #send(server: string, path: string, init: RequestInit): Promise<Response> {
     const response = await this.#fetch(server + path, init);
-    const isAccepted = this.#accepts(generationOf(response), server);
-    if (server === this.current) this.#session.isRefused = !isAccepted;
+    const isAccepted = this.#acceptsGeneration(clusterGenerationOf(response), server);
+    if (server === this.current) this.#session.isGenerationRejected = !isAccepted;
     if (isAccepted) return response;
     await response.body?.cancel();
     throw new Error(`${server} serves another generation of the cluster, which has been restored or recovered`);
@@ -136,7 +136,7 @@ export class ServerPool implements Disposable {
 
   /** Schedules the next health check, unless the pool has only one server. */
   #schedule(): void {
-    if (this.#timer || this.#closed || !this.#latest || this.#others.length === 0) return;
+    if (this.#timer || this.#closed || !this.#latestRequest || this.#others.length === 0) return;
     this.#timer = this.#clock.after(CHECK_INTERVAL, async () => {
       await this.#check();
       this.#timer = undefined;
@@ -177,7 +177,7 @@ export class ServerPool implements Disposable {
     const timer = this.#clock.after(CHECK_TIMEOUT, () => timeout.abort(new Error(`no response within ${CHECK_TIMEOUT / 1000} s`)));
     try {
       // The latest request may have been a watch, which has no timeout.
-      const init = { ...this.#latest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
+      const init = { ...this.#latestRequest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
       const response = await this.#send(server, "/readyz", init);
       await response.arrayBuffer();
       // Only a 5xx counts as unhealthy. A 401 or 403 is a credentials problem, which a failover would not fix.

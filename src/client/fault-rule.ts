@@ -59,7 +59,7 @@ const MAX_NUMBER = 2 ** 31 - 1;
 const RESOURCE = /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(\/([a-z]+|\*))?$/;
 
 /** The verbs to which each fault type can apply. A type that is not listed can apply to every verb. */
-export const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = {
+export const verbsByFaultType: Partial<Record<FaultType, readonly FaultVerb[]>> = {
   lost: ["create", "update", "patch", "delete", "deletecollection"],
   drop: ["watch"],
   expire: ["watch", "list"],
@@ -71,7 +71,7 @@ export const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = {
 export function checkFaultRule(rule: FaultRule): void {
   const { type, verbs = [], resources = [], code, retryAfterSeconds, delayMs } = rule;
   if (!faultTypes.includes(type)) throw new RangeError(`type must be one of ${faultTypes.join(", ")}: got ${JSON.stringify(type)}`);
-  const allowed = verbsOf[type] ?? faultVerbs;
+  const allowed = verbsByFaultType[type] ?? faultVerbs;
   const verb = verbs.find((each) => !allowed.includes(each));
   if (verb !== undefined) throw new RangeError(`the verbs of ${type} must be among ${allowed.join(", ")}: got ${JSON.stringify(verb)}`);
   const resource = resources.find((each) => !RESOURCE.test(each));

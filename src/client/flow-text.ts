@@ -15,7 +15,7 @@ interface Verdict {
   egress?: Decision | undefined;
   ingress?: Decision | undefined;
 }
-interface Recorder {
+interface FlowLogStatus {
   node?: string;
   problem?: string;
   dropped?: bigint | string;
@@ -42,7 +42,7 @@ export const stagedText = (staged: Verdict | undefined): string =>
   staged ? `would ${staged.allowed ? "allow" : "deny"}: ${reasonText(staged)}` : "";
 
 /** Describes the gaps in the nodes' flow logs. */
-export const gapTexts = (nodes: readonly Recorder[]): string[] =>
+export const flowLogWarnings = (nodes: readonly FlowLogStatus[]): string[] =>
   nodes.flatMap(({ node, problem, dropped, evicted }) => [
     ...(problem ? [`No flows from node ${node}: ${problem}`] : []),
     ...(dropped ? [`Node ${node} missed ${dropped} connections, which came too fast.`] : []),

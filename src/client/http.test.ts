@@ -125,7 +125,7 @@ test("many watches and requests share one HTTP/2 connection", async () => {
   expect(s.connections()).toBe(1);
 });
 
-test("omitsManagers removes managedFields from lists and watches", async () => {
+test("stripManagedFields removes managedFields from lists and watches", async () => {
   const pod = { metadata: { name: "a", managedFields: [{ manager: "m" }] } };
   const { url } = await listen("http", (req, res) =>
     req.url!.includes("watch=true")
@@ -140,7 +140,7 @@ test("omitsManagers removes managedFields from lists and watches", async () => {
     return seen;
   };
   expect(await managersSeenBy(new HttpTransport({ server: url }))).toEqual([[{ manager: "m" }], [{ manager: "m" }]]);
-  expect(await managersSeenBy(new HttpTransport({ server: url }, { omitsManagers: true }))).toEqual([undefined, undefined]);
+  expect(await managersSeenBy(new HttpTransport({ server: url }, { stripManagedFields: true }))).toEqual([undefined, undefined]);
 });
 
 test("an error is the server's Status, or is built from a proxy's response", async () => {

@@ -7,13 +7,13 @@ import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { type Status, StatusError } from "../api/status.ts";
 import { userAgentOf } from "../api/version.ts";
 import { tlsTrustOptions } from "../platform/crypto/trust.ts";
-import { fetchWith } from "../platform/runtime/direct-fetch.ts";
+import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
 import { realClock, wait } from "../platform/time/clock.ts";
 import { pathOf, queryOf } from "./path.ts";
-import { RequestWindow } from "./request-window.ts";
-import { withType } from "./resources.ts";
+import { InFlightLimiter } from "./request-window.ts";
+import { withTypeMeta } from "./resources.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
 import { JsonLines } from "./watch-lines.ts";
 
@@ -28,7 +28,7 @@ export interface RestConfig {
   /** A file with the token, reread every minute because projected tokens are rotated. Takes precedence over `token`. */
   tokenFile?: string;
   /** Called when the previous token has expired (`until`, in milliseconds since the epoch) or was rejected. */
-  tokenOf?: () => Promise<{ value: string; until: number }>;
+  fetchToken?: () => Promise<{ value: string; until: number }>;
   username?: string;
   password?: string;
   insecureSkipTlsVerify?: boolean;
@@ -53,7 +53,7 @@ export interface HttpTransportOptions {
    * Drops metadata.managedFields from listed and watched objects, to save memory. Updating such an object keeps the
    * stored managedFields.
    */
-  omitsManagers?: boolean;
+  stripManagedFields?: boolean;
   /** A function to send requests with, in place of the transport's own connections. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -83,9 +83,9 @@ export class HttpTransport implements ApiTransport {
   #tls: Record<string, unknown> | undefined;
   readonly #headers: Record<string, string>;
   readonly #timeout: number;
-  readonly #omitsManagers: boolean;
+  readonly #stripManagedFields: boolean;
   readonly #fetch: NonNullable<HttpTransportOptions["fetch"]>;
-  readonly #window = new RequestWindow(FETCH_BUDGET);
+  readonly #inFlightLimiter = new InFlightLimiter(FETCH_BUDGET);
   #protocol: "http2" | undefined;
   #token: { value: string; until: number } | undefined;
   #tokenRequest: Promise<{ value: string; until: number }> | undefined;
@@ -95,8 +95,8 @@ export class HttpTransport implements ApiTransport {
     this.#config = config;
     this.#base = config.server.replace(/\/+$/, "");
     this.#timeout = options.timeout ?? 60_000;
-    this.#omitsManagers = options.omitsManagers ?? false;
-    this.#fetch = options.fetch ?? fetchWith;
+    this.#stripManagedFields = options.stripManagedFields ?? false;
+    this.#fetch = options.fetch ?? portableFetch;
     this.#headers = {
       accept: "application/json",
       "user-agent": options.userAgent ?? userAgentOf("kubun"),
@@ -147,16 +147,16 @@ export class HttpTransport implements ApiTransport {
         item.apiVersion ??= version;
       }
     }
-    if (this.#omitsManagers) for (const item of list.items) omitManagers(item);
+    if (this.#stripManagedFields) for (const item of list.items) stripManagedFields(item);
     return deepFreeze(list);
   }
 
   create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("POST", pathOf(target) + writeQuery(options), JSON.stringify(withType(target, object)), "application/json");
+    return this.#json<T>("POST", pathOf(target) + writeQuery(options), JSON.stringify(withTypeMeta(target, object)), "application/json");
   }
 
   update<T = KubeObject>(target: Target & { name: string }, object: object, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("PUT", pathOf(target) + writeQuery(options), JSON.stringify(withType(target, object)), "application/json");
+    return this.#json<T>("PUT", pathOf(target) + writeQuery(options), JSON.stringify(withTypeMeta(target, object)), "application/json");
   }
 
   patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
@@ -196,7 +196,7 @@ export class HttpTransport implements ApiTransport {
           if (stop.aborted) return;
           const { type, object } = event as { type: string; object: unknown };
           if (type === "ERROR") throw new StatusError(object as Status);
-          if (this.#omitsManagers) omitManagers(object);
+          if (this.#stripManagedFields) stripManagedFields(object);
           yield deepFreeze({ type, object }) as WatchEvent<T>;
         }
       }
@@ -251,14 +251,14 @@ export class HttpTransport implements ApiTransport {
       let response: Response;
       try {
         const send = (): Promise<Response> => this.#fetch(this.#base + path, options as RequestInit);
-        response = await (timeout ? this.#window.run(send) : send());
+        response = await (timeout ? this.#inFlightLimiter.run(send) : send());
       } catch (error) {
         const code = (error as { code?: string }).code;
         if (code === "HTTP2Unsupported" && this.#protocol) {
           this.#protocol = undefined;
           continue;
         }
-        if (method === "GET" && !signal.aborted && attempt === 0 && closedConnection.has(code ?? "")) continue;
+        if (method === "GET" && !signal.aborted && attempt === 0 && closedConnectionCodes.has(code ?? "")) continue;
         throw error;
       }
       if (response.ok) return response;
@@ -274,12 +274,12 @@ export class HttpTransport implements ApiTransport {
   }
 
   async #bearer(): Promise<string | undefined> {
-    const { tokenFile, tokenOf, token } = this.#config;
+    const { tokenFile, fetchToken, token } = this.#config;
     const now = Date.now();
-    if (tokenOf) {
+    if (fetchToken) {
       if (this.#token && now < this.#token.until) return this.#token.value;
       // Concurrent requests share one token request.
-      this.#tokenRequest ??= tokenOf().finally(() => {
+      this.#tokenRequest ??= fetchToken().finally(() => {
         this.#tokenRequest = undefined;
       });
       this.#token = await this.#tokenRequest;
@@ -305,14 +305,14 @@ function timeoutSignal(ms: number): AbortSignal {
   return signal;
 }
 
-function omitManagers(object: unknown): void {
+function stripManagedFields(object: unknown): void {
   const { metadata } = object as Partial<KubeObject>;
   // `delete` would be slower, and would deoptimize the object.
   if (metadata?.managedFields) (metadata as { managedFields?: unknown }).managedFields = undefined;
 }
 
 /** Bun's error codes for a pooled connection that the server has closed. */
-const closedConnection = new Set(["ECONNRESET", "ConnectionClosed", "HTTP2GoAway", "HTTP2RefusedStream"]);
+const closedConnectionCodes = new Set(["ECONNRESET", "ConnectionClosed", "HTTP2GoAway", "HTTP2RefusedStream"]);
 
 function writeQuery(options?: WriteOptions): string {
   if (!options) return "";

@@ -37,7 +37,7 @@ export interface InformerOptions extends Selection {
   /** Gets the initial objects from a streaming list (WatchList, KEP-3157) instead of a LIST request. */
   streamInitial?: boolean;
   /** Called with the error when a list or watch fails, and with undefined on recovery. */
-  onTrouble?(trouble: string | undefined): void;
+  onTrouble?(errorMessage: string | undefined): void;
   /** Do not report NotFound to `onTrouble`. */
   mayBeUnserved?: boolean;
   /** Called instead of logging a warning when RBAC denies access. The informer keeps retrying. */
@@ -63,7 +63,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   readonly #transport: ApiTransport;
   readonly #target: Target;
   readonly #options: InformerOptions;
-  readonly #keep: (object: T) => T;
+  readonly #transform: (object: T) => T;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #stop = new AbortController();
@@ -75,7 +75,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
 
   constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, options: InformerOptions & Transform<T> = {}) {
     this.#transport = transport;
-    this.#keep = options.keep ?? ((object) => object);
+    this.#transform = options.keep ?? ((object) => object);
     this.#target = {
       group: of.group,
       version: of.version,
@@ -134,31 +134,31 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     const backoff = new Backoff(reflectorBackoff);
     let listed = false;
     let isFailing = false;
-    const recovered = () => {
+    const reportRecovery = () => {
       if (isFailing) this.#options.onTrouble?.(undefined);
       isFailing = false;
     };
-    const settle = () => {
+    const onSuccess = () => {
       backoff.reset();
-      recovered();
+      reportRecovery();
     };
     while (!signal.aborted) {
       try {
         if (!listed && !this.#streamInitial) {
           await this.#list();
           listed = true;
-          settle();
+          onSuccess();
         }
         if (signal.aborted) return;
         const startedAt = this.#clock.now();
         const onInitialEventsEnd = () => {
           listed = true;
-          settle();
+          onSuccess();
         };
-        const events = await this.#watch(!listed, onInitialEventsEnd, recovered);
+        const events = await this.#watch(!listed, onInitialEventsEnd, reportRecovery);
         // Back off if the watch ended immediately without events, to avoid a busy loop.
         if (events === 0 && this.#clock.now() - startedAt < 1000) await waitToRetry(this.#clock, backoff.next(), signal);
-        else settle();
+        else onSuccess();
       } catch (error) {
         if (signal.aborted) return;
         // A 410 Gone shows that the server is responding again, for example after a restart, so reset the backoff.
@@ -172,7 +172,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         const delay = backoff.next();
         const operation = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
         const message = error instanceof Error ? error.message : String(error);
-        if (this.#options.mayBeUnserved && isNotFound(error)) recovered();
+        if (this.#options.mayBeUnserved && isNotFound(error)) reportRecovery();
         else if (!isGone(error)) {
           isFailing = true;
           this.#options.onTrouble?.(`${operation}: ${message}`);
@@ -196,7 +196,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
       ...this.#selectors(),
     });
     if (this.#stop.signal.aborted) return;
-    this.#replace(list.items.map(this.#keep), list.metadata.resourceVersion ?? "");
+    this.#replace(list.items.map(this.#transform), list.metadata.resourceVersion ?? "");
   }
 
   #selectors(): Pick<Selection, "labelSelector" | "fieldSelector"> {
@@ -227,7 +227,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
       count++;
       const version = event.object.metadata.resourceVersion ?? "";
       if (initial) {
-        if (event.type !== "BOOKMARK") initial.push(this.#keep(event.object));
+        if (event.type !== "BOOKMARK") initial.push(this.#transform(event.object));
         else if (event.object.metadata.annotations?.["k8s.io/initial-events-end"] === "true") {
           this.#replace(initial, version);
           initial = undefined;
@@ -236,7 +236,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         continue;
       }
       if (event.type === "DELETED") this.#remove(event.object);
-      else if (event.type !== "BOOKMARK") this.#put(this.#keep(event.object));
+      else if (event.type !== "BOOKMARK") this.#put(this.#transform(event.object));
       if (version) this.#resourceVersion = version;
     }
     return count;
@@ -334,9 +334,9 @@ export class InformerFactory implements AsyncDisposable {
     const created = new Informer<T>(this.transport, of, {
       ...this.#options,
       ...selection,
-      onTrouble: (trouble) => {
-        if (trouble === undefined) this.#errors.delete(key);
-        else this.#errors.set(key, trouble);
+      onTrouble: (errorMessage) => {
+        if (errorMessage === undefined) this.#errors.delete(key);
+        else this.#errors.set(key, errorMessage);
       },
     });
     this.#informers.set(key, created as unknown as Informer<KubeObject>);

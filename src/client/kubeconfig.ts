@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
-import { conform, type Fields } from "../api/config/shape.ts";
+import { type Fields, validateShape } from "../api/config/shape.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import type { RestConfig } from "./http.ts";
 
@@ -107,7 +107,7 @@ export async function readKubeconfig(text: string, file: string): Promise<Kubeco
   let config: Kubeconfig | undefined;
   try {
     const parsed = parseJson(text) ?? (await import("../api/config/documents.ts")).parseDocument(text, { allowDuplicates: true });
-    config = parsed === undefined ? undefined : conform<Kubeconfig>(parsed, kubeconfigShape, "ignore");
+    config = parsed === undefined ? undefined : validateShape<Kubeconfig>(parsed, kubeconfigShape, "ignore");
   } catch (error) {
     throw new Error(`kubeconfig ${file} is not valid: ${(error as Error).message}`, { cause: error });
   }

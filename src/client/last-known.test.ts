@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until, untilTrue } from "../testing/until.ts";
 import { Informer } from "./informer.ts";
-import { withLastKnown } from "./last-known.ts";
+import { withOfflineCache } from "./last-known.ts";
 import { nodes, secrets } from "./resources.ts";
 import { retryNow } from "./retry-now.ts";
 
@@ -14,7 +14,7 @@ let api: MemoryApi;
 let isDown: boolean;
 
 /** Creates a transport with no state in memory, as a new process would. */
-const connect = () => withLastKnown(api, { dir, isDown: () => isDown });
+const connect = () => withOfflineCache(api, { dir, isApiServerDown: () => isDown });
 const create = (name: string) => api.create(nodes, { metadata: { name } });
 
 beforeEach(async () => {

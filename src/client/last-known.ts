@@ -15,7 +15,7 @@ import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from
 const log = logger("informer");
 
 /** The resource version of a list from disk. No watch can resume from it. */
-const STORED = "stored";
+const DISK_RESOURCE_VERSION = "stored";
 /** Milliseconds between a change and its write. */
 const WRITE_DELAY = 500;
 /** The average write rate limit per collection, in bytes per millisecond. It limits CPU use and flash wear for large collections. */
@@ -37,7 +37,7 @@ function readObjects(file: string): KubeObject[] | undefined {
 /** Mirrors one collection to a file. It shares its in-memory objects with the informers instead of copying them. */
 class Mirror {
   /** The abort signals of the informers that use the collection. */
-  readonly users = new Set<AbortSignal>();
+  readonly informerSignals = new Set<AbortSignal>();
   readonly objects = new Map<string, KubeObject>();
   readonly #file: string;
   readonly #clock: Clock;
@@ -49,7 +49,7 @@ class Mirror {
     this.#clock = clock;
   }
 
-  changed(): void {
+  scheduleFlush(): void {
     this.#timer ??= this.#clock.after(Math.max(WRITE_DELAY, this.#notBefore - this.#clock.elapsed()), () => this.flush());
   }
 
@@ -71,14 +71,14 @@ class Mirror {
   }
 }
 
-export interface LastKnownOptions {
+export interface OfflineCacheOptions {
   dir: string;
   /** While this returns true, requests that cannot be served from disk fail immediately. */
-  isDown(): boolean;
+  isApiServerDown(): boolean;
   clock?: Clock;
 }
 
-export function withLastKnown(inner: ApiTransport, { dir, isDown, clock = realClock }: LastKnownOptions): ApiTransport {
+export function withOfflineCache(inner: ApiTransport, { dir, isApiServerDown, clock = realClock }: OfflineCacheOptions): ApiTransport {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const mirrors = new Map<string, Mirror>();
   const fileOf = ({ group, version, resource, namespace }: Target, { labelSelector, fieldSelector }: ListOptions): string => {
@@ -86,62 +86,62 @@ export function withLastKnown(inner: ApiTransport, { dir, isDown, clock = realCl
     return join(dir, `${resource}-${hash.digest("hex").slice(0, 12)}.json`);
   };
   const lastKnown = (file: string): KubeObject[] | undefined =>
-    isDown() ? (mirrors.get(file)?.objects.values().toArray() ?? readObjects(file)) : undefined;
-  const online = (): ApiTransport => {
-    if (isDown()) throw new Error("the API server is unreachable");
+    isApiServerDown() ? (mirrors.get(file)?.objects.values().toArray() ?? readObjects(file)) : undefined;
+  const requireOnline = (): ApiTransport => {
+    if (isApiServerDown()) throw new Error("the API server is unreachable");
     return inner;
   };
 
   async function list(target: Target, options: ListOptions = {}): Promise<KubeList<KubeObject>> {
     // Only informers pass a resourceVersion. It is "0" for their first list, which may be stale.
-    if (options.resourceVersion === undefined || target.resource === "secrets") return online().list(target, options);
+    if (options.resourceVersion === undefined || target.resource === "secrets") return requireOnline().list(target, options);
     const file = fileOf(target, options);
     const items = options.resourceVersion === "0" ? lastKnown(file) : undefined;
-    if (items) return { metadata: { resourceVersion: STORED }, items } as KubeList<KubeObject>;
-    const listed = await online().list(target, options);
+    if (items) return { metadata: { resourceVersion: DISK_RESOURCE_VERSION }, items } as KubeList<KubeObject>;
+    const listed = await requireOnline().list(target, options);
     const mirror = mirrors.getOrInsertComputed(file, () => new Mirror(file, clock));
     mirror.objects.clear();
     for (const object of listed.items) mirror.objects.set(keyOf(object), withoutCrdSpec(object));
-    mirror.changed();
+    mirror.scheduleFlush();
     return listed;
   }
 
-  function use(file: string, signal: AbortSignal): Mirror | undefined {
+  function retainMirror(file: string, signal: AbortSignal): Mirror | undefined {
     const mirror = mirrors.get(file);
-    if (!mirror || mirror.users.has(signal)) return mirror;
-    mirror.users.add(signal);
+    if (!mirror || mirror.informerSignals.has(signal)) return mirror;
+    mirror.informerSignals.add(signal);
     signal.addEventListener("abort", () => {
-      mirror.users.delete(signal);
-      if (mirror.users.size === 0 && mirrors.delete(file)) mirror.flush();
+      mirror.informerSignals.delete(signal);
+      if (mirror.informerSignals.size === 0 && mirrors.delete(file)) mirror.flush();
     });
     return mirror;
   }
 
   async function* watch(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent> {
-    const mirror = use(fileOf(target, options), signal);
-    const api = online();
-    if (options.resourceVersion === STORED) throw gone("the last list came from disk");
+    const mirror = retainMirror(fileOf(target, options), signal);
+    const api = requireOnline();
+    if (options.resourceVersion === DISK_RESOURCE_VERSION) throw gone("the last list came from disk");
     for await (const event of api.watch(target, options, signal)) {
       if (event.type === "DELETED") mirror?.objects.delete(keyOf(event.object));
       else if (event.type !== "BOOKMARK") mirror?.objects.set(keyOf(event.object), withoutCrdSpec(event.object));
-      if (event.type !== "BOOKMARK") mirror?.changed();
+      if (event.type !== "BOOKMARK") mirror?.scheduleFlush();
       yield event;
     }
   }
 
   const get: ApiTransport["get"] = async (target, options) =>
-    (lastKnown(fileOf(target, { fieldSelector: `metadata.name=${target.name}` }))?.[0] as never) ?? online().get(target, options);
+    (lastKnown(fileOf(target, { fieldSelector: `metadata.name=${target.name}` }))?.[0] as never) ?? requireOnline().get(target, options);
 
   return {
     host: inner.host,
     get,
     list: list as ApiTransport["list"],
     watch: watch as ApiTransport["watch"],
-    create: async (...args) => online().create(...args),
-    update: async (...args) => online().update(...args),
-    patch: async (...args) => online().patch(...args),
-    delete: async (...args) => online().delete(...args),
-    deleteCollection: async (...args) => online().deleteCollection(...args),
-    raw: async (path) => online().raw(path),
+    create: async (...args) => requireOnline().create(...args),
+    update: async (...args) => requireOnline().update(...args),
+    patch: async (...args) => requireOnline().patch(...args),
+    delete: async (...args) => requireOnline().delete(...args),
+    deleteCollection: async (...args) => requireOnline().deleteCollection(...args),
+    raw: async (path) => requireOnline().raw(path),
   };
 }

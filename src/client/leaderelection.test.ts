@@ -146,10 +146,10 @@ test("wall clock changes neither expire a live leader's lease nor extend a dead 
   await settle();
   const b = candidate(api, clock, "b", log);
   await advance(clock, 4);
-  clock.set(3_600_000);
+  clock.stepWallClock(3_600_000);
   await advance(clock, 30);
   expect(log).toEqual(["a leads"]);
-  clock.set(-7_200_000);
+  clock.stepWallClock(-7_200_000);
   api.refuse = (verb, _, object) => {
     if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
   };

@@ -39,7 +39,7 @@ export class LeaderElector {
   readonly #retryPeriod: number;
   /** The last observed Lease, its spec as JSON, and the local monotonic time at which the spec was seen to change. */
   #observed: { lease?: coordinationV1.Lease; text: string; at: number } = { text: "", at: 0 };
-  #reported: string | undefined;
+  #reportedLeader: string | undefined;
 
   /** Throws a RangeError unless leaseDuration > renewDeadline > retryPeriod × 1.2. */
   constructor(transport: ApiTransport, options: LeaderElectionOptions) {
@@ -68,13 +68,13 @@ export class LeaderElector {
     if (signal.aborted && !this.isLeader) return;
     this.#log.info("Successfully acquired lease", { lock: `${this.#options.namespace}/${this.#options.name}` });
     const leading = new AbortController();
-    const end = () => leading.abort();
-    signal.addEventListener("abort", end, { once: true });
+    const stopLeading = () => leading.abort();
+    signal.addEventListener("abort", stopLeading, { once: true });
     if (!signal.aborted) this.#options.onStartedLeading(leading.signal);
     try {
       await this.#renew(signal);
     } finally {
-      signal.removeEventListener("abort", end);
+      signal.removeEventListener("abort", stopLeading);
       leading.abort();
       this.#options.onStoppedLeading();
     }
@@ -83,17 +83,17 @@ export class LeaderElector {
   async #renew(signal: AbortSignal): Promise<void> {
     const elapsed = () => this.#clock.elapsed();
     // Other candidates count the lease's duration from when they see the renewal, which is after it was sent.
-    const end = (sentAt: number) => Math.min(elapsed() + this.#renewDeadline, sentAt + this.#leaseDuration);
-    let until = end(elapsed());
+    const deadlineAfter = (sentAt: number) => Math.min(elapsed() + this.#renewDeadline, sentAt + this.#leaseDuration);
+    let deadline = deadlineAfter(elapsed());
     while (!signal.aborted) {
       const due = elapsed() + this.#retryPeriod;
       await wait(this.#clock, this.#retryPeriod, signal);
       if (signal.aborted) break;
       const sentAt = elapsed();
       // After a stall, allow one more attempt. If another candidate has taken over, it fails with a conflict.
-      if (sentAt - due > STALL_THRESHOLD) until = Math.max(until, sentAt + this.#retryPeriod);
-      if (await this.#tryUntil(until)) until = end(sentAt);
-      else if (elapsed() >= until) {
+      if (sentAt - due > STALL_THRESHOLD) deadline = Math.max(deadline, sentAt + this.#retryPeriod);
+      if (await this.#tryUntil(deadline)) deadline = deadlineAfter(sentAt);
+      else if (elapsed() >= deadline) {
         this.#log.error("Failed to renew lease", undefined, { lock: `${this.#options.namespace}/${this.#options.name}` });
         return;
       }
@@ -170,8 +170,8 @@ export class LeaderElector {
     if (text !== this.#observed.text) this.#observed = { lease, text, at: this.#clock.elapsed() };
     else this.#observed.lease = lease;
     const holder = lease.spec.holderIdentity ?? "";
-    if (holder === this.#reported) return;
-    this.#reported = holder;
+    if (holder === this.#reportedLeader) return;
+    this.#reportedLeader = holder;
     this.#options.onNewLeader?.(holder);
   }
 

@@ -24,11 +24,11 @@ function dedented(text: string): string {
 }
 
 /** Parses manifests and flattens Lists. Throws a TypeError for anything but Kubernetes objects. */
-export async function objectsOf(manifests: Manifests): Promise<KubeObject[]> {
+export async function parseManifests(manifests: Manifests): Promise<KubeObject[]> {
   if (typeof manifests !== "string") return objectsIn(manifests);
   // The YAML parser is loaded only for text.
   const { parseDocuments } = await import("../api/config/documents.ts");
-  return parseDocuments(dedented(manifests), { allowDuplicates: true, isExact: true }).flatMap(objectsIn);
+  return parseDocuments(dedented(manifests), { allowDuplicates: true, preserveInt64: true }).flatMap(objectsIn);
 }
 
 /** Validates and flattens parsed manifests. Error messages omit field values, because they are logged and a manifest may be a Secret. */
@@ -52,13 +52,13 @@ function objectsIn(manifests: unknown): KubeObject[] {
 export async function applyManifests(transport: ApiTransport, manifests: Manifests, options: ApplyManifestsOptions): Promise<KubeObject[]> {
   const { fieldManager, namespace: defaultNamespace = "default" } = options;
   const applied: KubeObject[] = [];
-  for (const object of await objectsOf(manifests)) {
+  for (const object of await parseManifests(manifests)) {
     const of = await collectionOf(transport, object);
     const namespace = of.namespaced ? (object.metadata.namespace ?? defaultNamespace) : undefined;
     const metadata = namespace ? { ...object.metadata, namespace } : object.metadata;
     const target = { group: of.group, version: of.version, resource: of.resource, namespace, name: object.metadata.name! };
     applied.push(await transport.patch(target, "apply", { ...object, metadata }, { fieldManager, force: true }));
-    if (of.group === "apiextensions.k8s.io") await established(transport, object.metadata.name!);
+    if (of.group === "apiextensions.k8s.io") await waitUntilEstablished(transport, object.metadata.name!);
   }
   return applied;
 }
@@ -76,5 +76,5 @@ async function collectionOf(transport: ApiTransport, { apiVersion = "", kind = "
   return { ...gv, resource: found.name, kind, namespaced: found.namespaced };
 }
 
-const established = (transport: ApiTransport, name: string): Promise<CustomResourceDefinition> =>
+const waitUntilEstablished = (transport: ApiTransport, name: string): Promise<CustomResourceDefinition> =>
   waitFor(transport, builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), name, hasCondition("Established"));

@@ -15,13 +15,13 @@ const MAX_ROUNDS = 20;
 
 export class OffsetClock implements Clock {
   #offset = 0;
-  readonly #waiting = new Set<PendingTimer>();
-  readonly #busy: () => Promise<unknown> | undefined;
+  readonly #pendingTimers = new Set<PendingTimer>();
+  readonly #pendingIo: () => Promise<unknown> | undefined;
   #advancing: Promise<unknown> = Promise.resolve();
 
-  /** @param busy returns a promise that resolves when the pending I/O is done, or undefined if no I/O is pending */
-  constructor(busy: () => Promise<unknown> | undefined = () => undefined) {
-    this.#busy = busy;
+  /** @param pendingIo returns a promise that resolves when the pending I/O is done, or undefined if no I/O is pending */
+  constructor(pendingIo: () => Promise<unknown> | undefined = () => undefined) {
+    this.#pendingIo = pendingIo;
   }
 
   now(): number {
@@ -33,19 +33,19 @@ export class OffsetClock implements Clock {
   }
 
   after(ms: number, run: () => void): Timer {
-    const waiting: PendingTimer = { due: this.elapsed() + Math.max(0, ms), run, timer: realClock.after(ms, () => this.#fire(waiting)) };
-    this.#waiting.add(waiting);
+    const pending: PendingTimer = { due: this.elapsed() + Math.max(0, ms), run, timer: realClock.after(ms, () => this.#fire(pending)) };
+    this.#pendingTimers.add(pending);
     return {
       cancel: () => {
-        waiting.timer.cancel();
-        this.#waiting.delete(waiting);
+        pending.timer.cancel();
+        this.#pendingTimers.delete(pending);
       },
     };
   }
 
-  #fire(waiting: PendingTimer): void {
-    waiting.timer.cancel();
-    if (this.#waiting.delete(waiting)) waiting.run();
+  #fire(pending: PendingTimer): void {
+    pending.timer.cancel();
+    if (this.#pendingTimers.delete(pending)) pending.run();
   }
 
   /** Advances the clock by `ms`, firing each due timer in order at its own time. */
@@ -69,24 +69,24 @@ export class OffsetClock implements Clock {
     }
     this.#offset += Math.max(0, end - this.elapsed());
     // Reschedule the remaining timers for the new offset.
-    for (const waiting of this.#waiting) {
-      waiting.timer.cancel();
-      waiting.timer = realClock.after(waiting.due - this.elapsed(), () => this.#fire(waiting));
+    for (const pending of this.#pendingTimers) {
+      pending.timer.cancel();
+      pending.timer = realClock.after(pending.due - this.elapsed(), () => this.#fire(pending));
     }
   }
 
   async #settle(): Promise<void> {
     for (let round = 0; round < MAX_ROUNDS; round++) {
       for (let i = 0; i < TURNS; i++) await setImmediate();
-      const busy = this.#busy();
-      if (!busy) return;
-      await busy;
+      const pendingIo = this.#pendingIo();
+      if (!pendingIo) return;
+      await pendingIo;
     }
   }
 
   #next(): PendingTimer | undefined {
     let first: PendingTimer | undefined;
-    for (const waiting of this.#waiting) if (!first || waiting.due < first.due) first = waiting;
+    for (const pending of this.#pendingTimers) if (!first || pending.due < first.due) first = pending;
     return first;
   }
 }

@@ -78,33 +78,33 @@ export interface Tools<T extends KubeObject> {
  * @throws Error if leadership is lost. The process should then exit and be restarted.
  */
 export async function operate<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
-  const candidacy = new AbortController();
+  const election = new AbortController();
   let work: Promise<void> | undefined;
   // Finish the work before releasing the lease, because another instance may then take over.
-  const withdraw = () => work ?? candidacy.abort();
-  signal.addEventListener("abort", withdraw, { once: true });
-  if (signal.aborted) withdraw();
+  const leaveElection = () => work ?? election.abort();
+  signal.addEventListener("abort", leaveElection, { once: true });
+  if (signal.aborted) leaveElection();
   const elector = new LeaderElector(client.transport, {
     namespace: client.namespace,
     name: client.name,
     identity: `${hostname()}_${randomUUID()}`,
     onStartedLeading: (leading) => {
-      work = lead(client, operator, AbortSignal.any([signal, leading])).finally(() => candidacy.abort());
+      work = runAsLeader(client, operator, AbortSignal.any([signal, leading])).finally(() => election.abort());
     },
     onStoppedLeading: () => {},
     ...operator.lease,
   });
   try {
-    await elector.run(candidacy.signal);
+    await elector.run(election.signal);
     await work;
   } finally {
-    signal.removeEventListener("abort", withdraw);
+    signal.removeEventListener("abort", leaveElection);
   }
   if (!signal.aborted) throw new Error(`${client.name} lost the leader election`);
 }
 
 /** Watches and reconciles until the signal aborts and running reconciles have finished. */
-async function lead<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
+async function runAsLeader<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
   const { of, owns = [], watches = [], namespace, workers = 1 } = operator;
   await using informers = new InformerFactory(client.transport);
   const events = new EventRecorder(client.transport, { component: client.name });
@@ -134,18 +134,18 @@ async function lead<T extends KubeObject>(client: Client, operator: Operator<T>,
   );
   objects.on({ add: (o) => queue.add(keyOf(o)), update: (_, o) => queue.add(keyOf(o)) });
   for (const owned of owns) {
-    const wake = (object: KubeObject) => {
-      const owner = ownerIn(object, of);
+    const enqueueRelated = (object: KubeObject) => {
+      const owner = controllerKeyOf(object, of);
       if (owner) queue.add(owner);
     };
     // A cluster-scoped owner may have objects in every namespace.
-    informers.for(owned, { namespace }).on({ add: wake, update: (_, o) => wake(o), delete: wake });
+    informers.for(owned, { namespace }).on({ add: enqueueRelated, update: (_, o) => enqueueRelated(o), delete: enqueueRelated });
   }
   for (const { of: other, wakes } of watches) {
-    const wake = (object: KubeObject) => {
-      for (const woken of wakes(object, objects.lister)) queue.add(keyOf(woken));
+    const enqueueRelated = (object: KubeObject) => {
+      for (const related of wakes(object, objects.lister)) queue.add(keyOf(related));
     };
-    informers.for(other, { namespace }).on({ add: wake, update: (_, o) => wake(o), delete: wake });
+    informers.for(other, { namespace }).on({ add: enqueueRelated, update: (_, o) => enqueueRelated(o), delete: enqueueRelated });
   }
   informers.start();
   const aborted = new Promise<void>((resolve) => {
@@ -175,7 +175,7 @@ function setFinalizers<T extends KubeObject>(client: Client, of: Collection<T>, 
 }
 
 /** The key of the object's controller, if that is of the given kind. */
-function ownerIn(object: KubeObject, of: Collection): string | undefined {
+function controllerKeyOf(object: KubeObject, of: Collection): string | undefined {
   const owner = object.metadata.ownerReferences?.find((o) => o.controller);
   if (!owner || owner.kind !== of.kind || parseApiVersion(owner.apiVersion ?? "").group !== of.group) return undefined;
   return keyOf({ metadata: { name: owner.name, ...(of.namespaced ? { namespace: object.metadata.namespace } : {}) } });

@@ -6,12 +6,12 @@ const bounds = [1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 0.1, 1, 10];
 
 interface Queue {
   readonly labels: string;
-  readonly wait: Series;
-  readonly work: Series;
+  readonly queueDuration: Series;
+  readonly workDuration: Series;
   depth: number;
 }
 
-export class QueueMeter implements QueueMetrics {
+export class WorkQueueMetrics implements QueueMetrics {
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
   readonly #adds = this.#set.counter("workqueue_adds_total", "[ALPHA] Total number of adds handled by workqueue");
@@ -33,7 +33,7 @@ export class QueueMeter implements QueueMetrics {
     let queue = this.#queues.get(name);
     if (!queue) {
       const labels = labelText({ name });
-      queue = { labels, depth: 0, wait: this.#wait.series(labels), work: this.#work.series(labels) };
+      queue = { labels, depth: 0, queueDuration: this.#wait.series(labels), workDuration: this.#work.series(labels) };
       this.#queues.set(name, queue);
       this.#retries.inc(0, labels);
     }
@@ -47,10 +47,10 @@ export class QueueMeter implements QueueMetrics {
     this.#queueNamed(queue).depth = n;
   }
   latency(queue: string, ms: number): void {
-    this.#queueNamed(queue).wait.observe(ms / 1000);
+    this.#queueNamed(queue).queueDuration.observe(ms / 1000);
   }
   duration(queue: string, ms: number): void {
-    this.#queueNamed(queue).work.observe(ms / 1000);
+    this.#queueNamed(queue).workDuration.observe(ms / 1000);
   }
   retry(queue: string): void {
     this.#retries.inc(1, this.#queueNamed(queue).labels);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { HttpTransport } from "./http.ts";
-import { RequestMeter } from "./request-metrics.ts";
+import { RestClientMetrics } from "./request-metrics.ts";
 import { namespaces } from "./resources.ts";
 
 test("requests are counted by status code, method and host, and their results pass through", async () => {
@@ -8,7 +8,7 @@ test("requests are counted by status code, method and host, and their results pa
     if (url.endsWith("/unreachable")) throw new Error("connection refused");
     return url.endsWith("/missing") ? new Response("no", { status: 404 }) : Response.json({ metadata: { name: "a" } });
   };
-  const meter = new RequestMeter();
+  const meter = new RestClientMetrics();
   const api = meter.wrap(new HttpTransport({ server: "http://api.test:6443/prefix" }, { fetch }));
   expect(await api.create<object>(namespaces, {})).toEqual({ metadata: { name: "a" } });
   await expect(api.get({ ...namespaces, name: "missing" })).rejects.toMatchObject({ code: 404 });

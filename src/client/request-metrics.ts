@@ -6,14 +6,14 @@ import type { ApiTransport } from "./transport.ts";
 const bounds = [0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60];
 
 /** The requests of one method to one host. */
-interface Requests {
+interface RequestSeries {
   readonly host: string;
   readonly method: string;
   readonly codes: Map<number | "<error>", number>;
   duration?: Series;
 }
 
-export class RequestMeter {
+export class RestClientMetrics {
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
   readonly #total = this.#set.counter("rest_client_requests_total", "Requests to the API server, by status code, method and host.");
@@ -22,13 +22,13 @@ export class RequestMeter {
     "Latency in seconds of requests to the API server, by verb and host.",
     bounds,
   );
-  readonly #requests = new Map<string, Requests>();
+  readonly #requests = new Map<string, RequestSeries>();
 
   /** Returns a transport that counts its calls. A call that `inner` retries counts once, and a watch counts when it opens. */
   wrap(inner: ApiTransport): ApiTransport {
     const [get, post, put, patch, remove] = ["GET", "POST", "PUT", "PATCH", "DELETE"].map((method) =>
       this.#seriesFor(inner.host ?? "in-process", method),
-    ) as [Requests, Requests, Requests, Requests, Requests];
+    ) as [RequestSeries, RequestSeries, RequestSeries, RequestSeries, RequestSeries];
     return {
       get: (...args) => this.#measure(get, 200, performance.now(), inner.get(...args)),
       list: (...args) => this.#measure(get, 200, performance.now(), inner.list(...args)),
@@ -55,14 +55,14 @@ export class RequestMeter {
     return this.#set.text();
   }
 
-  #seriesFor(host: string, method: string): Requests {
+  #seriesFor(host: string, method: string): RequestSeries {
     const requests = this.#requests.get(`${method} ${host}`) ?? { host, method, codes: new Map() };
     this.#requests.set(`${method} ${host}`, requests);
     return requests;
   }
 
   /** Returns `response` itself, so that measuring does not delay the caller. */
-  #measure<T>(requests: Requests, success: number, startedAt: number, response: Promise<T>): Promise<T> {
+  #measure<T>(requests: RequestSeries, success: number, startedAt: number, response: Promise<T>): Promise<T> {
     response.then(
       () => this.#count(requests, success, startedAt),
       (error: unknown) => this.#count(requests, error instanceof StatusError ? error.code : "<error>", startedAt),
@@ -70,7 +70,7 @@ export class RequestMeter {
     return response;
   }
 
-  #count(requests: Requests, code: number | "<error>", startedAt: number): void {
+  #count(requests: RequestSeries, code: number | "<error>", startedAt: number): void {
     requests.codes.set(code, (requests.codes.get(code) ?? 0) + 1);
     requests.duration ??= this.#duration.series({ host: requests.host, verb: requests.method });
     requests.duration.observe((performance.now() - startedAt) / 1000);

@@ -5,7 +5,7 @@ import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 /** After this many milliseconds without a response, in-flight requests stop counting against the limit and all queued requests start. */
 export const STALL_TIMEOUT = 500;
 
-export class RequestWindow {
+export class InFlightLimiter {
   readonly #size: number;
   readonly #clock: Clock;
   readonly #inFlight = new Set<object>();

@@ -81,7 +81,7 @@ export const csiNodes = builtin("storage.k8s.io/v1/CSINode");
 export const priorityClasses = builtin("scheduling.k8s.io/v1/PriorityClass");
 
 /** Adds apiVersion and kind to a custom resource, as the server requires. `of` has the kind if it is a {@link Collection}. */
-export function withType(of: GroupVersionResource & { kind?: string }, object: object): object {
+export function withTypeMeta(of: GroupVersionResource & { kind?: string }, object: object): object {
   const { group, version, kind } = of;
   return !kind || byName.has(nameOfKind({ group, version, kind })) ? object : { apiVersion: `${group}/${version}`, kind, ...object };
 }
@@ -105,15 +105,19 @@ export class Resource<T = KubeObject> {
     return this.#transport.list<T>(this.#target, options);
   }
   create(object: T & object, options?: WriteOptions): Promise<T> {
-    return this.#transport.create<T>(this.#target, withType(this.#collection, object), options);
+    return this.#transport.create<T>(this.#target, withTypeMeta(this.#collection, object), options);
   }
   update(object: T & KubeObject, options?: WriteOptions): Promise<T> {
-    return this.#transport.update<T>({ ...this.#target, name: object.metadata.name ?? "" }, withType(this.#collection, object), options);
+    return this.#transport.update<T>(
+      { ...this.#target, name: object.metadata.name ?? "" },
+      withTypeMeta(this.#collection, object),
+      options,
+    );
   }
   updateStatus(object: T & KubeObject, options?: WriteOptions): Promise<T> {
     return this.#transport.update<T>(
       { ...this.#target, name: object.metadata.name ?? "", subresource: "status" },
-      withType(this.#collection, object),
+      withTypeMeta(this.#collection, object),
       options,
     );
   }

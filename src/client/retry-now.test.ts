@@ -7,9 +7,9 @@ test("a back-off ends with its time, its signal or retryNow, and leaves no timer
   const stop = new AbortController();
   for (const end of [() => clock.advance(30_000), retryNow, () => stop.abort()]) {
     const waiting = waitToRetry(clock, 30_000, stop.signal);
-    expect(clock.next).toBeDefined();
+    expect(clock.nextTimerDelay).toBeDefined();
     end();
     await waiting;
-    expect(clock.next).toBeUndefined();
+    expect(clock.nextTimerDelay).toBeUndefined();
   }
 });

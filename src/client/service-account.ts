@@ -13,7 +13,11 @@ const TOKEN_SECONDS = 3600;
 const RENEWAL_MARGIN = 360_000;
 
 /** Requests a token, creating the service account if necessary. */
-async function tokenOf(transport: ApiTransport, namespace: string, name: string): Promise<{ value: string; until: number }> {
+async function requestServiceAccountToken(
+  transport: ApiTransport,
+  namespace: string,
+  name: string,
+): Promise<{ value: string; until: number }> {
   const target = { group: "", version: "v1", resource: serviceAccounts.resource, namespace };
   const body = { apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest", spec: { expirationSeconds: TOKEN_SECONDS } };
   const requestToken = () => transport.create<authentication.TokenRequest>({ ...target, name, subresource: "token" }, body);
@@ -32,7 +36,7 @@ async function tokenOf(transport: ApiTransport, namespace: string, name: string)
  * Creates one transport per service account.
  * @param transport must be authorized to create service accounts and their tokens
  */
-export class AccountTransports {
+export class ServiceAccountTransports {
   readonly #config: RestConfig;
   readonly #transport: ApiTransport;
   readonly #namespace: string;
@@ -44,12 +48,19 @@ export class AccountTransports {
     this.#namespace = namespace;
   }
 
-  of(name: string): ApiTransport {
+  forServiceAccount(name: string): ApiTransport {
     let transport = this.#transports.get(name);
     if (!transport) {
       const { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl } = this.#config;
       transport = new HttpTransport(
-        { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl, tokenOf: () => tokenOf(this.#transport, this.#namespace, name) },
+        {
+          server,
+          ca,
+          insecureSkipTlsVerify,
+          tlsServerName,
+          proxyUrl,
+          fetchToken: () => requestServiceAccountToken(this.#transport, this.#namespace, name),
+        },
         { userAgent: `${userAgentOf("kube-controller-manager")} system:serviceaccount:${this.#namespace}:${name}` },
       );
       this.#transports.set(name, transport);

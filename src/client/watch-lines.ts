@@ -1,7 +1,7 @@
 /** Parses the newline-delimited JSON of a watch. */
 export class JsonLines {
   /** The chunks of an incomplete line. */
-  #rest: Uint8Array[] = [];
+  #partialLine: Uint8Array[] = [];
 
   /** Returns the values whose lines end in this chunk. Throws a SyntaxError for invalid JSON. */
   push(chunk: Uint8Array): unknown[] {
@@ -11,16 +11,16 @@ export class JsonLines {
       const end = chunk.indexOf(10, start);
       if (end < 0) break;
       let line = chunk.subarray(start, end);
-      if (this.#rest.length > 0) {
-        this.#rest.push(line);
-        line = Buffer.concat(this.#rest);
-        this.#rest = [];
+      if (this.#partialLine.length > 0) {
+        this.#partialLine.push(line);
+        line = Buffer.concat(this.#partialLine);
+        this.#partialLine = [];
       }
       if (line.length > 0) values.push(JSON.parse(Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("utf8")));
       start = end + 1;
     }
     // Copy the bytes, because the reader may reuse the chunk's memory.
-    if (start < chunk.length) this.#rest.push(chunk.slice(start));
+    if (start < chunk.length) this.#partialLine.push(chunk.slice(start));
     return values;
   }
 }

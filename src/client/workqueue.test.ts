@@ -84,8 +84,8 @@ test("a failing key comes back after 5 ms, doubling up to 1000 s, until it succe
   const waits: number[] = [];
   for (let i = 0; i < 20; i++) {
     await settle();
-    waits.push(clock.next!);
-    clock.advance(clock.next!);
+    waits.push(clock.nextTimerDelay!);
+    clock.advance(clock.nextTimerDelay!);
   }
   expect(waits.slice(0, 5)).toEqual([5, 10, 20, 40, 80]);
   expect(waits.at(-1)).toBe(1_000_000);
@@ -99,7 +99,7 @@ test("a failing key comes back after 5 ms, doubling up to 1000 s, until it succe
   q.add("a");
   await settle();
   expect(tries).toBe(before + 1);
-  expect(clock.next).toBe(5);
+  expect(clock.nextTimerDelay).toBe(5);
 });
 
 test("the earliest of several delayed adds wins", async () => {

@@ -1,6 +1,6 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 
-import { startFetch } from "../platform/runtime/start-fetch.ts";
+import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { terminateLeftovers } from "./processes/process-group.ts";
@@ -38,7 +38,7 @@ export async function startComponents(dir: DataDir, stored: ClusterFile, plan: S
 }
 
 async function runSteps(start: Start): Promise<StatusSources> {
-  await startFetch();
+  await startFetchThread();
   const machine = await prepareMachine(start);
   const plane = await startPlane(start, machine);
   await saveStorageSettings(start.dir, start.previous, start.cluster);

@@ -4,11 +4,11 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
-import { check, libc } from "../platform/ffi.ts";
-import { notify } from "../platform/linux/systemd.ts";
+import { checkSyscall, libc } from "../platform/ffi.ts";
+import { sdNotify } from "../platform/linux/systemd.ts";
 import { logger, setLogWriter } from "../platform/log.ts";
 import { selfCommand } from "../platform/program.ts";
-import { interpretUntilReady, markReady } from "../platform/runtime/jit.ts";
+import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { QUORUM_STEP } from "./control-plane/machines/membership.ts";
 import { keepRotatingLogs } from "./log-rotation.ts";
 import { leaveSession } from "./machine/systemd.ts";
@@ -98,7 +98,7 @@ export function receivePlan(): StartPlan | undefined {
 /** The child's side of `preloadDetached`: sends standard error to the log, as in any detached process. */
 export function redirectErrorsToLog(dir: DataDir): void {
   const log = dir.openLog("kubun.log");
-  check(libc().dup2(log, 2), "dup2");
+  checkSyscall(libc().dup2(log, 2), "dup2");
   closeSync(log);
   // Bun's process.stderr has its own copy of the descriptor, which is still /dev/null.
   process.stderr.write = (text: string | Uint8Array, ...rest: unknown[]): boolean => {
@@ -178,7 +178,7 @@ const nouns = { up: "cluster", join: "node" } as const;
 
 async function announce(server: string, { command, onReady }: MainProcess, progress: Progress): Promise<void> {
   if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig: "" });
-  notify("READY=1");
+  sdNotify("READY=1");
   await onReady();
   process.stdout.write(`\nCtrl-C stops the ${nouns[command]} and its containers.\n`);
 }
@@ -191,7 +191,7 @@ function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean
 }
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
-  interpretUntilReady();
+  deferJitUntilReady();
   const stop = untilStopSignal();
   const interrupt = new AbortController();
   void stop.then((signal) => {

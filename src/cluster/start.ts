@@ -4,7 +4,7 @@ import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { bridgeName } from "../network/bridge.ts";
 import { type FileLock, tryLockDirectory } from "../platform/file-lock.ts";
-import { logger, watchProblems } from "../platform/log.ts";
+import { logger, onWarningOrError } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { VERSION } from "../platform/version.ts";
@@ -76,7 +76,7 @@ async function startMonitored(
   const monitor = new StartMonitor(progress, realClock, interrupt);
   let running: RunningCluster | undefined;
   const control = serveControl(cluster.runDir, async () => running?.status() ?? startingStatus(cluster, monitor.steps));
-  const unwatch = watchProblems((text) => monitor.problem(text));
+  const unwatch = onWarningOrError((text) => monitor.problem(text));
   const timer = setInterval(() => monitor.check(), 1000);
   try {
     share(realPath(controlSocket(cluster.runDir)), cluster.owner, Access.connect);

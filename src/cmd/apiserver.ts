@@ -102,12 +102,12 @@ export default componentCommand({
       );
     const signingKeyPem = file("service-account-signing-key-file");
     const bind = o["bind-address"];
-    const [{ ApiServer, checkNetworks, publicKeyOf }, { EtcdClient }, tls] = await Promise.all([
+    const [{ ApiServer, validateServiceCidrs, publicKeyOf }, { EtcdClient }, tls] = await Promise.all([
       import("../apiserver/mod.ts"),
       import("../client/etcd-grpc.ts"),
       servingCertificate(o, bind, "apiserver"),
     ]);
-    const cidrError = checkNetworks(o["service-cluster-ip-range"]);
+    const cidrError = validateServiceCidrs(o["service-cluster-ip-range"]);
     if (cidrError) throw new UsageError(`--service-cluster-ip-range: ${cidrError}`);
     const keyFiles = o["service-account-key-file"];
     const warn = (text: string) => logger("kube-apiserver").warn(text);

@@ -6,7 +6,7 @@ import { connect } from "node:tls";
 import { proxiedHeaders } from "../apiserver/aggregation/trust.ts";
 import { HttpTransport } from "../client/http.ts";
 import { configMaps } from "../client/resources.ts";
-import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import { logger } from "../platform/log.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { lacks } from "../testing/needs.ts";
@@ -55,8 +55,9 @@ test.skipIf(lacks("kubectl"))("a server reloads a renewed certificate once its k
 });
 
 const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
-const authority = () => issue({ commonName: crypto.randomUUID(), isCa: true, ...times });
-const masterOf = (ca: KeyPair) => issue({ commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca);
+const authority = () => issueCertificate({ commonName: crypto.randomUUID(), isCa: true, ...times });
+const masterOf = (ca: KeyPair) =>
+  issueCertificate({ commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca);
 const PUBLISHED = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
 const begins = (pem: string) => pem.slice(0, 200);
 

@@ -2,7 +2,7 @@
 // those that it does not implement.
 
 import type { Features } from "../api/features/gates.ts";
-import type { GivenGates } from "../api/features/option.ts";
+import type { GateOverrides } from "../api/features/option.ts";
 import { type FlagValues, flagsByField, flagValues } from "../api/options/settings.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { type ConfigKind, configDirFlag, configFlag, readConfig } from "../cluster/components/model/component-config.ts";
@@ -69,5 +69,5 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
 
 const featuresIn = (values: Record<string, unknown>): Features => ({
   kubernetesVersion: values["kubernetes-version"] as KubernetesVersion | undefined,
-  featureGates: values["feature-gates"] as GivenGates | undefined,
+  featureGates: values["feature-gates"] as GateOverrides | undefined,
 });

@@ -18,7 +18,7 @@ import { schedulerConfig } from "../cluster/components/upstream/scheduler.ts";
 import { writeKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
 import { StaticPods } from "../kubelet/config/static-pods.ts";
 import { readProviders } from "../kubelet/images/provider-config.ts";
-import { issue } from "../platform/crypto/certificate.ts";
+import { issueCertificate } from "../platform/crypto/certificate.ts";
 import type { Logger } from "../platform/log.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { ignoreLines } from "../runtime/build/patterns.ts";
@@ -212,7 +212,7 @@ rules:
   AuthenticationConfiguration: {
     text: "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\njwt:\nanonymous:\n  enabled: no\n",
     async read(path) {
-      const authentication = await Authentication.open({ path, own: [] });
+      const authentication = await Authentication.open({ path, serviceAccountIssuers: [] });
       authentication.close();
       return { anonymous: authentication.allowsAnonymous("/") };
     },
@@ -327,7 +327,7 @@ test("files that are not YAML are read in every encoding", () => {
 });
 
 test("a cluster is added to a kubeconfig in every form, whose other entries keep their meaning", async () => {
-  const { cert, key } = issue({ commonName: "admin", notBefore: new Date(0), notAfter: new Date(1000) });
+  const { cert, key } = issueCertificate({ commonName: "admin", notBefore: new Date(0), notAfter: new Date(1000) });
   for (const [name, form] of Object.entries(yamlForms)) {
     const file = save(form(KUBECONFIG.replace(/<<: \{ (.*) \}/, "$1")));
     await writeKubeconfig(file, { name: "new", server: "https://new.test", caPem: cert, certPem: cert, keyPem: key });

@@ -8,7 +8,7 @@ import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";
 import { CODE_LIFETIME } from "../console/local/sessions.ts";
-import { type ClusterFacts, FACTS_PATH } from "../console/protocol.ts";
+import { CLUSTER_INFO_PATH, type ClusterInfo } from "../console/protocol.ts";
 import { isForeground } from "../platform/process-table.ts";
 import { which } from "../platform/runtime/which.ts";
 import { isLinux } from "../platform/system.ts";
@@ -31,12 +31,12 @@ async function checkConnection(config: RestConfig): Promise<void> {
 }
 
 /** If a cluster does not report its name, such as one that is not kubun's, the name of its kubeconfig context is used. */
-async function factsOf(config: RestConfig, kubeconfig: string): Promise<ClusterFacts> {
+async function factsOf(config: RestConfig, kubeconfig: string): Promise<ClusterInfo> {
   const api = new HttpTransport(config, { timeout: CONNECT_TIMEOUT });
   const facts = await api
-    .raw(FACTS_PATH)
-    .then((body) => body as ClusterFacts)
-    .catch((): ClusterFacts => ({}))
+    .raw(CLUSTER_INFO_PATH)
+    .then((body) => body as ClusterInfo)
+    .catch((): ClusterInfo => ({}))
     .finally(() => api.close());
   const context = await currentContext(kubeconfig ? [kubeconfig] : undefined);
   return { ...facts, name: facts.name ?? (context?.server === config.server ? context.name : new URL(config.server).host) };

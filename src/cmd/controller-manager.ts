@@ -6,7 +6,7 @@ import { settingsOf } from "../api/options/settings.ts";
 import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
-import { AccountTransports } from "../client/service-account.ts";
+import { ServiceAccountTransports } from "../client/service-account.ts";
 import { checkControllers, managerFlags } from "../cluster/components/controller-manager.ts";
 import { unusedManagerFlags } from "../cluster/components/upstream/controller-manager.ts";
 import { managerOptions } from "../controllers/framework/settings.ts";
@@ -55,12 +55,12 @@ export default componentCommand({
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const transport = new HttpTransport(config, {
       userAgent: userAgentOf("kube-controller-manager", settings.kubernetesVersion),
-      omitsManagers: true,
+      stripManagedFields: true,
     });
-    const accounts = new AccountTransports(config, transport);
+    const accounts = new ServiceAccountTransports(config, transport);
     const manager = new ControllerManager({
       transport,
-      ...(o["use-service-account-credentials"] ? { transportAs: (account) => accounts.of(account) } : {}),
+      ...(o["use-service-account-credentials"] ? { transportAs: (account) => accounts.forServiceAccount(account) } : {}),
       controllers,
       rootCaPem: rootCaPem || config.ca,
       tokenKeyPem,

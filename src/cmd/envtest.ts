@@ -8,7 +8,7 @@ import { environmentVersion } from "../cluster/model/default-version.ts";
 import { chownInUsersDirectory, invokingHome, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
 import { readText, writeAtomic } from "../platform/files.ts";
 import { launcher } from "../platform/program.ts";
-import { shellWord } from "../platform/shell-word.ts";
+import { shellQuote } from "../platform/shell-word.ts";
 import { envtestMode } from "./envtest/mode.ts";
 import { cacheDir } from "./kubectl/find.ts";
 import { command, optionalText, UsageError } from "./model/flags.ts";
@@ -17,7 +17,7 @@ const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
 
 /** Returns the executables for KUBEBUILDER_ASSETS. They are wrapper scripts, not symlinks, so that they can set the version and mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {
-  const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellWord).join(" ")} "$@"\n`;
+  const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellQuote).join(" ")} "$@"\n`;
   return {
     "kube-apiserver": `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n${exec("kube-apiserver", `--kubernetes-version=${version}`)}`,
     etcd: HEADER + exec("etcd"),

@@ -8,7 +8,7 @@ import { parseConfig } from "../cluster/components/model/component-config.ts";
 import { loadPlugins, pluginFlag } from "../cluster/components/scheduler-plugins.ts";
 import { schedulerConfig } from "../cluster/components/upstream/scheduler.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { columns } from "../platform/text-table.ts";
+import { formatColumns } from "../platform/text-table.ts";
 import type { Explanation } from "../scheduler/explain.ts";
 import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
@@ -53,7 +53,7 @@ function formatExplanation(e: Explanation): string {
     ...plugins.map((plugin) => String(n.scores[plugin] ?? "-")),
     n.refused.map((r) => `${r.plugin}: ${r.reason}`).join("; "),
   ]);
-  return `${e.pod}: ${summary}\n\n${columns([["NODE", "SCORE", ...headings, "REJECTED BY"], ...rows])}\n`;
+  return `${e.pod}: ${summary}\n\n${formatColumns([["NODE", "SCORE", ...headings, "REJECTED BY"], ...rows])}\n`;
 }
 
 export default command({

@@ -1,10 +1,10 @@
 // `kubun flows`: shows the connections that pods made, and the network policies' verdicts.
 import { setTimeout as sleep } from "node:timers/promises";
 import { encodeYaml } from "../api/codec/yaml.ts";
-import { gapTexts } from "../client/flow-text.ts";
+import { flowLogWarnings } from "../client/flow-text.ts";
 import { Code, ListFlowsRequest_Filter as Filter, type ListFlowsResponse, RpcError, servicesOf } from "../client/services.ts";
 import { printAll } from "../platform/output.ts";
-import { columns } from "../platform/text-table.ts";
+import { formatColumns } from "../platform/text-table.ts";
 import { headings, jsonOf, rowOf } from "./flows/output.ts";
 import { suggestPolicies } from "./flows/suggest.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
@@ -41,7 +41,7 @@ function suggest(response: ListFlowsResponse, namespace: string, isJson: boolean
 /** Yields a flow's line again whenever it has new connections. */
 async function* follow(fetchFlows: ListFlows, first: ListFlowsResponse, isJson: boolean): AsyncGenerator<string> {
   const cursors: Record<string, bigint> = {};
-  let reported = gapTexts(first.nodes);
+  let reported = flowLogWarnings(first.nodes);
   let widths: number[] = [];
   for (let response = first; ; response = await fetchFlows(cursors)) {
     const flows = response.flows.toReversed();
@@ -50,7 +50,7 @@ async function* follow(fetchFlows: ListFlows, first: ListFlowsResponse, isJson: 
     const padded = (row: string[]) => row.map((cell, i) => cell.padEnd(widths[i]! + 3)).join("");
     for (const line of isJson ? flows.map(jsonOf) : rows.map(padded)) yield `${line.trimEnd()}\n`;
     for (const { node, cursor, problem } of response.nodes) if (!problem) cursors[node] = cursor;
-    const gaps = gapTexts(response.nodes);
+    const gaps = flowLogWarnings(response.nodes);
     for (const gap of gaps) if (!reported.includes(gap)) note(gap);
     reported = gaps;
     await sleep(FOLLOW_PERIOD);
@@ -101,7 +101,7 @@ export default command({
         throw isDown ? new Error(`cannot read flows at ${config.server}: ${error.message}`) : error;
       });
     const response = await fetchFlows();
-    for (const gap of gapTexts(response.nodes)) note(gap);
+    for (const gap of flowLogWarnings(response.nodes)) note(gap);
     if (response.nodes.every((node) => node.problem)) throw new Error("no node of the cluster can record flows");
     note(recordingSince(response));
     const isJson = o.output === "json";
@@ -112,7 +112,7 @@ export default command({
     }
     const flows = response.flows.toReversed();
     if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);
-    else if (flows.length > 0) process.stdout.write(`${columns([headings, ...flows.map(rowOf)])}\n`);
+    else if (flows.length > 0) process.stdout.write(`${formatColumns([headings, ...flows.map(rowOf)])}\n`);
     else note("No flows found.");
   },
 });

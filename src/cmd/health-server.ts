@@ -3,9 +3,9 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import { writeDurable } from "../platform/files.ts";
-import { healthEndpoints, type Monitored } from "../platform/health-endpoints.ts";
+import { healthEndpoints, type MonitoredComponent } from "../platform/health-endpoints.ts";
 import { logger } from "../platform/log.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
 import { scrapeResponse } from "../rpc/prometheus/scrape.ts";
@@ -13,7 +13,7 @@ import { type Flag, text, UsageError } from "./model/flags.ts";
 
 const DAY = 86_400_000;
 
-export interface HealthOptions extends Monitored {
+export interface HealthOptions extends MonitoredComponent {
   /** The flag to name in a listen error. */
   flag: string;
   host: string;
@@ -99,7 +99,7 @@ function read(flag: string, file: string): string {
 
 function selfSigned(name: string): KeyPair {
   const addresses = Object.values(networkInterfaces()).flatMap((a) => (a ?? []).filter((i) => i.family === "IPv4").map((i) => i.address));
-  return issue({
+  return issueCertificate({
     commonName: name,
     notBefore: new Date(Date.now() - DAY),
     notAfter: new Date(Date.now() + 365 * DAY),

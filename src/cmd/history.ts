@@ -1,7 +1,7 @@
 // `kubun history`: what changed, when, and who changed it.
 import type { RestConfig } from "../client/http.ts";
 import { type Change, type Gap, type ListChangesRequest, servicesOf } from "../client/services.ts";
-import { withControls } from "../platform/output.ts";
+import { unescapedOutput } from "../platform/output.ts";
 import { changesAsDiffs, changesAsJson, changesAsTable, describeGap } from "./history/output.ts";
 import { explain, objectOf, TIMEOUT } from "./history/request.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
@@ -85,7 +85,9 @@ export default command({
     if (values.output === "json") process.stdout.write(changesAsJson(changes));
     else if (changes.length > 0)
       process.stdout.write(
-        query.withObjects ? withControls(changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR)) : changesAsTable(changes),
+        query.withObjects
+          ? unescapedOutput(changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR))
+          : changesAsTable(changes),
       );
   },
 });

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { nearest } from "../api/options/nearest.ts";
+import { closestMatch } from "../api/options/nearest.ts";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
@@ -27,7 +27,7 @@ import {
   workingDirOf,
 } from "../cluster/service/service.ts";
 import { setDefaultUmask } from "../platform/files.ts";
-import { shellWord } from "../platform/shell-word.ts";
+import { shellQuote } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
 import { flagsIn, installedDataDir, settingsText } from "./install/settings-file.ts";
@@ -63,7 +63,7 @@ function parseServiceCommand(words: readonly string[]): ServiceCommand {
     if (service) return { service, argv: words.slice(length) };
   }
   const names = services.map(({ name }) => displayName(name));
-  const suggestion = nearest(words[0]!, names);
+  const suggestion = closestMatch(words[0]!, names);
   throw new UsageError(
     `${JSON.stringify(words[0])} cannot be installed as a service; ${suggestion ? `did you mean '${suggestion}'?` : `there are ${names.join(", ")}`}`,
   );
@@ -125,7 +125,7 @@ function printCluster(dir: DataDir | undefined, isNew: boolean): void {
     process.stdout.write(
       `It is a new cluster. To start ${others.join(" or ")} at boot instead, run ${asRoot("uninstall up")} and then ${asRoot(`install up --name ${others[0]}`)}.\n`,
     );
-  process.stdout.write(`\nexport KUBECONFIG=${shellWord(cluster?.kubeconfig ?? `${SETTINGS}/admin.kubeconfig`)}\n`);
+  process.stdout.write(`\nexport KUBECONFIG=${shellQuote(cluster?.kubeconfig ?? `${SETTINGS}/admin.kubeconfig`)}\n`);
 }
 
 export default command({

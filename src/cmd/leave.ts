@@ -18,7 +18,7 @@ import { interactiveStop } from "../cluster/node/stop-pods.ts";
 import { inits } from "../cluster/service/init.ts";
 import { installed, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
-import { shellWord } from "../platform/shell-word.ts";
+import { shellQuote } from "../platform/shell-word.ts";
 import { chosenCluster, clusterName } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 
@@ -27,7 +27,7 @@ function defaultDir(): DataDir {
   const dir = new DataDir(join(stateDir(), "join"));
   const others = knownClusters().filter(({ cluster, path }) => isWorker(cluster) || existsSync(join(path, MEMBERSHIP_FILE)));
   if (dir.read() || others.length === 0) return dir;
-  throw new UsageError(`no node in ${dir.path}: add ${others.map(({ path }) => `--data-dir ${shellWord(path)}`).join(" or ")}`);
+  throw new UsageError(`no node in ${dir.path}: add ${others.map(({ path }) => `--data-dir ${shellQuote(path)}`).join(" or ")}`);
 }
 
 const isInstalled = (dir: DataDir): boolean =>

@@ -5,7 +5,7 @@ import { byContext } from "../cluster/catalog/select.ts";
 import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
 import { currentContext } from "../cluster/kubeconfig/user-config.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
-import { columns } from "../platform/text-table.ts";
+import { formatColumns } from "../platform/text-table.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 
@@ -51,6 +51,8 @@ export default command({
       ].map((cell) => cell || "-"),
       c.current ? "*" : "",
     ]);
-    process.stdout.write(`${columns([["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "VERSION", "CURRENT"], ...rows])}\n`);
+    process.stdout.write(
+      `${formatColumns([["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "VERSION", "CURRENT"], ...rows])}\n`,
+    );
   },
 });

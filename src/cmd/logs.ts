@@ -2,7 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { basename } from "node:path";
-import { nearest } from "../api/options/nearest.ts";
+import { closestMatch } from "../api/options/nearest.ts";
 import { componentAliases, components, loggersOf } from "../cluster/logs/components.ts";
 import { readLogs } from "../cluster/logs/read.ts";
 import type { LogRecord } from "../cluster/logs/records.ts";
@@ -16,7 +16,7 @@ import { exitWithReader } from "./model/reader.ts";
 function knownLoggersOf(name: string): readonly string[] {
   const loggers = loggersOf(name);
   if (loggers) return loggers;
-  const suggestion = nearest(name, [...Object.keys(components), ...Object.keys(componentAliases)]);
+  const suggestion = closestMatch(name, [...Object.keys(components), ...Object.keys(componentAliases)]);
   throw new UsageError(
     `no component ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `there are ${Object.keys(components).join(", ")}`} (for the logs of pods, use 'kubectl logs')`,
   );

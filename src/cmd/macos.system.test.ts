@@ -8,7 +8,7 @@ import { HttpTransport } from "../client/http.ts";
 import { builtin } from "../client/resources.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { findProcesses } from "../cluster/processes/find.ts";
-import { newKeys, privatePem } from "../platform/crypto/certificate.ts";
+import { generateEcKeys, privatePem } from "../platform/crypto/certificate.ts";
 import { mustRun, run } from "../platform/process.ts";
 import { lacks } from "../testing/needs.ts";
 import { freePort } from "../testing/ports.ts";
@@ -79,7 +79,7 @@ test.skipIf(lacks("kubectl"))(
 test("envtest's etcd and kube-apiserver serve requests", async () => {
   const assets = (await mustRun([program, "envtest"], { env })).trim();
   const [etcd, port] = [`http://127.0.0.1:${freePort()}`, freePort()];
-  writeFileSync(join(home, "sa.key"), privatePem(newKeys().privateKey));
+  writeFileSync(join(home, "sa.key"), privatePem(generateEcKeys().privateKey));
   writeFileSync(join(home, "tokens.csv"), "secret,admin,1,system:masters\n");
   const start = (name: string, ...args: string[]) => Bun.spawn([join(assets, name), ...args], { cwd: home, env, stderr: "ignore" });
   await using _store = start(

@@ -5,7 +5,7 @@ import { checkSystem } from "../cluster/model/needs-linux.ts";
 import { SpecError } from "../cluster/model/spec-error.ts";
 import { recordTypedWords } from "../cluster/model/typed-words.ts";
 import { guardOutput } from "../platform/output.ts";
-import { compileSoon } from "../platform/runtime/jit.ts";
+import { restoreJitAfter } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
@@ -79,7 +79,7 @@ async function run(words: readonly string[]): Promise<number> {
   }
   checkSystem(row.name);
   if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
-  compileSoon();
+  restoreJitAfter();
   if (row.isLarge) shrinkWhenIdle();
   const work = () => found.run(parsed.values, parsed.args, parsed.given);
   return (await (found.progressMessage ? whileWorking(found.progressMessage, work) : work())) ?? 0;

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { alive, identify, type ProcessId, run, signal } from "../platform/process.ts";
+import { identifyProcess, isProcessAlive, type ProcessId, run, signalProcess } from "../platform/process.ts";
 import { freePorts } from "../testing/ports.ts";
 
 const root = resolve(import.meta.dirname, "../..");
@@ -24,7 +24,7 @@ function lineOf(pid: number): string {
 const processes = (...words: string[]): ProcessId[] =>
   readdirSync("/proc")
     .filter((pid) => /^\d+$/.test(pid))
-    .flatMap((pid) => identify(Number(pid)) ?? [])
+    .flatMap((pid) => identifyProcess(Number(pid)) ?? [])
     .filter(({ pid }) => words.every((word) => lineOf(pid).includes(word)));
 
 async function until<T>(what: string, probe: () => T | undefined | false, detail = () => ""): Promise<T> {
@@ -44,7 +44,7 @@ function tempDir(): string {
 
 afterEach(async () => {
   for (const dir of tempDirs.splice(0)) {
-    for (const left of processes(dir)) signal(left, "SIGKILL");
+    for (const left of processes(dir)) signalProcess(left, "SIGKILL");
     await until("all of its processes to end", () => processes(dir).length === 0);
     rmSync(dir, { recursive: true });
   }
@@ -70,7 +70,7 @@ async function start(script: string) {
     () => output,
   );
   const [store] = processes("\0store\0", dir);
-  return { npm, shells: processes("sh\0-c", dir), ended: () => until("the store's end", () => !alive(store!)) };
+  return { npm, shells: processes("sh\0-c", dir), ended: () => until("the store's end", () => !isProcessAlive(store!)) };
 }
 
 describe.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)("%s to npm", (name) => {
@@ -86,7 +86,7 @@ describe.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)("%s to npm", 
 test("killing only the shell between npm and the component stops it", async () => {
   const { npm, shells, ended } = await start("kubun; exit");
   expect(shells).toHaveLength(1);
-  signal(shells[0]!, "SIGKILL");
+  signalProcess(shells[0]!, "SIGKILL");
   await npm.exited;
   await ended();
 });

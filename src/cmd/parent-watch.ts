@@ -1,8 +1,8 @@
 // Ends a command when its launcher exits or its terminal closes. Under `npm run up` and `npx kubun up`, npm and a shell
 // are its ancestors, and either may be killed alone.
 
-import { alive, identify, type ProcessId } from "../platform/process.ts";
-import { ignoresHangup, parentOf, variableOf } from "../platform/process-table.ts";
+import { identifyProcess, isProcessAlive, type ProcessId } from "../platform/process.ts";
+import { envVarOf, ignoresHangup, parentPidOf } from "../platform/process-table.ts";
 
 type StopSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
@@ -12,7 +12,7 @@ const INTERVAL = 250;
 const DUPLICATE_SIGNAL_WINDOW = 1000;
 
 /** Returns the name of the npm script that started a process. The package manager's own process does not have this variable. */
-const scriptOf = (pid: number): string | undefined => variableOf(pid, "npm_lifecycle_event");
+const scriptOf = (pid: number): string | undefined => envVarOf(pid, "npm_lifecycle_event");
 
 /** The ancestors up to the package manager that runs this script. Empty without a package manager. */
 function findAncestors(): ProcessId[] {
@@ -22,13 +22,13 @@ function findAncestors(): ProcessId[] {
   const script = process.env.npm_lifecycle_event;
   if (self !== process.pid || parent === undefined || script === undefined) return [];
   const found: ProcessId[] = [];
-  for (let pid = parent; ; pid = parentOf(pid) ?? 0) {
+  for (let pid = parent; ; pid = parentPidOf(pid) ?? 0) {
     // The package manager is outside this PID namespace, so its exit can't be observed.
     if (pid === 0) return [];
-    const id = identify(pid) ?? { pid, start: "ended" };
+    const id = identifyProcess(pid) ?? { pid, start: "ended" };
     found.push(id);
     try {
-      if (!alive(id) || scriptOf(pid) !== script) return found;
+      if (!isProcessAlive(id) || scriptOf(pid) !== script) return found;
     } catch {
       // The environment is unreadable, so this is another user's process and not npm's shell.
       return found;
@@ -66,7 +66,7 @@ export function exitWithParent(): (code: number) => void {
     listen("SIGINT");
     listen("SIGTERM");
     const timer = setInterval(() => {
-      if (ancestors.every(alive)) return;
+      if (ancestors.every(isProcessAlive)) return;
       clearInterval(timer);
       process.kill(process.pid, "SIGTERM");
     }, INTERVAL);

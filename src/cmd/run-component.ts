@@ -1,7 +1,7 @@
 // Runs a single component as a command, until a signal arrives.
 import type { Component } from "../platform/component.ts";
-import { notify } from "../platform/linux/systemd.ts";
-import { startFetch } from "../platform/runtime/start-fetch.ts";
+import { sdNotify } from "../platform/linux/systemd.ts";
+import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 
 /** Resolves at SIGINT or SIGTERM. */
 export function untilSignal(): Promise<void> {
@@ -15,9 +15,9 @@ export function untilSignal(): Promise<void> {
 /** Runs the component until a signal ends it, or until `stopWhen` settles. */
 export async function runComponent(component: Component, stopWhen: Promise<unknown> = new Promise(() => {})): Promise<number> {
   const signal = untilSignal();
-  await startFetch();
+  await startFetchThread();
   try {
-    await Promise.race([component.start().then(() => notify("READY=1")), signal, stopWhen]);
+    await Promise.race([component.start().then(() => sdNotify("READY=1")), signal, stopWhen]);
     await Promise.race([signal, stopWhen]);
   } finally {
     await component.stop();

@@ -38,7 +38,7 @@ export default componentCommand({
     setVerbosity(o.v);
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
       userAgent: userAgentOf("kube-scheduler", settingsOf(schedulerOptions, o).kubernetesVersion),
-      omitsManagers: true,
+      stripManagedFields: true,
     });
     const create = await schedulerFactory(o.config, o.plugin);
     const scheduler = create({ transport, ...settingsOf(schedulerOptions, o) });

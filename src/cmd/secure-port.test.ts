@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
-import { describe } from "../api/features/z-pages.ts";
+import { componentInfo } from "../api/features/z-pages.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { freePort } from "../testing/ports.ts";
 import { parseFlags } from "./model/flags.ts";
@@ -23,7 +23,7 @@ async function serve(...flags: string[]): Promise<Port> {
   const { values, given } = parseFlags(scheduler, ["--bind-address=127.0.0.1", `--secure-port=${port}`, ...flags]);
   const served = await serveSecurePort("kube-scheduler", values as never, given, {
     transport: s.api.transport({ name: "system:kube-scheduler", groups: [] }),
-    described: () => describe("kube-scheduler", {}, { featureGates: { ComponentFlagz: true } }, []),
+    described: () => componentInfo("kube-scheduler", {}, { featureGates: { ComponentFlagz: true } }, []),
     component: { notReady: () => undefined, metrics: () => "up 1\n" },
   });
   return {

@@ -1,6 +1,6 @@
 // `kubun simulate`: simulates nodes and pods in any cluster.
 import { parseDocuments } from "../api/config/documents.ts";
-import { conform } from "../api/config/shape.ts";
+import { validateShape } from "../api/config/shape.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
@@ -25,7 +25,7 @@ export function stagesIn(file: string): Stage[] {
   let objects: { kind?: string; apiVersion?: string }[];
   try {
     objects = parseDocuments(readTextFile(file)).map((object) =>
-      conform(object, (object as Stage).kind === "Stage" ? stageShape : {}, "ignore"),
+      validateShape(object, (object as Stage).kind === "Stage" ? stageShape : {}, "ignore"),
     );
   } catch (error) {
     throw invalid((error as Error).message);

@@ -1,6 +1,6 @@
 // `kubun store`: a standalone store with etcd's flags.
 
-import { notify } from "../platform/linux/systemd.ts";
+import { sdNotify } from "../platform/linux/systemd.ts";
 import { logger } from "../platform/log.ts";
 import { VERSION as KUBUN } from "../platform/version.ts";
 import type { ListenError } from "../store/model/listen-error.ts";
@@ -40,7 +40,7 @@ export default command({
     const { promise: ended, resolve: end } = Promise.withResolvers<Error | undefined>();
     // The member may learn of its removal during startup.
     store.member.onRemoved = () => end(undefined);
-    store.member.onBroken = end;
+    store.member.onFatalError = end;
     try {
       await store.start();
     } catch (error) {
@@ -61,7 +61,7 @@ export default command({
     if (await Promise.race([store.joined, ended.then(() => false)])) {
       const insecureField = clients.some((u) => u.secure) ? {} : { insecure: true };
       log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...insecureField });
-      notify("READY=1");
+      sdNotify("READY=1");
     }
     clearTimeout(leaderWarningTimer);
     const fatalError = await ended;

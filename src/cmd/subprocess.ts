@@ -7,9 +7,9 @@ import { setSubject } from "../cluster/model/remedy.ts";
 import { armWatchdog } from "../cluster/processes/watchdog.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
-import { setVerbosity, watchProblems } from "../platform/log.ts";
-import { interpretUntilReady, markReady } from "../platform/runtime/jit.ts";
-import { startFetch } from "../platform/runtime/start-fetch.ts";
+import { onWarningOrError, setVerbosity } from "../platform/log.ts";
+import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
+import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
 
@@ -65,14 +65,14 @@ export const subprocessCommand = ({ name, summary, index: [value, what, range], 
     },
     async run(values, args) {
       setVerbosity(values.v);
-      interpretUntilReady();
-      await startFetch();
+      deferJitUntilReady();
+      await startFetchThread();
       // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
       const ended = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());
       });
       const progress = new DetachedProgress();
-      const unwatch = watchProblems((text) => progress.send({ type: "problem", text }));
+      const unwatch = onWarningOrError((text) => progress.send({ type: "problem", text }));
       try {
         const dir = new DataDir(values["data-dir"]);
         setSubject(dir);

@@ -1,6 +1,6 @@
 // Suggestions for unknown commands.
 
-import { nearest } from "../api/options/nearest.ts";
+import { closestMatch } from "../api/options/nearest.ts";
 import { displayName } from "../cluster/model/component-names.ts";
 import { UsageError } from "./model/flags.ts";
 import { aliases } from "./names.ts";
@@ -44,7 +44,7 @@ function equivalentOf(words: readonly string[]): string | undefined {
 export function unknownCommand(group: readonly string[], rest: readonly string[]): UsageError {
   const prefix = group.map((word) => `${word} `).join("");
   const names = commands.filter((c) => c.name.startsWith(prefix)).map((c) => c.name.slice(prefix.length).split(" ")[0]!);
-  const near = nearest(rest[0]!, group.length > 0 ? names : [...names, ...Object.keys(aliases)]);
+  const near = closestMatch(rest[0]!, group.length > 0 ? names : [...names, ...Object.keys(aliases)]);
   const suggestion = equivalentOf([...group, ...rest]) ?? (near && displayName(prefix + near));
   const hint = suggestion ? `did you mean '${suggestion}'? ` : "";
   const list = `'kubun help ${displayName(prefix).trim() || "--all"}' lists the commands`;

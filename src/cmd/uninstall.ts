@@ -24,7 +24,7 @@ import {
   workingDirOf,
 } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
-import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
+import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { installedDataDir } from "./install/settings-file.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { bool, command, parseFlags, UsageError } from "./model/flags.ts";
@@ -46,9 +46,9 @@ async function removeData(root: string, name: string): Promise<string[]> {
       leftovers.push(...(await removeFromKubeconfigs(dir)));
       leftovers.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }
-    removeEmpty(underRoot(root, workingDirOf(name)));
+    removeDirIfEmpty(underRoot(root, workingDirOf(name)));
   } else await removeTree(underRoot(root, workingDirOf(name)));
-  removeEmpty(underRoot(root, SYSTEM_STATE_DIR));
+  removeDirIfEmpty(underRoot(root, SYSTEM_STATE_DIR));
   return leftovers;
 }
 
@@ -78,7 +78,7 @@ function removeProgram(root: string): void {
   const link = underRoot(root, LINK);
   if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === PROGRAM) rmSync(link);
   for (const suffix of ["", ".previous", ".next"]) rmSync(underRoot(root, `${PROGRAM}${suffix}`), { force: true });
-  removeEmpty(underRoot(root, PROGRAM.slice(0, PROGRAM.lastIndexOf("/"))));
+  removeDirIfEmpty(underRoot(root, PROGRAM.slice(0, PROGRAM.lastIndexOf("/"))));
 }
 
 export default command({
@@ -128,7 +128,7 @@ export default command({
     progress.close();
     if (root === "") init.reload();
     if (names.length === installedNames.length) removeProgram(root);
-    removeEmpty(underRoot(root, SETTINGS));
+    removeDirIfEmpty(underRoot(root, SETTINGS));
     for (const line of leftovers) process.stdout.write(`${line}\n`);
     process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitOf).join(", ")}\n` : "nothing is installed\n");
   },

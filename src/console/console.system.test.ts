@@ -9,7 +9,7 @@ import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
 import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
-import { FACTS_PATH } from "./protocol.ts";
+import { CLUSTER_INFO_PATH } from "./protocol.ts";
 import { type ConsoleCommand, startConsoleCommand } from "./testing/command.ts";
 import { type User, userOf } from "./testing/user.ts";
 
@@ -27,7 +27,7 @@ beforeAll(async () => {
     // The API server has no controllers, so that tests can write statuses. The page is the one built into the executable.
     async console({ target }) {
       // The command asks this server for the cluster's facts.
-      if (target === FACTS_PATH) return { status: 200, headers: { "content-type": "application/json" }, body: '{"name": "dev"}' };
+      if (target === CLUSTER_INFO_PATH) return { status: 200, headers: { "content-type": "application/json" }, body: '{"name": "dev"}' };
       const response = await fetch(new URL(target, shipped.signInUrl), { headers: { "accept-encoding": "identity" } });
       const headers = Object.fromEntries([...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)));
       return { status: response.status, headers, body: await response.bytes() };
@@ -74,7 +74,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     }`);
     await page.evaluate("new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))");
   };
-  const go = (hash: string) => user.go(hash);
+  const go = (hash: string) => user.navigate(hash);
   const hashIs = (hash: string) => page.until(`location.hash === ${JSON.stringify(hash)}`);
   const read = async (path: string) => (await s.call("GET", path)).body;
   const create = async (path: string, object: object) => {
@@ -86,7 +86,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   const containers = [{ name: "c", image: "app:1" }];
 
   test("a user without a stored token signs in by entering one", async () => {
-    await user.loaded();
+    await user.waitForLoad();
     await shows("Cluster dev");
     for (const [token, then] of [
       ["wrong", "The token is not valid"],
@@ -247,7 +247,7 @@ items:
     await user.click("Cancel");
     await page.until("!document.querySelector('dialog')");
     expect((await s.call("GET", path)).code).toBe(200);
-    await user.act("Delete");
+    await user.clickAndConfirm("Delete");
     await shows("This ConfigMap was deleted.");
     expect((await s.call("GET", path)).code).toBe(404);
   });
@@ -437,7 +437,7 @@ items:
     expect(await page.evaluate<string>(`[...document.querySelectorAll("button:disabled")].map((b) => b.textContent).join()`)).toBe(
       "Restart,Roll back",
     );
-    await user.act("Resume");
+    await user.clickAndConfirm("Resume");
     expect((await read(`${path}/web`)).spec).toMatchObject({ replicas: 0 });
     await user.click("Roll back");
     await shows("There is no earlier revision.");
@@ -455,10 +455,10 @@ items:
       ["Suspend", true],
       ["Resume", false],
     ] as const) {
-      await user.act(verb);
+      await user.clickAndConfirm(verb);
       expect((await read(`${path}/cronjobs/${name}`)).spec.suspend).toBe(suspend);
     }
-    await user.act("Trigger");
+    await user.clickAndConfirm("Trigger");
     const [job] = (await read(`${path}/jobs`)).items;
     expect(job.metadata).toMatchObject({
       labels: { team: "a" },
@@ -467,7 +467,7 @@ items:
     });
     await hashIs(`#/jobs.batch/default/${job.metadata.name}`);
     // With the API's default policy for Jobs, it would wait for the garbage collector to orphan its pods.
-    await user.act("Delete");
+    await user.clickAndConfirm("Delete");
     expect((await read(`${path}/jobs`)).items).toEqual([]);
   });
 
@@ -481,9 +481,9 @@ items:
     await setStatus(`${budgets}/one`, { observedGeneration: 1, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 });
     const isCordoned = async () => (await read("/api/v1/nodes/old")).spec.unschedulable === true;
     await go("#/nodes/-/old");
-    await user.act("Cordon");
+    await user.clickAndConfirm("Cordon");
     expect(await isCordoned()).toBe(true);
-    await user.act("Uncordon");
+    await user.clickAndConfirm("Uncordon");
     expect(await isCordoned()).toBe(false);
     await user.click("Drain");
     await shows("Blocks the drain: has no controller");

@@ -2,8 +2,8 @@
 //
 // Start at page/main.tsx, the browser's entry point. serve.ts serves the bundled page, and local/server.ts is the
 // loopback proxy of `kubun console`.
-import type { FactSource, PageRequest, PageResponse } from "./serve.ts";
+import type { ClusterInfoProvider, PageRequest, PageResponse } from "./serve.ts";
 
 /** Responds to a request for /console or one of its files. The code is loaded on the first request. */
-export const serveConsole = async (request: PageRequest, facts?: FactSource): Promise<PageResponse> =>
+export const serveConsole = async (request: PageRequest, facts?: ClusterInfoProvider): Promise<PageResponse> =>
   (await import("./serve.ts")).servePage(request, facts);

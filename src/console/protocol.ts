@@ -16,11 +16,11 @@ export const BEARER_PROTOCOL = "base64url.bearer.authorization.k8s.io.";
  */
 export const STREAM_PROTOCOL = "stream.console.kubun.dev";
 
-/** GET returns ClusterFacts. It needs no credentials, so that the sign-in page can name the cluster. */
-export const FACTS_PATH = "/console/cluster.json";
+/** GET returns ClusterInfo. It needs no credentials, so that the sign-in page can name the cluster. */
+export const CLUSTER_INFO_PATH = "/console/cluster.json";
 
 /** Cluster information that is not available from the Kubernetes API. */
-export interface ClusterFacts {
+export interface ClusterInfo {
   name?: string | undefined;
   /** The ports on which the cluster's machine serves Ingresses at *.localhost. */
   ingressPorts?: { http?: number; https?: number };

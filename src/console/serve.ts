@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
 import type { PageFile } from "../platform/bundled-page.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
-import { type ClusterFacts, FACTS_PATH } from "./protocol.ts";
+import { CLUSTER_INFO_PATH, type ClusterInfo } from "./protocol.ts";
 
 export interface PageRequest {
   readonly method: string;
@@ -14,7 +14,7 @@ export interface PageRequest {
   header(name: string): string | undefined;
 }
 
-export type FactSource = () => ClusterFacts | Promise<ClusterFacts>;
+export type ClusterInfoProvider = () => ClusterInfo | Promise<ClusterInfo>;
 
 export interface PageResponse {
   readonly status: number;
@@ -75,17 +75,17 @@ const text = (status: number, body: string): PageResponse => ({
 });
 
 /** Responds to a request for the page or one of its files. */
-export async function servePage(incoming: PageRequest, facts: FactSource = () => ({})): Promise<PageResponse> {
+export async function servePage(incoming: PageRequest, getClusterInfo: ClusterInfoProvider = () => ({})): Promise<PageResponse> {
   if (incoming.method !== "GET" && incoming.method !== "HEAD") return { status: 405, headers: { ...headers, allow: "GET, HEAD" } };
   if (!isBun) return text(501, "the console needs Bun, whose bundler makes its page: this apiserver runs on Deno\n");
   const [path = ""] = incoming.target.split("?");
   // The page's relative URLs need the trailing slash.
   if (path === "/console") return { status: 302, headers: { ...headers, location: "console/" } };
-  if (path === FACTS_PATH)
+  if (path === CLUSTER_INFO_PATH)
     return {
       status: 200,
       headers: { ...headers, "content-type": "application/json", "cache-control": "no-store" },
-      body: JSON.stringify(await facts()),
+      body: JSON.stringify(await getClusterInfo()),
     };
   files ??= load().catch((error) => {
     files = undefined;

@@ -242,14 +242,14 @@ for (const [name, scenario] of Object.entries(scenarios))
       const cluster = new Cluster(scenario.controllers, settings);
       await cluster.start();
       const steps: (() => unknown)[] = [
-        () => cluster.run(Math.floor(random() * 10)),
+        () => cluster.runMacrotasks(Math.floor(random() * 10)),
         () => {
           const p = pick(scenario.parts);
           return put(cluster, p, pick([{}, {}, ...(p.before ?? [])]));
         },
-        () => cluster.hold(pick([...scenario.parts.map((p) => p.of.resource), ...scenario.outputs.map((of) => of.resource)])),
-        () => cluster.release(),
-        () => cluster.fail({ when: pick(["before", "after"]) }),
+        () => cluster.pauseWatch(pick([...scenario.parts.map((p) => p.of.resource), ...scenario.outputs.map((of) => of.resource)])),
+        () => cluster.resumeWatches(),
+        () => cluster.failNextWrite({ when: pick(["before", "after"]) }),
         async () => {
           const of = pick(scenario.outputs);
           const found = pick(cluster.list(of));

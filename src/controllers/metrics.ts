@@ -1,20 +1,20 @@
 // /metrics of kube-controller-manager.
 
-import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
+import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
-import { QueueMeter } from "../client/queue-metrics.ts";
-import { RequestMeter } from "../client/request-metrics.ts";
+import { WorkQueueMetrics } from "../client/queue-metrics.ts";
+import { RestClientMetrics } from "../client/request-metrics.ts";
 import type { Histogram } from "../platform/metrics.ts";
 
 export class Metrics {
-  readonly queues = new QueueMeter();
-  readonly requests = new RequestMeter();
+  readonly queues = new WorkQueueMetrics();
+  readonly requests = new RestClientMetrics();
   readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
-    this.native = nativeHistograms(gates, this.queues, this.requests);
+    this.native = enableNativeHistograms(gates, this.queues, this.requests);
   }
 
   text(): string {

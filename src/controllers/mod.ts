@@ -4,7 +4,7 @@
 // and controller.ts watches and writes. replicaset/ is a short example, and framework/ has the shared code.
 
 import { gatesOf } from "../api/features/gates.ts";
-import { type ComponentInfo, describe } from "../api/features/z-pages.ts";
+import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import type { KubeObject } from "../api/object.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
@@ -58,7 +58,7 @@ export class ControllerManager implements Component {
   /** Throws a RangeError for an unknown controller name. */
   constructor(options: ControllerManagerOptions) {
     enabledControllers(options.controllers ?? ["*"]);
-    this.described = describe("kube-controller-manager", managerOptions, options, [...healthPaths, "/metrics"]);
+    this.described = componentInfo("kube-controller-manager", managerOptions, options, [...healthPaths, "/metrics"]);
     this.metrics = new Metrics(this.described.gates);
     this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
     this.#log = options.log ?? logger("kube-controller-manager");
@@ -85,22 +85,22 @@ export class ControllerManager implements Component {
       events: (component) => this.#recorder(component),
     };
     const names = enabledControllers(this.#options.controllers ?? ["*"]);
-    const { rootCaPem, tokenKeyPem, signingCaOf, admitsNodes, components, loadBalancerClaims } = this.#options;
+    const { rootCaPem, tokenKeyPem, signingCaOf, approvesNodeJoins, components, externalLoadBalancers } = this.#options;
     const settings: ManagerSettings = {
       ...withDefaults(managerOptions, this.#options),
       rootCaPem,
       tokenKeyPem,
       signingCaOf,
-      admitsNodes,
+      approvesNodeJoins,
       components,
-      loadBalancerClaims,
+      externalLoadBalancers,
     };
     const build = async (name: string) => {
       const descriptor = controllerDescriptors[name]!;
       const usedInformers: UsedInformers = new Set();
       const controllerTransport =
-        descriptor.account && transportAs ? this.metrics.requests.wrap(transportAs(descriptor.account)) : transport;
-      const controller = await descriptor.make(
+        descriptor.serviceAccount && transportAs ? this.metrics.requests.wrap(transportAs(descriptor.serviceAccount)) : transport;
+      const controller = await descriptor.create(
         { ...ctx, transport: controllerTransport, informers: trackingInformers(informers, usedInformers) },
         settings,
       );

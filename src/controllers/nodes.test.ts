@@ -9,7 +9,7 @@ import { MemoryApi } from "../testing/memory-api.ts";
 import { ControllerManager } from "./mod.ts";
 import { CidrSet } from "./nodeipam/cidr-set.ts";
 import { computeZoneState, evictionRate, hasReported, nextTaints, unknownConditions, updateNodeHealth } from "./nodelifecycle/core.ts";
-import { collect, QUARANTINE_TIME } from "./podgc/core.ts";
+import { QUARANTINE_TIME, selectPodsToDelete } from "./podgc/core.ts";
 
 const now = Date.UTC(2026, 0, 1);
 const node = (ready?: "True" | "False" | "Unknown", taints: coreV1.Taint[] = [], overrides: Partial<coreV1.Node> = {}): coreV1.Node => ({
@@ -49,17 +49,17 @@ describe("the taints of a node", () => {
 
 test("a Lease renewal or a status report is a heartbeat, but the controller's own update is not", () => {
   let h = updateNodeHealth(undefined, node("True"), "r1", now);
-  expect(h.at).toBe(now);
+  expect(h.lastHeartbeatAt).toBe(now);
   h = updateNodeHealth(h, node("True"), "r2", now + 10_000);
-  expect(h.at).toBe(now + 10_000);
+  expect(h.lastHeartbeatAt).toBe(now + 10_000);
   h = updateNodeHealth(h, node("True"), "r2", now + 40_000);
-  expect(h.at).toBe(now + 10_000);
+  expect(h.lastHeartbeatAt).toBe(now + 10_000);
   h = updateNodeHealth(h, node("Unknown"), "r2", now + 60_000);
-  expect(h.at).toBe(now + 10_000);
+  expect(h.lastHeartbeatAt).toBe(now + 10_000);
   h = updateNodeHealth(h, node("True"), "r2", now + 61_000);
-  expect(h.at).toBe(now + 61_000);
+  expect(h.lastHeartbeatAt).toBe(now + 61_000);
   const never = updateNodeHealth(undefined, node(), undefined, now);
-  expect([never.at, hasReported(never)]).toEqual([now - 5000, false]);
+  expect([never.lastHeartbeatAt, hasReported(never)]).toEqual([now - 5000, false]);
 });
 
 test("an unresponsive node's conditions become Unknown, with a reason that shows whether it ever reported", () => {
@@ -121,7 +121,7 @@ describe("the node controller", () => {
     const c = await start("True", "True");
     await c.advanceSeconds(20);
     c.api.writes.length = 0;
-    c.clock.set(3_600_000);
+    c.clock.stepWallClock(3_600_000);
     await c.advanceSeconds(20);
     expect(c.api.writes.filter((w) => w.target.resource === "nodes")).toEqual([]);
     await c.advanceSeconds(60);
@@ -148,10 +148,16 @@ test("PodGC deletes orphaned pods, terminated pods over the threshold and unsche
     pod("done-6", { nodeName: "n" }, { phase: "Failed" }),
     pod("done-7", { nodeName: "n" }, { phase: "Failed", reason: "Evicted" }),
   ];
-  const missing = new Map<string, number>();
+  const nodeMissingSince = new Map<string, number>();
   const sync = (at: number) => {
-    const { toDelete: doomed, check } = collect({ pods, nodes: [node("True")], threshold: 1, missing, now: at });
-    return [doomed.map((d) => `${d.pod.metadata.name} ${d.reason}`).sort(), check];
+    const { toDelete: doomed, nodesToVerify } = selectPodsToDelete({
+      pods,
+      nodes: [node("True")],
+      threshold: 1,
+      nodeMissingSince,
+      now: at,
+    });
+    return [doomed.map((d) => `${d.pod.metadata.name} ${d.reason}`).sort(), nodesToVerify];
   };
   const finished = ["done-5 terminated", "done-7 terminated"];
   expect(sync(now)).toEqual([[...finished, "unscheduled-3 unscheduled"], []]);

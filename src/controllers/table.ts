@@ -8,70 +8,70 @@ export interface ControllerDescriptor {
   /** Aliases that --controllers accepts. */
   readonly aliases?: readonly string[];
   /** The controller's service account in kube-system. Without one, it acts as kube-controller-manager itself. */
-  readonly account?: string;
+  readonly serviceAccount?: string;
   /** Whether the controller runs only if --controllers names it. */
   readonly isDisabledByDefault?: boolean;
   /** Creates the controller. Returns undefined if a setting or feature gate that the controller requires is not set. */
-  make(ctx: ControllerContext, settings: ManagerSettings): Promise<Controller | undefined>;
+  create(ctx: ControllerContext, settings: ManagerSettings): Promise<Controller | undefined>;
 }
 
 export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "deployment-controller": {
-    account: "deployment-controller",
+    serviceAccount: "deployment-controller",
     aliases: ["deployment"],
-    make: async (ctx, s) => (await import("./deployment/controller.ts")).deploymentController(ctx, s.concurrentDeploymentSyncs),
+    create: async (ctx, s) => (await import("./deployment/controller.ts")).deploymentController(ctx, s.concurrentDeploymentSyncs),
   },
   "replicaset-controller": {
-    account: "replicaset-controller",
+    serviceAccount: "replicaset-controller",
     aliases: ["replicaset"],
-    make: async (ctx, s) => (await import("./replicaset/controller.ts")).replicaSetController(ctx, s.concurrentReplicasetSyncs),
+    create: async (ctx, s) => (await import("./replicaset/controller.ts")).replicaSetController(ctx, s.concurrentReplicasetSyncs),
   },
   "replicationcontroller-controller": {
-    account: "replication-controller",
+    serviceAccount: "replication-controller",
     aliases: ["replicationcontroller"],
-    make: async (ctx, s) => (await import("./replicaset/controller.ts")).replicationController(ctx, s.concurrentRcSyncs),
+    create: async (ctx, s) => (await import("./replicaset/controller.ts")).replicationController(ctx, s.concurrentRcSyncs),
   },
   "daemonset-controller": {
-    account: "daemon-set-controller",
+    serviceAccount: "daemon-set-controller",
     aliases: ["daemonset"],
-    make: async (ctx, s) => (await import("./daemonset/controller.ts")).daemonSetController(ctx, s.concurrentDaemonsetSyncs),
+    create: async (ctx, s) => (await import("./daemonset/controller.ts")).daemonSetController(ctx, s.concurrentDaemonsetSyncs),
   },
   "statefulset-controller": {
-    account: "statefulset-controller",
+    serviceAccount: "statefulset-controller",
     aliases: ["statefulset"],
-    make: async (ctx, s) => (await import("./statefulset/controller.ts")).statefulSetController(ctx, s.concurrentStatefulsetSyncs),
+    create: async (ctx, s) => (await import("./statefulset/controller.ts")).statefulSetController(ctx, s.concurrentStatefulsetSyncs),
   },
   "job-controller": {
-    account: "job-controller",
+    serviceAccount: "job-controller",
     aliases: ["job"],
-    make: async (ctx, s) => (await import("./job/controller.ts")).jobController(ctx, s.concurrentJobSyncs),
+    create: async (ctx, s) => (await import("./job/controller.ts")).jobController(ctx, s.concurrentJobSyncs),
   },
   "cronjob-controller": {
-    account: "cronjob-controller",
+    serviceAccount: "cronjob-controller",
     aliases: ["cronjob"],
-    make: async (ctx, s) => (await import("./cronjob/controller.ts")).cronJobController(ctx, s.concurrentCronJobSyncs),
+    create: async (ctx, s) => (await import("./cronjob/controller.ts")).cronJobController(ctx, s.concurrentCronJobSyncs),
   },
   "disruption-controller": {
-    account: "disruption-controller",
+    serviceAccount: "disruption-controller",
     aliases: ["disruption"],
-    make: async (ctx, s) => (await import("./disruption/controller.ts")).disruptionController(ctx, s.concurrentDisruptionSyncs),
+    create: async (ctx, s) => (await import("./disruption/controller.ts")).disruptionController(ctx, s.concurrentDisruptionSyncs),
   },
   "ttl-after-finished-controller": {
-    account: "ttl-after-finished-controller",
+    serviceAccount: "ttl-after-finished-controller",
     aliases: ["ttl-after-finished"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./ttlafterfinished/controller.ts")).ttlAfterFinishedController(ctx, s.concurrentTtlAfterFinishedSyncs),
   },
   "endpointslice-controller": {
-    account: "endpointslice-controller",
+    serviceAccount: "endpointslice-controller",
     aliases: ["endpointslice"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./endpointslice/controller.ts")).endpointSliceController(ctx, s.concurrentServiceEndpointSyncs, s.components),
   },
   "endpointslice-mirroring-controller": {
-    account: "endpointslicemirroring-controller",
+    serviceAccount: "endpointslicemirroring-controller",
     aliases: ["endpointslicemirroring"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./endpointslicemirroring/controller.ts")).endpointSliceMirroringController(
         ctx,
         s.mirroringConcurrentServiceEndpointSyncs,
@@ -79,68 +79,68 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
       ),
   },
   "endpoints-controller": {
-    account: "endpoint-controller",
+    serviceAccount: "endpoint-controller",
     aliases: ["endpoint"],
-    make: async (ctx, s) => (await import("./endpoints/controller.ts")).endpointsController(ctx, s.concurrentEndpointSyncs, s.components),
+    create: async (ctx, s) => (await import("./endpoints/controller.ts")).endpointsController(ctx, s.concurrentEndpointSyncs, s.components),
   },
   "horizontal-pod-autoscaler-controller": {
-    account: "horizontal-pod-autoscaler",
+    serviceAccount: "horizontal-pod-autoscaler",
     aliases: ["horizontalpodautoscaling"],
-    make: async (ctx, s) => (await import("./podautoscaler/controller.ts")).podAutoscaler(ctx, s),
+    create: async (ctx, s) => (await import("./podautoscaler/controller.ts")).podAutoscaler(ctx, s),
   },
   "namespace-controller": {
-    account: "namespace-controller",
+    serviceAccount: "namespace-controller",
     aliases: ["namespace"],
-    make: async (ctx, s) => (await import("./namespace/controller.ts")).namespaceController(ctx, s.concurrentNamespaceSyncs),
+    create: async (ctx, s) => (await import("./namespace/controller.ts")).namespaceController(ctx, s.concurrentNamespaceSyncs),
   },
   "serviceaccount-controller": {
-    account: "service-account-controller",
+    serviceAccount: "service-account-controller",
     aliases: ["serviceaccount"],
-    make: async (ctx) => (await import("./serviceaccount/controller.ts")).serviceAccountController(ctx),
+    create: async (ctx) => (await import("./serviceaccount/controller.ts")).serviceAccountController(ctx),
   },
   "serviceaccount-token-controller": {
     aliases: ["serviceaccount-token"],
-    make: async (ctx, { tokenKeyPem, rootCaPem, concurrentServiceaccountTokenSyncs: workers }) =>
+    create: async (ctx, { tokenKeyPem, rootCaPem, concurrentServiceaccountTokenSyncs: workers }) =>
       tokenKeyPem
         ? (await import("./serviceaccounttoken/controller.ts")).serviceAccountTokenController(ctx, { tokenKeyPem, rootCaPem, workers })
         : undefined,
   },
   "certificatesigningrequest-signing-controller": {
-    account: "certificate-controller",
+    serviceAccount: "certificate-controller",
     aliases: ["csrsigning"],
-    make: async (ctx, { signingCaOf, clusterSigningDuration }) =>
+    create: async (ctx, { signingCaOf, clusterSigningDuration }) =>
       signingCaOf
         ? (await import("./certificates/signer.ts")).certificateSigningController(ctx, signingCaOf, clusterSigningDuration, 5)
         : undefined,
   },
   "certificatesigningrequest-approving-controller": {
-    account: "certificate-controller",
+    serviceAccount: "certificate-controller",
     aliases: ["csrapproving"],
-    make: async (ctx) => (await import("./certificates/approver.ts")).certificateApprovingController(ctx, 5),
+    create: async (ctx) => (await import("./certificates/approver.ts")).certificateApprovingController(ctx, 5),
   },
   "certificatesigningrequest-cleaner-controller": {
-    account: "certificate-controller",
+    serviceAccount: "certificate-controller",
     aliases: ["csrcleaner"],
-    make: async (ctx) => (await import("./certificates/cleaner.ts")).certificateCleanerController(ctx),
+    create: async (ctx) => (await import("./certificates/cleaner.ts")).certificateCleanerController(ctx),
   },
   "podcertificaterequest-cleaner-controller": {
-    account: "podcertificaterequestcleaner",
-    make: async (ctx) =>
+    serviceAccount: "podcertificaterequestcleaner",
+    create: async (ctx) =>
       ctx.gates.has("PodCertificatesV1") && ctx.gates.enabled("PodCertificateRequest")
         ? (await import("./certificates/pod-request-cleaner.ts")).podCertificateRequestCleaner(ctx)
         : undefined,
   },
   "kube-apiserver-serving-clustertrustbundle-publisher-controller": {
-    account: "kube-apiserver-serving-clustertrustbundle-publisher",
-    make: async (ctx, { rootCaPem }) =>
+    serviceAccount: "kube-apiserver-serving-clustertrustbundle-publisher",
+    create: async (ctx, { rootCaPem }) =>
       rootCaPem && ctx.gates.has("PodCertificatesV1") && ctx.gates.enabled("ClusterTrustBundle")
         ? (await import("./rootca/trust-bundle.ts")).trustBundlePublisher(ctx, rootCaPem)
         : undefined,
   },
   "resourcequota-controller": {
-    account: "resourcequota-controller",
+    serviceAccount: "resourcequota-controller",
     aliases: ["resourcequota"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./resourcequota/controller.ts")).resourceQuotaController(
         ctx,
         s.concurrentResourceQuotaSyncs,
@@ -148,156 +148,156 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
       ),
   },
   "clusterrole-aggregation-controller": {
-    account: "clusterrole-aggregation-controller",
+    serviceAccount: "clusterrole-aggregation-controller",
     aliases: ["clusterrole-aggregation"],
-    make: async (ctx) => (await import("./clusterroleaggregation/controller.ts")).clusterRoleAggregationController(ctx),
+    create: async (ctx) => (await import("./clusterroleaggregation/controller.ts")).clusterRoleAggregationController(ctx),
   },
   "root-ca-certificate-publisher-controller": {
-    account: "root-ca-cert-publisher",
+    serviceAccount: "root-ca-cert-publisher",
     aliases: ["root-ca-cert-publisher"],
-    make: async (ctx, s) => (s.rootCaPem ? (await import("./rootca/controller.ts")).rootCaPublisher(ctx, s.rootCaPem) : undefined),
+    create: async (ctx, s) => (s.rootCaPem ? (await import("./rootca/controller.ts")).rootCaPublisher(ctx, s.rootCaPem) : undefined),
   },
   "persistentvolumeclaim-protection-controller": {
-    account: "pvc-protection-controller",
+    serviceAccount: "pvc-protection-controller",
     aliases: ["pvc-protection"],
-    make: async (ctx) => (await import("./storageprotection/controller.ts")).pvcProtectionController(ctx),
+    create: async (ctx) => (await import("./storageprotection/controller.ts")).pvcProtectionController(ctx),
   },
   "persistentvolume-protection-controller": {
-    account: "pv-protection-controller",
+    serviceAccount: "pv-protection-controller",
     aliases: ["pv-protection"],
-    make: async (ctx) => (await import("./storageprotection/controller.ts")).pvProtectionController(ctx),
+    create: async (ctx) => (await import("./storageprotection/controller.ts")).pvProtectionController(ctx),
   },
   "volumeattributesclass-protection-controller": {
-    account: "volumeattributesclass-protection-controller",
-    make: async (ctx) => (await import("./storageprotection/controller.ts")).vacProtectionController(ctx),
+    serviceAccount: "volumeattributesclass-protection-controller",
+    create: async (ctx) => (await import("./storageprotection/controller.ts")).vacProtectionController(ctx),
   },
   "service-cidr-controller": {
-    account: "service-cidrs-controller",
-    make: async (ctx) => (await import("./servicecidr/controller.ts")).serviceCidrController(ctx),
+    serviceAccount: "service-cidrs-controller",
+    create: async (ctx) => (await import("./servicecidr/controller.ts")).serviceCidrController(ctx),
   },
   "service-lb-controller": {
-    account: "service-controller",
+    serviceAccount: "service-controller",
     aliases: ["service"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       s.loadBalancerCidr
         ? (await import("./loadbalancer/controller.ts")).loadBalancerController(
             ctx,
             s.loadBalancerCidr,
             s.loadBalancerNodeIp,
-            s.loadBalancerClaims,
+            s.externalLoadBalancers,
           )
         : undefined,
   },
   "node-ipam-controller": {
-    account: "node-controller",
+    serviceAccount: "node-controller",
     aliases: ["nodeipam"],
-    make: async (ctx, s) => (s.clusterCidr ? (await import("./nodeipam/controller.ts")).nodeIpamController(ctx, s) : undefined),
+    create: async (ctx, s) => (s.clusterCidr ? (await import("./nodeipam/controller.ts")).nodeIpamController(ctx, s) : undefined),
   },
   "node-lifecycle-controller": {
-    account: "node-controller",
+    serviceAccount: "node-controller",
     aliases: ["nodelifecycle"],
-    make: async (ctx, s) => (await import("./nodelifecycle/controller.ts")).nodeLifecycleController(ctx, s),
+    create: async (ctx, s) => (await import("./nodelifecycle/controller.ts")).nodeLifecycleController(ctx, s),
   },
   "taint-eviction-controller": {
-    account: "node-controller",
+    serviceAccount: "node-controller",
     aliases: ["taint-eviction"],
-    make: async (ctx) => (await import("./tainteviction/controller.ts")).taintEvictionController(ctx),
+    create: async (ctx) => (await import("./tainteviction/controller.ts")).taintEvictionController(ctx),
   },
   "pod-garbage-collector-controller": {
-    account: "pod-garbage-collector",
+    serviceAccount: "pod-garbage-collector",
     aliases: ["podgc"],
-    make: async (ctx, s) => (await import("./podgc/controller.ts")).podGcController(ctx, s.terminatedPodGcThreshold),
+    create: async (ctx, s) => (await import("./podgc/controller.ts")).podGcController(ctx, s.terminatedPodGcThreshold),
   },
   "persistentvolume-binder-controller": {
-    account: "persistent-volume-binder",
+    serviceAccount: "persistent-volume-binder",
     aliases: ["persistentvolume-binder"],
-    make: async (ctx) => (await import("./persistentvolume/controller.ts")).persistentVolumeBinder(ctx),
+    create: async (ctx) => (await import("./persistentvolume/controller.ts")).persistentVolumeBinder(ctx),
   },
   "ephemeral-volume-controller": {
-    account: "ephemeral-volume-controller",
+    serviceAccount: "ephemeral-volume-controller",
     aliases: ["ephemeral-volume"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./ephemeralvolume/controller.ts")).ephemeralVolumeController(ctx, s.concurrentEphemeralvolumeSyncs),
   },
   "persistentvolume-attach-detach-controller": {
-    account: "attachdetach-controller",
+    serviceAccount: "attachdetach-controller",
     aliases: ["attachdetach"],
-    make: async (ctx, s) => (await import("./attachdetach/controller.ts")).attachDetachController(ctx, !s.disableForceDetachOnTimeout),
+    create: async (ctx, s) => (await import("./attachdetach/controller.ts")).attachDetachController(ctx, !s.disableForceDetachOnTimeout),
   },
   "persistentvolume-expander-controller": {
-    account: "expand-controller",
+    serviceAccount: "expand-controller",
     aliases: ["persistentvolume-expander"],
-    make: async (ctx) => (await import("./volumeexpand/controller.ts")).volumeExpandController(ctx),
+    create: async (ctx) => (await import("./volumeexpand/controller.ts")).volumeExpandController(ctx),
   },
   "resourceclaim-controller": {
-    account: "resource-claim-controller",
+    serviceAccount: "resource-claim-controller",
     aliases: ["resource-claim-controller"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./resourceclaim/controller.ts")).resourceClaimController(
         ctx,
         s.concurrentResourceclaimSyncs || s.concurrentResourceClaimSyncs,
       ),
   },
   "device-taint-eviction-controller": {
-    account: "device-taint-eviction-controller",
-    make: async (ctx, s) =>
+    serviceAccount: "device-taint-eviction-controller",
+    create: async (ctx, s) =>
       ctx.gates.enabled("DRADeviceTaints")
         ? (await import("./devicetainteviction/controller.ts")).deviceTaintEviction(ctx, s.concurrentDeviceTaintEvictionSyncs)
         : undefined,
   },
   "ttl-controller": {
-    account: "ttl-controller",
+    serviceAccount: "ttl-controller",
     aliases: ["ttl"],
-    make: async (ctx) => (await import("./ttl/controller.ts")).ttlController(ctx),
+    create: async (ctx) => (await import("./ttl/controller.ts")).ttlController(ctx),
   },
   "legacy-serviceaccount-token-cleaner-controller": {
-    account: "legacy-service-account-token-cleaner",
+    serviceAccount: "legacy-service-account-token-cleaner",
     aliases: ["legacy-service-account-token-cleaner"],
-    make: async (ctx, s) =>
+    create: async (ctx, s) =>
       (await import("./legacytokens/controller.ts")).legacyTokenCleaner(ctx, s.legacyServiceAccountTokenCleanUpPeriod),
   },
   "kubun-node-join-controller": {
-    make: async (ctx, s) => (s.admitsNodes ? (await import("./nodejoin/controller.ts")).nodeJoinController(ctx, s) : undefined),
+    create: async (ctx, s) => (s.approvesNodeJoins ? (await import("./nodejoin/controller.ts")).nodeJoinController(ctx, s) : undefined),
   },
   "bootstrap-signer-controller": {
-    account: "bootstrap-signer",
+    serviceAccount: "bootstrap-signer",
     aliases: ["bootstrapsigner"],
     isDisabledByDefault: true,
-    make: async (ctx) => (await import("./bootstrap/signer.ts")).bootstrapSigner(ctx),
+    create: async (ctx) => (await import("./bootstrap/signer.ts")).bootstrapSigner(ctx),
   },
   "token-cleaner-controller": {
-    account: "token-cleaner",
+    serviceAccount: "token-cleaner",
     aliases: ["tokencleaner"],
     isDisabledByDefault: true,
-    make: async (ctx) => (await import("./bootstrap/cleaner.ts")).tokenCleaner(ctx),
+    create: async (ctx) => (await import("./bootstrap/cleaner.ts")).tokenCleaner(ctx),
   },
   "storage-version-migrator-controller": {
-    account: "storage-version-migrator-controller",
+    serviceAccount: "storage-version-migrator-controller",
     aliases: ["svm"],
-    make: async (ctx) =>
+    create: async (ctx) =>
       ctx.gates.enabled("StorageVersionMigrator")
         ? (await import("./storageversionmigrator/controller.ts")).storageVersionMigrator(ctx, 2)
         : undefined,
   },
   "garbage-collector-controller": {
-    account: "generic-garbage-collector",
+    serviceAccount: "generic-garbage-collector",
     aliases: ["garbagecollector"],
-    make: async (ctx, s) => (await import("./garbagecollector/controller.ts")).garbageCollector(ctx, s.concurrentGcSyncs),
+    create: async (ctx, s) => (await import("./garbagecollector/controller.ts")).garbageCollector(ctx, s.concurrentGcSyncs),
   },
 };
 
-type Named = Readonly<Record<string, { readonly aliases?: readonly string[] }>>;
+type DescriptorsByName = Readonly<Record<string, { readonly aliases?: readonly string[] }>>;
 
-const byName = (of: Named) =>
+const canonicalNames = (of: DescriptorsByName) =>
   new Map(Object.entries(of).flatMap(([name, { aliases = [] }]) => [name, ...aliases].map((n) => [n, name] as const)));
 
 /** The controllers that a --controllers list enables, ignoring unimplemented ones. Throws a RangeError on an unknown name. */
 export function enabledControllers(list: readonly string[]): string[] {
-  const [names, others] = [byName(controllerDescriptors), byName(unimplementedControllers)];
+  const [names, unimplemented] = [canonicalNames(controllerDescriptors), canonicalNames(unimplementedControllers)];
   const resolve = (name: string): string[] => {
     const found = names.get(name);
     if (found) return [found];
-    if (others.has(name)) return [];
+    if (unimplemented.has(name)) return [];
     throw new RangeError(
       `${JSON.stringify(name)} is not in the list of known controllers: ${Object.keys(controllerDescriptors).join(", ")}`,
     );
@@ -312,13 +312,13 @@ export function enabledControllers(list: readonly string[]): string[] {
 
 /** Returns a warning for each unimplemented controller that is requested by name or by its feature gates. */
 export function unimplementedWarnings(list: readonly string[], gates: FeatureGates): string[] {
-  const others = byName(unimplementedControllers);
-  const named = new Set(list.map((name) => others.get(name)));
-  return Object.entries(unimplementedControllers).flatMap(([name, { why, requiredFeatureGates = [] }]) => {
+  const unimplemented = canonicalNames(unimplementedControllers);
+  const named = new Set(list.map((name) => unimplemented.get(name)));
+  return Object.entries(unimplementedControllers).flatMap(([name, { reason, requiredFeatureGates = [] }]) => {
     const isOn = gates.allEnabled(requiredFeatureGates.join());
     const isRequested = named.has(name) || (requiredFeatureGates.length > 0 && list.includes("*") && !list.includes(`-${name}`));
     if (requiredFeatureGates.length > 0 && !isOn)
       return named.has(name) ? [`${name} is not running: feature gate ${requiredFeatureGates.join(", ")} is disabled`] : [];
-    return isRequested ? [`${name} is not running: ${why}`] : [];
+    return isRequested ? [`${name} is not running: ${reason}`] : [];
   });
 }

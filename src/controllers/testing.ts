@@ -15,7 +15,7 @@ const quietLog = { info() {}, warn() {}, error() {} };
 /** The cluster has settled after this many milliseconds without a write. */
 const QUIET_PERIOD = 1_800_000;
 
-const task = () => new Promise<void>((resolve) => setImmediate(resolve));
+const nextMacrotask = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 /** A connection failure before or after the write is stored. */
 interface Fault {
@@ -28,7 +28,7 @@ export class Cluster {
   readonly #controllers: readonly string[];
   readonly #settings: Partial<ManagerSettings>;
   /** The resources whose watch events are held back. */
-  readonly #held = new Set<string>();
+  readonly #pausedResources = new Set<string>();
   readonly #check: (cluster: Cluster) => string | undefined;
   /** The messages that `check` returned. */
   readonly violations: string[] = [];
@@ -51,9 +51,9 @@ export class Cluster {
     this.#check = check;
   }
 
-  /** Starts the controllers, which crash after `lifetime` writes. */
-  async start(lifetime = Number.POSITIVE_INFINITY): Promise<void> {
-    this.#writesUntilCrash = lifetime;
+  /** Starts the controllers, which crash after `writesUntilCrash` writes. */
+  async start(writesUntilCrash = Number.POSITIVE_INFINITY): Promise<void> {
+    this.#writesUntilCrash = writesUntilCrash;
     const incarnation = ++this.#incarnation;
     const transport = this.#transport(incarnation);
     this.#manager = new ControllerManager({
@@ -66,35 +66,35 @@ export class Cluster {
     await this.#manager.start();
   }
 
-  get isDead(): boolean {
+  get hasCrashed(): boolean {
     return this.#writesUntilCrash <= 0;
   }
 
   /** Simulates a kill and a restart of the controller manager. */
-  async restart(lifetime?: number): Promise<void> {
+  async restart(writesUntilCrash?: number): Promise<void> {
     const manager = this.#manager;
     this.#incarnation++;
-    this.#held.clear();
+    this.#pausedResources.clear();
     this.#faults = [];
     await manager?.stop();
-    await this.start(lifetime);
+    await this.start(writesUntilCrash);
   }
 
   async stop(): Promise<void> {
-    this.#held.clear();
+    this.#pausedResources.clear();
     await this.#manager?.stop();
   }
 
-  hold(resourceName: string): void {
-    this.#held.add(resourceName);
+  pauseWatch(resourceName: string): void {
+    this.#pausedResources.add(resourceName);
   }
 
-  release(): void {
-    this.#held.clear();
+  resumeWatches(): void {
+    this.#pausedResources.clear();
   }
 
   /** Makes the next write fail, either before or after it is stored. */
-  fail(fault: Fault): void {
+  failNextWrite(fault: Fault): void {
     this.#faults.push(fault);
   }
 
@@ -102,7 +102,7 @@ export class Cluster {
     const { api } = this;
     const write = async <T>(target: Target, work: () => Promise<T>): Promise<T> => {
       if (target.resource === "events") return work();
-      if (this.#incarnation !== incarnation || this.isDead) throw new Error("this process is dead");
+      if (this.#incarnation !== incarnation || this.hasCrashed) throw new Error("this process is dead");
       const fault = this.#faults.shift();
       if (fault?.when === "before") throw new Error("the connection was refused");
       const response = await work();
@@ -110,14 +110,14 @@ export class Cluster {
       this.#writesUntilCrash--;
       const violation = this.#check(this);
       if (violation) this.violations.push(violation);
-      if (fault || this.isDead) throw new Error("the connection was lost");
+      if (fault || this.hasCrashed) throw new Error("the connection was lost");
       return response;
     };
     const read = async <T>(work: () => Promise<T>): Promise<T> => {
-      if (this.#incarnation !== incarnation || this.isDead) throw new Error("this process is dead");
+      if (this.#incarnation !== incarnation || this.hasCrashed) throw new Error("this process is dead");
       return work();
     };
-    const held = (target: Target) => this.#held.has(target.resource) && this.#incarnation === incarnation;
+    const isPaused = (target: Target) => this.#pausedResources.has(target.resource) && this.#incarnation === incarnation;
     return {
       get: (target) => read(() => api.get(target)),
       list: (target, options) => read(() => api.list(target, options)),
@@ -129,36 +129,36 @@ export class Cluster {
       deleteCollection: (target, options) => write(target, () => api.deleteCollection(target, options)),
       async *watch(target, options, signal) {
         for await (const event of api.watch<never>(target, options, signal)) {
-          while (held(target) && !signal.aborted) await task();
+          while (isPaused(target) && !signal.aborted) await nextMacrotask();
           yield event;
         }
       },
     };
   }
 
-  async run(tasks: number): Promise<void> {
-    for (let i = 0; i < tasks; i++) await task();
+  async runMacrotasks(tasks: number): Promise<void> {
+    for (let i = 0; i < tasks; i++) await nextMacrotask();
   }
 
   /** Runs until no work or timer is left, or the controllers have crashed. `others` simulates other actors, such as the kubelet. */
   async settle(others: (cluster: Cluster) => Promise<void> = async () => {}): Promise<void> {
-    this.release();
+    this.resumeWatches();
     this.#faults = [];
     const count = () => this.api.writes.filter((w) => w.target.resource !== "events").length;
     for (let since = this.clock.elapsed(), seen = -1; ; ) {
       for (let quiet = 0; quiet < 4; quiet++) {
-        if (this.isDead) return;
+        if (this.hasCrashed) return;
         await others(this);
-        await this.run(3);
+        await this.runMacrotasks(3);
         if (count() !== seen || !this.api.drained) {
           quiet = -1;
           since = this.clock.elapsed();
         }
         seen = count();
       }
-      const { next } = this.clock;
-      if (next === undefined || this.clock.elapsed() + next - since > QUIET_PERIOD) return;
-      this.clock.advance(Math.max(next, 1));
+      const { nextTimerDelay } = this.clock;
+      if (nextTimerDelay === undefined || this.clock.elapsed() + nextTimerDelay - since > QUIET_PERIOD) return;
+      this.clock.advance(Math.max(nextTimerDelay, 1));
     }
   }
 
@@ -174,7 +174,7 @@ export class Cluster {
 }
 
 /** Binds and runs pods, and completes their deletion. `end` returns a pod's terminal phase, or undefined to keep it running. */
-export const kubelet =
+export const fakeKubelet =
   (end: (pod: core.Pod) => "Succeeded" | "Failed" | undefined = () => undefined) =>
   async ({ api, clock }: Cluster): Promise<void> => {
     for (const pod of api.all<core.Pod>(pods)) {

@@ -20,7 +20,7 @@ import {
   statefulSets,
 } from "../client/resources.ts";
 import { seed, seeded } from "../testing/seed.ts";
-import { Cluster, kubelet } from "./testing.ts";
+import { Cluster, fakeKubelet } from "./testing.ts";
 
 interface Scenario<T extends KubeObject = KubeObject> {
   controllers: string[];
@@ -51,7 +51,7 @@ const sizes = (image: string, replicas: number, overrides: object = {}) => ({
   ...overrides,
 });
 const rolling = { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } }, revisionHistoryLimit: 10 };
-const ends = kubelet((pod) => (pod.metadata.deletionTimestamp ? undefined : "Succeeded"));
+const ends = fakeKubelet((pod) => (pod.metadata.deletionTimestamp ? undefined : "Succeeded"));
 const job = (parallelism: number, overrides: object = {}) => ({
   selector,
   template: template("v1"),
@@ -157,7 +157,7 @@ const recentMaxPods = (cluster: Cluster, scenario: Scenario): number =>
 const created = ({ api }: Cluster) => api.writes.filter((w) => w.verb === "create" && w.target.resource === "pods").length;
 
 for (const [name, scenario] of Object.entries(scenarios)) {
-  const others = scenario.others ?? kubelet();
+  const others = scenario.others ?? fakeKubelet();
   const [first, last] = [scenario.specs[0]!, scenario.specs.at(-1)!];
 
   test(`${name} creates every object exactly once if its controller crashes between any two writes`, async () => {
@@ -165,7 +165,7 @@ for (const [name, scenario] of Object.entries(scenarios)) {
       const cluster = await begin(scenario, first, lifetime);
       const live = async () => {
         await cluster.settle(others);
-        if (!cluster.isDead) return;
+        if (!cluster.hasCrashed) return;
         await cluster.restart();
         await cluster.settle(others);
       };
@@ -198,13 +198,13 @@ for (const [name, scenario] of Object.entries(scenarios)) {
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
       const cluster = await begin(scenario, first);
       const steps: (() => unknown)[] = [
-        () => cluster.run(Math.floor(random() * 20)),
-        () => cluster.run(Math.floor(random() * 20)),
+        () => cluster.runMacrotasks(Math.floor(random() * 20)),
+        () => cluster.runMacrotasks(Math.floor(random() * 20)),
         () => others(cluster),
         () => others(cluster),
-        () => cluster.hold(pick(["pods", scenario.of.resource, "replicasets", "controllerrevisions"])),
-        () => cluster.release(),
-        () => cluster.fail({ when: pick(["before", "after"]) }),
+        () => cluster.pauseWatch(pick(["pods", scenario.of.resource, "replicasets", "controllerrevisions"])),
+        () => cluster.resumeWatches(),
+        () => cluster.failNextWrite({ when: pick(["before", "after"]) }),
         () => cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: pick(scenario.specs) }) as never),
         // A concurrent write makes the controllers' caches stale.
         () => cluster.edit(scenario.of, "web", (o) => touched(o, random())),
@@ -257,9 +257,9 @@ test("a CronJob whose controller dies between any two writes has one Job for eac
       for (let second = 0; second < 230; second += 5) {
         for (let i = 0; i < 4; i++) {
           await ends(cluster);
-          await cluster.run(4);
+          await cluster.runMacrotasks(4);
         }
-        if (cluster.isDead) await cluster.restart();
+        if (cluster.hasCrashed) await cluster.restart();
         cluster.clock.advance(5000);
       }
       const creations = cluster.api.writes
@@ -289,16 +289,16 @@ test("a deleted Deployment leaves no dependents, whenever the controllers crash"
       const deploymentClient = resource(cluster.api, deployments, NAMESPACE);
       await deploymentClient.create({ metadata: { name: "web" }, spec: scenario.specs[0] as apps.DeploymentSpec });
       for (let step = Math.floor(random() * 12); step > 0; step--) {
-        await cluster.run(Math.floor(random() * 10));
-        await kubelet()(cluster);
+        await cluster.runMacrotasks(Math.floor(random() * 10));
+        await fakeKubelet()(cluster);
       }
       await deploymentClient.delete("web", { propagationPolicy: random() < 0.5 ? "Foreground" : "Background" });
       for (let incarnation = 1; incarnation <= 3; incarnation++) {
         await cluster.restart(1 + Math.floor(random() * 4));
-        await cluster.settle(kubelet());
+        await cluster.settle(fakeKubelet());
       }
       await cluster.restart();
-      await cluster.settle(kubelet());
+      await cluster.settle(fakeKubelet());
       const left = ([deployments, replicaSets, pods] as Collection[]).flatMap((of) => cluster.list(of).map((o) => o.metadata.name));
       expect({ history, left }).toEqual({ history, left: [] });
     } finally {

@@ -2,7 +2,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
-import { serviceOf } from "../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { configMaps, endpointSlices, keyOf, namespaces, pods, services } from "../client/resources.ts";
@@ -73,7 +73,7 @@ export class DnsServer implements Component {
   async start(): Promise<void> {
     const serviceInformer = this.#informers.for(services);
     const sliceInformer = this.#informers.for(endpointSlices).addIndex("service", (s) => {
-      const key = serviceOf(s);
+      const key = serviceKeyOf(s);
       return key ? [key] : [];
     });
     const namespaceInformer = this.#informers.for(namespaces);
@@ -91,12 +91,12 @@ export class DnsServer implements Component {
         delete: (s) => refresh(keyOf(s)),
       }),
       sliceInformer.on({
-        add: (s) => refresh(serviceOf(s)),
+        add: (s) => refresh(serviceKeyOf(s)),
         update: (before, s) => {
-          refresh(serviceOf(s));
-          if (serviceOf(before) !== serviceOf(s)) refresh(serviceOf(before));
+          refresh(serviceKeyOf(s));
+          if (serviceKeyOf(before) !== serviceKeyOf(s)) refresh(serviceKeyOf(before));
         },
-        delete: (s) => refresh(serviceOf(s)),
+        delete: (s) => refresh(serviceKeyOf(s)),
       }),
     );
     if (this.#options.informers === undefined) this.#informers.start();

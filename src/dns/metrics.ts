@@ -1,5 +1,5 @@
 // The DNS server's metrics, under CoreDNS's names.
-import { bucketOf, exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
+import { bucketOf, exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 import { processMetrics } from "../platform/process-metrics.ts";
 import type { Answer } from "./model/answer.ts";
 import { countAnswer, isIPv6Client, newCounts, takeCounts } from "./model/counts.ts";
@@ -45,7 +45,7 @@ export class Metrics {
   readonly #duration = this.#set.histogram(
     "coredns_dns_request_duration_seconds",
     "Histogram of the time (in seconds) each request took per zone.",
-    exponentialBounds(0.00025, 2, 16),
+    exponentialBuckets(0.00025, 2, 16),
   );
   readonly #dnssec = this.#set.counter("coredns_dns_do_requests_total", "Number of requests with the DO bit set.");
   readonly #querySizes = this.#set.histogram("coredns_dns_request_size_bytes", "Size of requests in bytes, by protocol.", sizeBounds);
@@ -57,7 +57,7 @@ export class Metrics {
   readonly #upstream = this.#set.histogram(
     "coredns_proxy_request_duration_seconds",
     "Histogram of the time each request took.",
-    exponentialBounds(0.00025, 2, 16),
+    exponentialBuckets(0.00025, 2, 16),
   );
   readonly #upstreamFailures = this.#set.counter(
     "coredns_proxy_healthcheck_failures_total",

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatNetwork } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
-import { removeEmpty } from "../platform/remove-tree.ts";
+import { removeDirIfEmpty } from "../platform/remove-tree.ts";
 import { Host } from "./host.ts";
 import { upstreamTables } from "./masquerade.ts";
 import { readSubnetFile } from "./subnets/subnet-file.ts";
@@ -30,5 +30,5 @@ export async function cleanup(subnetFile: string): Promise<void> {
     if ((await host.nft.list({ family, name })) !== undefined) await host.nft.delete({ family, name });
   if (networks.length > 0) await new Firewall(`flannel-${formatNetwork(networks[0]!)}`).close();
   rmSync(subnetFile, { force: true });
-  removeEmpty(dirname(subnetFile));
+  removeDirIfEmpty(dirname(subnetFile));
 }

@@ -4,7 +4,7 @@ import type * as discovery from "../api/gen/discovery/v1.ts";
 import type * as networking from "../api/gen/networking/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { keyOf } from "../client/resources.ts";
-import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import type { Snapshot } from "./core/model.ts";
 import {
   type Gateway,
@@ -43,7 +43,12 @@ export const slice = (port: number, conditions: discovery.EndpointConditions = {
 });
 
 export const certificateFor = (host: string): KeyPair =>
-  issue({ commonName: host, hosts: [host], notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) });
+  issueCertificate({
+    commonName: host,
+    hosts: [host],
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 3_600_000),
+  });
 
 export const tlsSecret = (key: string, pair: KeyPair): core.Secret => ({
   metadata: metadata(key),

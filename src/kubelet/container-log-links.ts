@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { namesIn } from "../platform/files.ts";
+import { readdirOrEmpty } from "../platform/files.ts";
 import type { Logger } from "../platform/log.ts";
 import type { RuntimeContainer, RuntimePod } from "../pod/runtime-pod.ts";
 import { isWithin, NodePaths } from "./model/node-paths.ts";
@@ -26,7 +26,7 @@ export const logDirectories = (o: Partial<LogDirectories> & { rootDir: string })
 
 /** Removes the links to pod logs that no longer exist. Other kubelets of the machine may have links in the same directory. */
 export async function removeDeadLinks({ containerLogsDir, podLogsDir }: LogDirectories, paths = new NodePaths()): Promise<void> {
-  for (const name of await namesIn(containerLogsDir)) {
+  for (const name of await readdirOrEmpty(containerLogsDir)) {
     const link = join(containerLogsDir, name);
     const target = await readlink(link).then(
       (linkTarget) => paths.actual(linkTarget),

@@ -1,7 +1,7 @@
 // The health of a container's devices, for allocatedResourcesStatus in its status (KEP-4680).
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isNative } from "../api/rules/resources.ts";
+import { isNativeResource } from "../api/rules/resources.ts";
 import type { DeviceDrivers } from "./claims/drivers.ts";
 import type { ClaimManager } from "./claims/manager.ts";
 import type { Devices } from "./plugins/devices.ts";
@@ -13,7 +13,7 @@ export interface HealthSources {
   drivers: Pick<DeviceDrivers, "healthOf">;
 }
 
-const usesPlugins = ({ resources }: coreV1.Container) => Object.keys(resources?.limits ?? {}).some((name) => !isNative(name));
+const usesPlugins = ({ resources }: coreV1.Container) => Object.keys(resources?.limits ?? {}).some((name) => !isNativeResource(name));
 
 export const usesDevices = ({ spec }: coreV1.Pod): boolean => Boolean(spec.resourceClaims?.length) || spec.containers.some(usesPlugins);
 

@@ -1,9 +1,9 @@
 // The kubelet runs its node's pods through the CRI, and reports pod and node status to the API server.
 
 import { join } from "node:path";
-import { nativeHistograms } from "../api/features/component-metrics.ts";
+import { enableNativeHistograms } from "../api/features/component-metrics.ts";
 import { gatesOf } from "../api/features/gates.ts";
-import { describe } from "../api/features/z-pages.ts";
+import { componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -12,7 +12,7 @@ import { declaredFeatures } from "../api/rules/declared-features.ts";
 import { isMirrorPod } from "../api/rules/pods.ts";
 import { EventRecorder } from "../client/events.ts";
 import { Informer } from "../client/informer.ts";
-import { RequestMeter } from "../client/request-metrics.ts";
+import { RestClientMetrics } from "../client/request-metrics.ts";
 import { pods, services } from "../client/resources.ts";
 import type { Component } from "../platform/component.ts";
 import { cgroups, hasController } from "../platform/linux/cgroup.ts";
@@ -68,7 +68,7 @@ export class Kubelet implements Component {
   readonly name = "kubelet";
   readonly #options: KubeletOptions & KubeletSettings;
   readonly #log = logger("kubelet");
-  readonly #requests = new RequestMeter();
+  readonly #requests = new RestClientMetrics();
   readonly #nativeHistograms: readonly Histogram[] | undefined;
   readonly #machine: Machine;
   readonly #thresholds: readonly Threshold[];
@@ -98,7 +98,7 @@ export class Kubelet implements Component {
   constructor(options: KubeletOptions) {
     const transport = this.#requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
-    this.#nativeHistograms = nativeHistograms(gatesOf(this.#options), { histograms }, this.#requests);
+    this.#nativeHistograms = enableNativeHistograms(gatesOf(this.#options), { histograms }, this.#requests);
     this.#machine = machine(options.kubernetesVersion);
     if (this.#options.failSwapOn && this.#machine.info.swap)
       throw new UsageError("running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false");
@@ -238,12 +238,16 @@ export class Kubelet implements Component {
         sysctls,
         hasDevicePlugin: (resource) => this.#devices.manages(resource),
         declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
-        pinnedBy: context.topology?.pinnedBy,
-        noVolumeResize: !context.memoryVolumes ? "is disabled" : cgroups().version === 1 ? "is not supported on cgroups v1" : undefined,
-        swaps: (pod, container) => swapLimit(pod, container, context.node) > 0,
+        staticPolicyName: context.topology?.pinnedBy,
+        volumeResizeUnsupportedReason: !context.memoryVolumes
+          ? "is disabled"
+          : cgroups().version === 1
+            ? "is not supported on cgroups v1"
+            : undefined,
+        usesSwap: (pod, container) => swapLimit(pod, container, context.node) > 0,
         apparmor: this.#machine.apparmor,
-        pressure: () => this.#eviction?.conditions ?? [],
-        closed: () => this.#shutdown?.refusal,
+        pressureConditions: () => this.#eviction?.conditions ?? [],
+        rejectAllReason: () => this.#shutdown?.refusal,
       },
       node,
       log: this.#log,
@@ -421,7 +425,7 @@ export class Kubelet implements Component {
       pods: manager,
       nodeName,
       configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
-      described: describe("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
+      described: componentInfo("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
       requests: this.#requests,
       nativeHistograms: this.#nativeHistograms,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),

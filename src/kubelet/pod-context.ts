@@ -12,7 +12,7 @@ import { hasController } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
 import { Backoff } from "../pod/backoff.ts";
 import { isStaticPod } from "../pod/labels.ts";
-import { crashLoop } from "../pod/restarts.ts";
+import { crashLoopBackoff } from "../pod/restarts.ts";
 import type { DeviceDrivers } from "./claims/drivers.ts";
 import { ClaimManager } from "./claims/manager.ts";
 import type { ObjectCache } from "./config/objects.ts";
@@ -162,7 +162,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       log,
     ),
     collecting: new Set(),
-    backoff: new Backoff(crashLoop.initial, crashLoop.max),
+    backoff: new Backoff(crashLoopBackoff.initial, crashLoopBackoff.max),
     node: {
       rootDir: o.rootDir,
       podLogsDir: logDirectories(o).podLogsDir,

@@ -1,12 +1,12 @@
 // Removes a kubelet's pods and files for `kubun down`, also after a crash.
 
 import { join } from "node:path";
-import { namesIn } from "../platform/files.ts";
+import { readdirOrEmpty } from "../platform/files.ts";
 import { cgroupPids } from "../platform/linux/cgroup.ts";
 import { releaseCgroup } from "../platform/linux/cgroup-limits.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { isSamePath, realPath } from "../platform/real-path.ts";
-import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
+import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { OWNER_ANNOTATION } from "../pod/labels.ts";
 import { CLAIMS_FILE } from "./claims/checkpoint.ts";
 import { removeDeadLinks } from "./container-log-links.ts";
@@ -60,7 +60,7 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
       await cri.close();
     }
   }
-  const uids = await namesIn(join(rootDir, "pods"));
+  const uids = await readdirOrEmpty(join(rootDir, "pods"));
   await Promise.all(uids.map((uid) => removePodDir(rootDir, uid)));
   // Unmount staged CSI volumes, so that their data is not deleted.
   detachAllUnder(join(rootDir, "plugins"));
@@ -79,14 +79,14 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
     ].map((d) => removeTree(join(rootDir, d))),
   );
   if (options.purge) for (const name of [IMAGE_MANAGER_DIR, DEVICES_FILE]) await removeTree(join(rootDir, name));
-  removeEmpty(rootDir);
+  removeDirIfEmpty(rootDir);
   if (options.podLogsDir !== undefined) {
     await removeLogs(options.podLogsDir, uids);
-    removeEmpty(options.podLogsDir);
+    removeDirIfEmpty(options.podLogsDir);
     const { podLogsDir, containerLogsDir } = options;
     if (containerLogsDir !== undefined) {
       await removeDeadLinks({ podLogsDir, containerLogsDir });
-      removeEmpty(containerLogsDir);
+      removeDirIfEmpty(containerLogsDir);
     }
   }
   const { cgroupRoot } = options;

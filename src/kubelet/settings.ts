@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../api/codec/time.ts";
 import { FeatureGates } from "../api/features/gates.ts";
-import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
+import { kubernetesVersion, nodeGatesOption } from "../api/features/option.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { bool, choice, duration, integer, lenient, list, type Option, optionalText, text } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
@@ -158,7 +158,7 @@ const quotaPeriod: Option<number> = {
 
 export const kubeletOptions = {
   kubernetesVersion,
-  featureGates: nodeGates,
+  featureGates: nodeGatesOption,
   nodeIP: optionalText(
     "IP",
     "IP address of the node; for dual-stack, one IPv4 and one IPv6 address separated by a comma (default: that of the default route)",

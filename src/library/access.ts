@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { issue } from "../platform/crypto/certificate.ts";
+import { issueCertificate } from "../platform/crypto/certificate.ts";
 import type { ControlPlane } from "./control-plane.ts";
 
 const DAY = 86_400_000;
 
-export interface Access {
+export interface ExternalAccess {
   /** The kubeconfig's path. */
   readonly path: string;
   /** Deletes the kubeconfig. */
@@ -15,12 +15,12 @@ export interface Access {
 }
 
 /** Opens a port on 127.0.0.1, and writes an admin kubeconfig for it. */
-export async function openAccess(plane: ControlPlane): Promise<Access> {
+export async function openExternalAccess(plane: ControlPlane): Promise<ExternalAccess> {
   const times = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
   const { ca } = plane;
   const [serving, admin] = await Promise.all([
-    issue({ commonName: "kube-apiserver", usages: ["serverAuth"], hosts: ["localhost", "127.0.0.1"], ...times }, ca),
-    issue({ commonName: "kubernetes-admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca),
+    issueCertificate({ commonName: "kube-apiserver", usages: ["serverAuth"], hosts: ["localhost", "127.0.0.1"], ...times }, ca),
+    issueCertificate({ commonName: "kubernetes-admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca),
   ]);
   const { address: server } = await plane.serve(serving);
   const base64 = (text: string) => Buffer.from(text).toString("base64");

@@ -30,8 +30,8 @@ class MirroredClock extends OffsetClock {
 
 async function* watch(connection: Connection, call: Call, opened: WatchOptions["opened"], signal: AbortSignal): AsyncIterable<WatchEvent> {
   if (signal.aborted) return;
-  const end = new AbortController();
-  const abort = () => end.abort();
+  const abortController = new AbortController();
+  const abort = () => abortController.abort();
   signal.addEventListener("abort", abort);
   let events: WatchEvent[] = [];
   let hasEnded = false;
@@ -40,16 +40,16 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
     hasEnded = true;
     wake();
   };
-  const ended = connection.call(
+  const finalReply = connection.call(
     call,
     (progress) => {
       if ("opened" in progress) return opened?.();
       events.push(progress.event);
       wake();
     },
-    end.signal,
+    abortController.signal,
   );
-  ended.then(finish, finish);
+  finalReply.then(finish, finish);
   try {
     while (!hasEnded || events.length > 0) {
       if (events.length === 0) await new Promise<void>((resolve) => (wake = resolve));
@@ -60,7 +60,7 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
         yield event;
       }
     }
-    if (!signal.aborted) await ended;
+    if (!signal.aborted) await finalReply;
   } finally {
     signal.removeEventListener("abort", abort);
     abort();
@@ -76,7 +76,7 @@ class ChildBackend implements Backend {
   constructor(connection: Connection, cluster: number) {
     this.#connection = connection;
     this.#cluster = cluster;
-    this.#release = connection.hold();
+    this.#release = connection.keepAlive();
   }
 
   #call<T>(method: string, ...args: unknown[]): Promise<T> {

@@ -17,7 +17,7 @@ export class Connection {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   readonly #pending = new Map<number, Pending>();
   #lastId = 0;
-  #holds = 0;
+  #refCount = 0;
   #failure: Error | undefined;
 
   constructor() {
@@ -40,13 +40,13 @@ export class Connection {
     return this.#failure !== undefined;
   }
 
-  /** Keeps this process running until the returned function is called. Without a hold, the child does not keep this process alive. */
-  hold(): () => void {
+  /** Keeps this process running until the returned function is called. Otherwise, the child does not keep this process alive. */
+  keepAlive(): () => void {
     // The pipes of a child process are sockets.
     const handles = [this.#child, this.#child.stdin as Socket, this.#child.stdout as Socket];
-    if (this.#holds++ === 0) for (const handle of handles) handle.ref?.();
+    if (this.#refCount++ === 0) for (const handle of handles) handle.ref?.();
     return () => {
-      if (--this.#holds === 0) for (const handle of handles) handle.unref?.();
+      if (--this.#refCount === 0) for (const handle of handles) handle.unref?.();
     };
   }
 
@@ -59,7 +59,7 @@ export class Connection {
     this.#child.stdin.write(encode({ id, call: { ...call, args } }));
     const cancel = () => this.#child.stdin.write(encode({ id }));
     signal?.addEventListener("abort", cancel);
-    const release = this.hold();
+    const release = this.keepAlive();
     try {
       return await new Promise<T>((resolve, reject) => this.#pending.set(id, { resolve, reject, progress }));
     } finally {

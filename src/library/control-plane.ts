@@ -10,7 +10,7 @@ import "../controllers/all.ts";
 import "../controllers/mod.ts";
 import "../scheduler/mod.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
-import { issue, type KeyPair, newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
+import { generateEcKeys, issueCertificate, type KeyPair, privatePem, publicPem } from "../platform/crypto/certificate.ts";
 import type { MemoryStore } from "../store/memory.ts";
 
 const DAY = 86_400_000;
@@ -24,10 +24,10 @@ export interface ControlPlane extends Pick<RunningPlane, "transport"> {
 }
 
 function newPki(): PlanePki {
-  const keys = newKeys();
+  const keys = generateEcKeys();
   const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + 3650 * DAY) };
   return {
-    ca: issue({ commonName: "kubun-library", isCa: true, ...validity }),
+    ca: issueCertificate({ commonName: "kubun-library", isCa: true, ...validity }),
     serviceAccountKeys: { privateKey: privatePem(keys.privateKey), publicKey: publicPem(keys.publicKey) },
   };
 }

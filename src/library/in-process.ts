@@ -1,5 +1,5 @@
 // A cluster that runs in this process.
-import { type FaultTarget, resumes } from "../apiserver/faults/rules.ts";
+import { type FaultTarget, needsHistory } from "../apiserver/faults/rules.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
@@ -8,26 +8,26 @@ import { waitFor } from "../client/wait-for.ts";
 import { createClasses, simulationOf } from "../cluster/addons/simulated-cluster.ts";
 import type { Simulation } from "../simulation/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
-import type { Access } from "./access.ts";
+import type { ExternalAccess } from "./access.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { intercept, type Verb } from "./intercept.ts";
-import type { Origin } from "./snapshot.ts";
+import type { InitialState } from "./snapshot.ts";
 import { type SpecOptions, specOf } from "./spec.ts";
 
-type Start = Origin & Pick<ClusterOptions, "stages" | "strict">;
+type StartOptions = InitialState & Pick<ClusterOptions, "stages" | "strict">;
 
 class InProcessBackend implements Backend {
   readonly clock: OffsetClock;
   readonly #controlPlane: ControlPlane;
-  readonly #nodes: Simulation | undefined;
-  readonly #start: Start;
-  #access: Promise<Access> | undefined;
+  readonly #simulation: Simulation | undefined;
+  readonly #startOptions: StartOptions;
+  #access: Promise<ExternalAccess> | undefined;
 
-  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: OffsetClock, start: Start) {
-    this.#start = start;
+  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: OffsetClock, startOptions: StartOptions) {
+    this.#startOptions = startOptions;
     this.#controlPlane = plane;
-    this.#nodes = nodes;
+    this.#simulation = nodes;
     this.clock = clock;
   }
 
@@ -38,12 +38,12 @@ class InProcessBackend implements Backend {
       ...target,
       user,
       verb: verb.toLowerCase(),
-      resumes: resumes(verb, options),
+      needsHistory: needsHistory(verb, options),
     });
     return intercept(this.#controlPlane.transport(user, ...groups), {
       before: (...request) => faults.admit(requestOf(...request)),
       after: (...request) => faults.afterWrite(requestOf(...request)),
-      follow: (target, options, next, end) => faults.follow(requestOf("watch", target, options), next, end),
+      interceptWatch: (target, options, next, end) => faults.registerWatch(requestOf("watch", target, options), next, end),
     });
   }
 
@@ -64,28 +64,28 @@ class InProcessBackend implements Backend {
   }
 
   async kubeconfig(): Promise<string> {
-    this.#access ??= import("./access.ts").then(({ openAccess }) => openAccess(this.#controlPlane));
+    this.#access ??= import("./access.ts").then(({ openExternalAccess }) => openExternalAccess(this.#controlPlane));
     return (await this.#access).path;
   }
 
   async clone(): Promise<Backend> {
     const { copyStore } = await import("./snapshot.ts");
-    const store = await copyStore(this.#start.store, this.#start.spec);
+    const store = await copyStore(this.#startOptions.store, this.#startOptions.spec);
     const clock = new OffsetClock();
     await clock.advance(Math.max(0, this.clock.now() - clock.now()));
-    return start({ ...this.#start, store }, clock);
+    return start({ ...this.#startOptions, store }, clock);
   }
 
   async stop(): Promise<void> {
     // A failure to open the port was already reported to the caller of kubeconfig().
     const access = await this.#access?.catch(() => undefined);
     access?.close();
-    await this.#nodes?.stop();
+    await this.#simulation?.stop();
     await this.#controlPlane.stop();
   }
 }
 
-async function start(from: Start, clock: OffsetClock): Promise<Backend> {
+async function start(from: StartOptions, clock: OffsetClock): Promise<Backend> {
   const { spec, store, dataDir, simulatedNodes, hadRealNodes, stages, strict } = from;
   const plane = await startControlPlane(spec, clock, store, dataDir);
   const admin = (user: string) => plane.transport(user, "system:masters");
@@ -107,11 +107,11 @@ async function start(from: Start, clock: OffsetClock): Promise<Backend> {
   return backend;
 }
 
-async function originOf(from: string | undefined, specOptions: SpecOptions): Promise<Origin> {
+async function initialStateOf(from: string | undefined, specOptions: SpecOptions): Promise<InitialState> {
   if (from === undefined) return { spec: specOf(specOptions), store: new MemoryStore(), simulatedNodes: 0, hadRealNodes: false };
   const [other] = Object.entries(specOptions).find(([, value]) => value !== undefined) ?? [];
   if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
-  return (await import("./snapshot.ts")).readOrigin(from);
+  return (await import("./snapshot.ts")).readInitialState(from);
 }
 
 /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
@@ -128,6 +128,6 @@ export async function startBackend({
     throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
   if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
   if (strict && count === 0) throw new RangeError("strict requires simulated nodes: set how many with `nodes`");
-  const origin = await originOf(from, specOptions);
+  const origin = await initialStateOf(from, specOptions);
   return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages, strict }, new OffsetClock());
 }

@@ -1,5 +1,5 @@
 // Wraps a transport with hooks that can delay or fail its requests and terminate its watches.
-import type { FollowedWatch } from "../apiserver/faults/injector.ts";
+import type { RegisteredWatch } from "../apiserver/faults/injector.ts";
 import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 
 export type Verb = Exclude<keyof ApiTransport, "raw">;
@@ -10,15 +10,15 @@ export interface Interceptor {
   /** Runs after a write has succeeded. If it throws, the caller gets that error instead of the response. */
   after?(verb: Verb, target: Target): Promise<void>;
   /** Intercepts a watch. `next` reads the watch's next event, and `end` terminates the watch, optionally with an error. */
-  follow?<T>(
+  interceptWatch?<T>(
     target: Target,
     options: WatchOptions,
     next: () => Promise<T | undefined>,
     end: (error: Error | undefined) => void,
-  ): FollowedWatch<T>;
+  ): RegisteredWatch<T>;
 }
 
-export function intercept(transport: ApiTransport, { before, after, follow }: Interceptor): ApiTransport {
+export function intercept(transport: ApiTransport, { before, after, interceptWatch }: Interceptor): ApiTransport {
   const write = async <T>(verb: Verb, target: Target, send: () => Promise<T>): Promise<T> => {
     await before(verb, target);
     const response = await send();
@@ -41,20 +41,20 @@ export function intercept(transport: ApiTransport, { before, after, follow }: In
     deleteCollection: (target, ...rest) => write("deleteCollection", target, () => transport.deleteCollection(target, ...rest)),
     async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal) {
       await before("watch", target, options);
-      if (!follow) return yield* transport.watch<T>(target, options, signal);
-      const ended = new AbortController();
+      if (!interceptWatch) return yield* transport.watch<T>(target, options, signal);
+      const abortController = new AbortController();
       let failure: Error | undefined;
-      const events = transport.watch<T>(target, options, AbortSignal.any([signal, ended.signal]))[Symbol.asyncIterator]();
+      const events = transport.watch<T>(target, options, AbortSignal.any([signal, abortController.signal]))[Symbol.asyncIterator]();
       const next = async () => (await events.next()).value as WatchEvent<T> | undefined;
-      const followed = follow(target, options, next, (error) => {
+      const intercepted = interceptWatch(target, options, next, (error) => {
         failure = error;
-        ended.abort();
+        abortController.abort();
       });
       try {
-        for (let event = await followed.next(); event; event = await followed.next()) yield event;
+        for (let event = await intercepted.next(); event; event = await intercepted.next()) yield event;
       } finally {
-        followed.forget();
-        ended.abort();
+        intercepted.unregister();
+        abortController.abort();
         await events.return?.();
       }
       if (failure) throw failure;

@@ -17,7 +17,7 @@ import { namedDir, readableJson, readIndex, stateDirs } from "../cluster/model/s
 import { readJson } from "../platform/files.ts";
 import { MemoryStore } from "../store/memory.ts";
 
-export interface Origin {
+export interface InitialState {
   spec: ClusterSpec;
   /** The directory against which relative file paths in the spec are resolved. */
   dataDir?: string | undefined;
@@ -64,7 +64,7 @@ function withSimulatedNodes(snapshot: Snapshot): Snapshot {
 const refersToFiles = (argument: string): boolean => argument.startsWith(ENCRYPTION_ARGUMENT) || argument.startsWith("audit-");
 
 /** @param source the name or the data directory of a running or stopped cluster of `kubun up` */
-export async function readOrigin(source: string): Promise<Origin> {
+export async function readInitialState(source: string): Promise<InitialState> {
   const dataDir = findDataDir(source);
   const cluster = readJson<ClusterFile>(join(dataDir, "cluster.json"))!;
   const snapshot = await readSource(dataDir, cluster, { note() {} });

@@ -2,7 +2,7 @@ import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
 import { ApiServer } from "../apiserver/mod.ts";
-import { newKeys, publicPem } from "../platform/crypto/certificate.ts";
+import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 
 const viewer = { name: "viewer", groups: ["system:masters", "system:authenticated"] };
@@ -13,17 +13,17 @@ const readOnlyError = (method: string): StatusError =>
     message: `${method} is not possible: this view of a cluster is read-only`,
   });
 
-interface Definition extends KubeObject {
+interface Crd extends KubeObject {
   spec: { group: string; names: { kind: string; plural: string } };
 }
 
-const isDefinition = (o: KubeObject): o is Definition => o.kind === "CustomResourceDefinition";
+const isCrd = (o: KubeObject): o is Crd => o.kind === "CustomResourceDefinition";
 
 /** Returns an object's storage key. */
-function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, definitions: readonly Definition[]): string {
+function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, crds: readonly Crd[]): string {
   const { group, version } = parseApiVersion(apiVersion);
-  const defined = definitions.find(({ spec }) => spec.group === group && spec.names.kind === kind);
-  const collection = defined ? `${group}/${defined.spec.names.plural}` : kindOf({ group, version, kind })?.collection;
+  const crd = crds.find(({ spec }) => spec.group === group && spec.names.kind === kind);
+  const collection = crd ? `${group}/${crd.spec.names.plural}` : kindOf({ group, version, kind })?.collection;
   if (!collection)
     throw new Error(`${kind} ${metadata.name} of ${apiVersion}: no such kind, nor its CustomResourceDefinition among the objects`);
   return `/registry/${collection}/${metadata.namespace ? `${metadata.namespace}/` : ""}${metadata.name}`;
@@ -32,7 +32,7 @@ function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, definitions
 async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
   const store = new MemoryStore().client();
   for (const [key, value] of objects) await store.txn([], [{ type: "put", key: Buffer.from(key), value }]);
-  const keys = newKeys();
+  const keys = generateEcKeys();
   const api = new ApiServer({
     store,
     listen: [],
@@ -62,8 +62,8 @@ function encode(object: KubeObject): Buffer {
  * @param objects the `items` of `kubectl get KINDS -A -o json`
  */
 export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {
-  const definitions = objects.filter(isDefinition);
-  const stored = new Map(objects.map((object) => [keyOf(object, definitions), encode(object)]));
+  const crds = objects.filter(isCrd);
+  const stored = new Map(objects.map((object) => [keyOf(object, crds), encode(object)]));
   let started: Promise<ApiServer> | undefined;
   return async ({ method, url, headers, signal }) => {
     try {

@@ -1,6 +1,6 @@
 // Encodes set and map changes as netlink messages (linux/netfilter/nf_tables.h). Their cost depends only on the change,
 // whereas nft first reads all of a table's elements.
-import type { NftMessage, NftRefusal } from "../platform/linux/nft-batch.ts";
+import type { NftBatchError, NftMessage } from "../platform/linux/nft-batch.ts";
 import type { NftFamily, SetChange } from "./commands.ts";
 import { encodeFields, intervalBounds, type SetType, setTypeOf } from "./set-type.ts";
 
@@ -163,9 +163,9 @@ const permanentErrors: Readonly<Record<number, string>> = {
 };
 
 /** Describes the kernel's error. Returns undefined if retrying with the nft program may succeed. */
-export function describeError(messages: readonly ElementMessage[], { errno, message, offset }: NftRefusal): string | undefined {
+export function describeError(messages: readonly ElementMessage[], { errno, messageIndex, offset }: NftBatchError): string | undefined {
   const reason = permanentErrors[errno];
-  const failed = message === undefined ? undefined : messages[message];
+  const failed = messageIndex === undefined ? undefined : messages[messageIndex];
   if (reason === undefined || !failed) return reason;
   const { change, from, starts } = failed;
   const { verb, table, set, elements } = change;

@@ -2,7 +2,7 @@
 
 import { SystemError } from "../platform/ffi.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
-import { changeNftables } from "../platform/linux/nft-batch.ts";
+import { applyNftBatch } from "../platform/linux/nft-batch.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { countRules } from "../platform/linux/nft-rules.ts";
 import { run as runProgram } from "../platform/process.ts";
@@ -76,7 +76,7 @@ export class Nft {
 
   /** Returns false if netlink cannot be used. Throws if the kernel rejects the change. */
   #sendNetlink(messages: readonly ElementMessage[]): boolean {
-    const change = () => changeNftables(messages);
+    const change = () => applyNftBatch(messages);
     try {
       const failure = this.#namespace ? inNamespace("net", this.#namespace, change) : change();
       if (!failure) return true;

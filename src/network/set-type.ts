@@ -1,5 +1,5 @@
 // Parses an nft set or map definition into encoders for its keys and values.
-import { bytesOf, type Family, networkOf, parseAddress, sizeOf, widthOf } from "../api/rules/ip.ts";
+import { addressBits, addressCount, bytesOf, type Family, networkOf, parseAddress } from "../api/rules/ip.ts";
 
 /** One field of a concatenation. `encode` returns undefined for invalid text. */
 interface Field {
@@ -136,7 +136,7 @@ export function encodeFields(fields: readonly Field[], text: string): Uint8Array
 /** An interval's first address, and the address after its last unless that overflows. */
 export function intervalBounds(family: Family, text: string): readonly [Uint8Array, Uint8Array?] | undefined {
   const [ip = "", length] = text.split("/");
-  const width = widthOf(family);
+  const width = addressBits(family);
   const prefix = length === undefined ? width : numberOf(length, width);
   if (prefix === undefined) return undefined;
   if (family === "IPv4") {
@@ -149,6 +149,6 @@ export function intervalBounds(family: Family, text: string): readonly [Uint8Arr
   if (address?.family !== family) return undefined;
   const network = networkOf(address, prefix);
   const first = { family, value: network.base };
-  const next = { family, value: network.base + sizeOf(network) };
+  const next = { family, value: network.base + addressCount(network) };
   return next.value >> BigInt(width) === 0n ? [bytesOf(first), bytesOf(next)] : [bytesOf(first)];
 }

@@ -16,7 +16,7 @@ export interface PageFile {
  * @param bundle the result of importing the page
  * @param source the page's path below src/
  */
-export async function filesOf(bundle: HTMLBundle, source: string): Promise<PageFile[]> {
+export async function bundledPageFiles(bundle: HTMLBundle, source: string): Promise<PageFile[]> {
   const outputs = isExecutable
     ? bundle.files!.map(({ path, headers }) => ({ path, type: headers["content-type"], file: Bun.file(path) }))
     : (await Bun.build({ entrypoints: [sourceFile(source)], target: "browser", minify: true, splitting: true })).outputs.map((file) => ({

@@ -55,7 +55,7 @@ export class ComponentGroup<M extends Member = Component> {
     await Promise.all(members.map((member) => this.#start(member, () => "")));
   }
 
-  /** Runs the steps of a start. If they throw, stops the group and rethrows. */
+  /** Runs the startup steps. If they throw, stops the group and rethrows. */
   async rollBackOnError<T>(steps: () => Promise<T>): Promise<T> {
     try {
       return await steps();

@@ -13,7 +13,7 @@ export interface Component {
   /** Updates the cached state that notReady reports. */
   refresh?(): Promise<void>;
   /** For a component that supervises other processes: returns their statuses, which `kubun status` shows in place of this component. */
-  rows?(): Promise<ComponentStatus[]>;
+  childStatuses?(): Promise<ComponentStatus[]>;
   /** Stops gracefully. Containers keep running. Idempotent. */
   stop(): Promise<void>;
 }
@@ -39,7 +39,7 @@ export interface ComponentStatus {
 }
 
 /** Wraps a running background task as a component, so that a ComponentGroup can stop it. */
-export const running = (name: string, stop: () => Promise<void>): Component => ({
+export const backgroundComponent = (name: string, stop: () => Promise<void>): Component => ({
   name,
   start: async () => {},
   notReady: () => undefined,

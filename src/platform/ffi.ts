@@ -1,6 +1,6 @@
-// The few calls of libc that Bun has no API for, bound on first use.
+// The libc functions that Bun has no API for, bound on first use.
 import { closeSync } from "node:fs";
-import { emulatedErrno, linuxCalls } from "./darwin/linux-calls.ts";
+import { emulatedErrno, emulatedLibc } from "./darwin/linux-calls.ts";
 import { ffi } from "./runtime/ffi.ts";
 import { isLinux } from "./system.ts";
 
@@ -75,7 +75,7 @@ let loaded: Libc | undefined;
 
 /** The bound functions; throws where no libc can be loaded. On macOS, most of them fail with ENOSYS. */
 export function libc(): Libc {
-  if (!isLinux) loaded ??= linuxCalls(Object.keys(signatures)) as Libc;
+  if (!isLinux) loaded ??= emulatedLibc(Object.keys(signatures)) as Libc;
   if (loaded) return loaded;
   const names = ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
   let cause: unknown;
@@ -141,7 +141,7 @@ export function errno(): number {
 }
 
 /** Passes a result through, or throws the errno if it is -1. */
-export function check(result: number, call: string): number {
+export function checkSyscall(result: number, call: string): number {
   if (result === -1) throw new SystemError(call, errno());
   return result;
 }
@@ -177,18 +177,18 @@ export function mknod(path: Path, kind: "char" | "block", mode: number, major: n
   // glibc's makedev layout, from the lowest bit: 8 bits of minor, 12 bits of major, the rest of minor, and the rest of major.
   const device =
     (BigInt(minor) & 0xffn) | ((BigInt(major) & 0xfffn) << 8n) | ((BigInt(minor) & ~0xffn) << 12n) | ((BigInt(major) & ~0xfffn) << 32n);
-  check(libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device), `mknod ${pathText(path)}`);
+  checkSyscall(libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device), `mknod ${pathText(path)}`);
 }
 
 /** Makes a named pipe. */
 export function mkfifo(path: Path, mode: number): void {
-  check(libc().mkfifo(ptr(cstring(path)), mode), `mkfifo ${pathText(path)}`);
+  checkSyscall(libc().mkfifo(ptr(cstring(path)), mode), `mkfifo ${pathText(path)}`);
 }
 
 /** Sets an extended attribute on a file, or on a symbolic link itself. */
 export function setXattr(path: Path, name: string | Uint8Array, value: Uint8Array): void {
   const data = value.length === 0 ? Buffer.alloc(1) : value;
-  check(
+  checkSyscall(
     libc().lsetxattr(ptr(cstring(path)), ptr(cstring(name)), ptr(data), BigInt(value.length), 0),
     `setxattr ${pathText(name)} ${pathText(path)}`,
   );
@@ -207,7 +207,7 @@ export function getXattr(path: Path, name: string): Uint8Array | undefined {
 /** The names of a file's extended attributes; empty if the file system does not support them. */
 export function listXattrs(path: Path): string[] {
   const n = Number(libc().llistxattr(ptr(cstring(path)), ptr(xattrBuffer), BigInt(XATTR_MAX)));
-  if (n === -1 && errno() !== Errno.ENOTSUP) check(n, `listxattr ${pathText(path)}`);
+  if (n === -1 && errno() !== Errno.ENOTSUP) checkSyscall(n, `listxattr ${pathText(path)}`);
   return n <= 0 ? [] : xattrBuffer.toString("utf8", 0, n - 1).split("\0");
 }
 
@@ -215,11 +215,11 @@ const AT_FDCWD = -100;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 
 /** Sets atime and mtime, in nanoseconds since the epoch, without following a symbolic link. */
-export function setTime(path: Path, time: bigint): void {
+export function setFileTimes(path: Path, time: bigint): void {
   const second = 1_000_000_000n;
   const nanos = ((time % second) + second) % second;
   const both = BigInt64Array.of((time - nanos) / second, nanos, (time - nanos) / second, nanos);
-  check(libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW), `utimensat ${pathText(path)}`);
+  checkSyscall(libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW), `utimensat ${pathText(path)}`);
 }
 
 const AF_UNIX = 1;
@@ -231,12 +231,12 @@ const SOCK_CLOEXEC = 0o2000000;
 export function connectSeqpacket(path: string): number {
   const bytes = Buffer.from(path);
   if (bytes.length > 107) throw new Error(`socket path is longer than 107 bytes: ${path}`);
-  const fd = check(libc().socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
+  const fd = checkSyscall(libc().socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
   const address = Buffer.alloc(2 + bytes.length + 1);
   address.writeUInt16LE(AF_UNIX, 0);
   bytes.copy(address, 2);
   try {
-    check(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
+    checkSyscall(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
   } catch (error) {
     closeSync(fd);
     throw error;

@@ -9,13 +9,14 @@ import { isLinux } from "./system.ts";
 /** The open(2) flag for a descriptor that only refers to a path, and needs no permission on the file. */
 export const O_PATH = 0o10000000;
 /** O_PATH on Linux. On macOS the file is opened for reading. */
-export const pathOnly = isLinux ? O_PATH : 0;
+export const pathOnlyFlag = isLinux ? O_PATH : 0;
 
 /**
  * A path that refers to an open file even if it is renamed. macOS has no such path for directories, so the original
  * path is returned there. That is safe, because macOS runs no containers that could replace the directory.
  */
-export const pathOfOpen = <P extends string | Buffer>(fd: number, openedBy: P): P | string => (isLinux ? `/proc/self/fd/${fd}` : openedBy);
+export const pathOfFd = <P extends string | Buffer>(fd: number, originalPath: P): P | string =>
+  isLinux ? `/proc/self/fd/${fd}` : originalPath;
 
 let counter = 0;
 
@@ -122,7 +123,7 @@ export function setDefaultUmask(): void {
 }
 
 /** The entries of a directory; empty if it does not exist. */
-export const namesIn = (dir: string): Promise<string[]> =>
+export const readdirOrEmpty = (dir: string): Promise<string[]> =>
   readdir(dir).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return [];
     throw error;

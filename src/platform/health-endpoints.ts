@@ -2,7 +2,7 @@
 import { HealthResults } from "./health-results.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "./metrics.ts";
 
-export interface Monitored {
+export interface MonitoredComponent {
   /** Paths that report only that the process runs. Default /livez. */
   livenessPaths?: readonly string[];
   /** Why the component is not ready. */
@@ -20,7 +20,7 @@ export const healthPaths: readonly string[] = ["/healthz", "/livez", "/readyz"];
 const metricsResponse = (text: string): Response => new Response(text, { headers: { "content-type": METRICS_CONTENT_TYPE } });
 
 /** Returns the function that answers a request for a path. */
-export function healthEndpoints(component: Monitored): (path: string) => Response {
+export function healthEndpoints(component: MonitoredComponent): (path: string) => Response {
   const results = new HealthResults();
   const check = (path: string): string | undefined => {
     const isPing = (component.livenessPaths ?? ["/livez"]).includes(path);

@@ -1,12 +1,12 @@
 /** A binary heap that can also delete arbitrary items. */
 export class Heap<T> {
-  readonly #before: (a: T, b: T) => boolean;
+  readonly #less: (a: T, b: T) => boolean;
   readonly #items: T[] = [];
   readonly #indexes = new Map<T, number>();
 
-  /** `before(a, b)`: a comes out earlier than b. */
-  constructor(before: (a: T, b: T) => boolean) {
-    this.#before = before;
+  /** `less(a, b)` returns whether `a` is popped before `b`. */
+  constructor(less: (a: T, b: T) => boolean) {
+    this.#less = less;
   }
 
   get size(): number {
@@ -36,7 +36,7 @@ export class Heap<T> {
     const last = this.#items.pop()!;
     if (last === item) return true;
     const parent = this.#items[(index - 1) >> 1];
-    if (index > 0 && this.#before(last, parent!)) this.#siftUp(index, last);
+    if (index > 0 && this.#less(last, parent!)) this.#siftUp(index, last);
     else this.#siftDown(index, last);
     return true;
   }
@@ -50,7 +50,7 @@ export class Heap<T> {
     while (index > 0) {
       const parent = (index - 1) >> 1;
       const parentItem = this.#items[parent]!;
-      if (!this.#before(item, parentItem)) break;
+      if (!this.#less(item, parentItem)) break;
       this.#set(index, parentItem);
       index = parent;
     }
@@ -60,9 +60,9 @@ export class Heap<T> {
   #siftDown(index: number, item: T): void {
     const { length } = this.#items;
     for (let next = 2 * index + 1; next < length; next = 2 * index + 1) {
-      if (next + 1 < length && this.#before(this.#items[next + 1]!, this.#items[next]!)) next++;
+      if (next + 1 < length && this.#less(this.#items[next + 1]!, this.#items[next]!)) next++;
       const childItem = this.#items[next]!;
-      if (!this.#before(childItem, item)) break;
+      if (!this.#less(childItem, item)) break;
       this.#set(index, childItem);
       index = next;
     }

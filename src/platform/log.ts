@@ -30,7 +30,7 @@ export function setLogWriter(next: (line: string) => void): () => void {
 const problemListeners = new Set<(text: string) => void>();
 
 /** Passes every warning and error, without its header, to a listener. Returns a function that removes it. */
-export function watchProblems(listener: (text: string) => void): () => void {
+export function onWarningOrError(listener: (text: string) => void): () => void {
   problemListeners.add(listener);
   return () => void problemListeners.delete(listener);
 }

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { healthEndpoints } from "./health-endpoints.ts";
-import { family, MetricSet } from "./metrics.ts";
+import { MetricSet, metricFamily } from "./metrics.ts";
 
 test("label values are escaped, and timestamps are whole milliseconds", () => {
-  const text = family("a_total", "Help.", "counter", [
+  const text = metricFamily("a_total", "Help.", "counter", [
     [{ name: 'say "\\"\n' }, 1, 1000.4],
     [{}, 2],
   ]);

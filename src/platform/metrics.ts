@@ -7,7 +7,7 @@ export type Sample = readonly [labels: Labels, value: number, timestamp?: number
 
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 /** The default buckets of Prometheus' Go client, in seconds. */
-export const defaultBounds: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+export const defaultBuckets: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 const SPECIAL = /[\\"\n]/;
 const escaped = (value: string) => value.replace(/[\\"\n]/g, (c) => (c === "\n" ? "\\n" : `\\${c}`));
@@ -23,16 +23,16 @@ export function labelText(labels: Labels): string {
 const keyOf = (labels: Labels | string) => (typeof labels === "string" ? labels : labelText(labels));
 const braced = (labels: string) => (labels === "" ? "" : `{${labels}}`);
 
-const line = (name: string, labels: string, value: number, timestamp?: number): string =>
+const formatSample = (name: string, labels: string, value: number, timestamp?: number): string =>
   `${name}${braced(labels)} ${value}${timestamp === undefined ? "" : ` ${Math.round(timestamp)}`}`;
 
-const block = (name: string, help: string, type: string, lines: readonly string[]): string =>
+const formatFamily = (name: string, help: string, type: string, lines: readonly string[]): string =>
   `${[`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines].join("\n")}\n`;
 
 /** A metric whose values are read at scrape time. Metrics that accumulate between scrapes belong in a MetricSet. */
-export function family(name: string, help: string, type: "gauge" | "counter", samples: readonly Sample[]): string {
-  const lines = samples.map(([labels, value, timestamp]) => line(name, labelText(labels), value, timestamp));
-  return block(name, help, type, lines);
+export function metricFamily(name: string, help: string, type: "gauge" | "counter", samples: readonly Sample[]): string {
+  const lines = samples.map(([labels, value, timestamp]) => formatSample(name, labelText(labels), value, timestamp));
+  return formatFamily(name, help, type, lines);
 }
 
 interface Metric {
@@ -47,7 +47,7 @@ export function deleteSeries(series: Map<string, unknown>, labels: Labels): void
 }
 
 /** A counter or gauge. */
-export class Value implements Metric {
+export class ScalarMetric implements Metric {
   readonly #name: string;
   readonly #values = new Map<string, number>();
   constructor(name: string) {
@@ -68,7 +68,7 @@ export class Value implements Metric {
     deleteSeries(this.#values, labels);
   }
   lines(): string[] {
-    return [...this.#values].map(([labels, value]) => line(this.#name, labels, value));
+    return [...this.#values].map(([labels, value]) => formatSample(this.#name, labels, value));
   }
 }
 
@@ -159,15 +159,15 @@ export class Histogram implements Metric {
       let total = 0;
       const buckets = counts.map((count, i) => {
         total += count;
-        return line(`${this.name}_bucket`, `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`, total);
+        return formatSample(`${this.name}_bucket`, `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`, total);
       });
-      return [...buckets, line(`${this.name}_sum`, labels, sum), line(`${this.name}_count`, labels, total)];
+      return [...buckets, formatSample(`${this.name}_sum`, labels, sum), formatSample(`${this.name}_count`, labels, total)];
     });
   }
 }
 
 /** `n` bounds, each `factor` times the one before. */
-export const exponentialBounds = (start: number, factor: number, n: number): number[] =>
+export const exponentialBuckets = (start: number, factor: number, n: number): number[] =>
   Array.from({ length: n }, (_, i) => start * factor ** i);
 
 /** The metrics of one component. */
@@ -175,11 +175,11 @@ export class MetricSet {
   readonly histograms: Histogram[] = [];
   readonly #metrics: { name: string; type: string; help: string; metric: Metric }[] = [];
 
-  counter(name: string, help: string): Value {
-    return this.#add(name, "counter", help, new Value(name));
+  counter(name: string, help: string): ScalarMetric {
+    return this.#add(name, "counter", help, new ScalarMetric(name));
   }
-  gauge(name: string, help: string): Value {
-    return this.#add(name, "gauge", help, new Value(name));
+  gauge(name: string, help: string): ScalarMetric {
+    return this.#add(name, "gauge", help, new ScalarMetric(name));
   }
   histogram(name: string, help: string, bounds: readonly number[]): Histogram {
     const histogram = new Histogram(name, bounds);
@@ -201,7 +201,7 @@ export class MetricSet {
   text(): string {
     const blocks = this.#metrics.map(({ name, type, help, metric }) => {
       const lines = metric.lines();
-      return lines.length === 0 ? "" : block(name, help, type, lines);
+      return lines.length === 0 ? "" : formatFamily(name, help, type, lines);
     });
     return blocks.join("");
   }

@@ -5,7 +5,7 @@ import { run } from "./process.ts";
 
 /** Runs `body` as a command's code. In `line`, the shell function `cmd` runs it, and reports its exit code on stderr. */
 function inShell(body: string, line: string): ReturnType<typeof run> {
-  const code = `import { guardOutput, printAll, withControls } from ${JSON.stringify(join(import.meta.dir, "output.ts"))};
+  const code = `import { guardOutput, printAll, unescapedOutput } from ${JSON.stringify(join(import.meta.dir, "output.ts"))};
     const flush = guardOutput(); ${body}; process.exit(await flush(0));`;
   return run(["sh", "-c", `exec 3>&2; code=$1; cmd() { "$0" -e "$code"; echo "exit $?" >&3; }; ${line}`, process.execPath, code]);
 }
@@ -36,7 +36,7 @@ test("output that cannot be written is a failure", async () => {
 });
 
 test("text cannot control the terminal, on either stream, but kubun's own sequences can", async () => {
-  const body = String.raw`process.stdout.write("\x1b]0;title\x07\r\x9b\tü\n"); process.stdout.write(withControls("\x1b[1m"));
+  const body = String.raw`process.stdout.write("\x1b]0;title\x07\r\x9b\tü\n"); process.stdout.write(unescapedOutput("\x1b[1m"));
     process.stderr.write("\x1b[2J")`;
   expect(await inShell(body, "cmd")).toMatchObject({
     stdout: "\\u001b]0;title\\u0007\\u000d\\u009b\tü\n\x1b[1m",

@@ -13,7 +13,7 @@ export const escapeControls = (text: string): string => text.replace(/(?!\r\n)[\
 export const singleLine = (text: string): string => text.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu, escapeCharacter);
 
 /** Converts text to bytes, which the guard does not escape, for kubun's own ANSI sequences. The caller must escape untrusted text. */
-export const withControls = (text: string): Uint8Array => Buffer.from(text);
+export const unescapedOutput = (text: string): Uint8Array => Buffer.from(text);
 
 /** Whether the reader has closed the stream. A Node.js or Bun parent reads from a socket, so EPIPE is not the only such error. */
 const isReaderGone = (error: NodeJS.ErrnoException): boolean => ["EPIPE", "ECONNRESET", "ENOTCONN"].includes(error.code ?? "");

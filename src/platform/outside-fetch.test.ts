@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
-import { outsideFetch, proxyFor } from "./outside-fetch.ts";
+import { externalFetch, proxyFor } from "./outside-fetch.ts";
 
 const PROXY = "http://proxy.example.test:3128";
 const proxyOf = (url: string, env: Record<string, string>) => proxyFor(new URL(url), env);
@@ -72,12 +72,12 @@ test("each URL of a redirect chooses its own proxy, and credentials go only to t
     },
   });
   process.env.HTTP_PROXY = `http://127.0.0.1:${outside.port}`;
-  const response = await outsideFetch(registry.url, { headers: { authorization: "Bearer secret" } });
+  const response = await externalFetch(registry.url, { headers: { authorization: "Bearer secret" } });
   expect(await response.text()).toBe("blob");
   expect(seen).toEqual([`direct ${registry.url} Bearer secret`, "proxy http://cdn.test/blob null"]);
 });
 
 test("a proxy that can't be reached is named, and not the host behind it", async () => {
   process.env.HTTP_PROXY = "http://user:secret@127.0.0.1:1";
-  await expect(outsideFetch("http://registry.test/v2/")).rejects.toThrow("proxyconnect tcp: dial tcp 127.0.0.1:1: ECONNREFUSED");
+  await expect(externalFetch("http://registry.test/v2/")).rejects.toThrow("proxyconnect tcp: dial tcp 127.0.0.1:1: ECONNREFUSED");
 });

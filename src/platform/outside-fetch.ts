@@ -21,7 +21,7 @@ export function proxyFor(url: URL, env: Environment = process.env): string | und
   const host = hostOf(url);
   const port = url.port || defaultPort[url.protocol]!;
   const exceptions = (env.NO_PROXY || env.no_proxy || "").split(",").map((entry) => entry.trim().toLowerCase());
-  if (exceptions.some((entry) => covers(entry, host, port))) return undefined;
+  if (exceptions.some((entry) => matchesNoProxy(entry, host, port))) return undefined;
   if (/^socks/i.test(proxy)) throw new Error(`${name} ${JSON.stringify(proxy)}: SOCKS is not supported; use an HTTP proxy`);
   return /^https?:\/\//i.test(proxy) ? proxy : `http://${proxy}`;
 }
@@ -41,7 +41,7 @@ export function isLoopback(url: URL): boolean {
 }
 
 /** Whether a NO_PROXY entry matches: "*", a CIDR, or an IP or domain with an optional port. */
-function covers(entry: string, host: string, port: string): boolean {
+function matchesNoProxy(entry: string, host: string, port: string): boolean {
   if (entry === "*") return true;
   const [, network, bits] = /^([^/]+)\/(\d+)$/.exec(entry) ?? [];
   if (network && isIP(network)) return Number(bits) <= (isIP(network) === 6 ? 128 : 32) && inNetwork(network, Number(bits), host);
@@ -72,7 +72,7 @@ function proxyError(proxy: string, error: unknown): unknown {
   return connectErrors.has(code) ? new Error(`proxyconnect tcp: dial tcp ${new URL(proxy).host}: ${code}`, { cause: error }) : error;
 }
 
-export interface OutsideTls {
+export interface ExternalTlsOptions {
   /** PEM. Trusted in addition to the machine's CAs. */
   readonly ca?: readonly string[];
   /** PEM. Trusted in place of the machine's CAs. */
@@ -82,50 +82,50 @@ export interface OutsideTls {
   readonly rejectUnauthorized?: false;
 }
 
-function tlsOptions({ ca = [], roots, rejectUnauthorized, ...client }: OutsideTls = {}): BunFetchRequestInitTLS {
+function tlsOptions({ ca = [], roots, rejectUnauthorized, ...client }: ExternalTlsOptions = {}): BunFetchRequestInitTLS {
   return { ...client, ...tlsTrustOptions([roots || systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
 }
 
 /** The settings for one URL in a redirect chain. */
-export interface Hop {
+export interface PerUrlOptions {
   /** Replaces the request's Authorization header. */
   readonly authorization?: string | undefined;
-  readonly tls?: OutsideTls | undefined;
+  readonly tls?: ExternalTlsOptions | undefined;
 }
 
-export interface OutsideRequest {
+export interface ExternalRequest {
   readonly method?: string;
   readonly headers?: HeadersInit;
   readonly body?: string | undefined;
   readonly signal?: AbortSignal;
   /** Called for the first URL and for each redirect. */
-  readonly hop?: (url: URL) => Hop;
+  readonly optionsForUrl?: (url: URL) => PerUrlOptions;
 }
 
 /** Like `fetch`. Each URL of a chain of redirects has its own proxy, and only the first origin sees the credentials in `headers`. */
-export async function outsideFetch(url: string | URL, request: OutsideRequest = {}): Promise<Response> {
+export async function externalFetch(url: string | URL, request: ExternalRequest = {}): Promise<Response> {
   const common = new Headers(request.headers);
   let { method = "GET", body } = request;
-  let at = new URL(url);
+  let currentUrl = new URL(url);
   for (let redirects = 0; ; redirects++) {
-    const proxy = proxyFor(at);
-    const hop = request.hop?.(at) ?? {};
+    const proxy = proxyFor(currentUrl);
+    const hop = request.optionsForUrl?.(currentUrl) ?? {};
     const headers = new Headers(common);
     if (hop.authorization !== undefined) headers.set("authorization", hop.authorization);
-    const tls = at.protocol === "https:" || proxy?.startsWith("https:") ? tlsOptions(hop.tls) : undefined;
+    const tls = currentUrl.protocol === "https:" || proxy?.startsWith("https:") ? tlsOptions(hop.tls) : undefined;
     const init = { method, headers, body, signal: request.signal, tls, redirect: "manual", proxy: proxy ?? false } as const;
-    const response = await fetchByAddress(at, init).catch((error: unknown) => {
+    const response = await fetchByAddress(currentUrl, init).catch((error: unknown) => {
       throw proxy ? proxyError(proxy, error) : error;
     });
     const location = response.headers.get("location");
     if (!redirectCodes.has(response.status) || !location) return response;
     await response.body?.cancel();
     if (redirects === MAX_REDIRECTS) throw new Error(`stopped after ${MAX_REDIRECTS} redirects`);
-    const next = new URL(location, at);
+    const next = new URL(location, currentUrl);
     // Allow only HTTP and HTTPS redirects, because Bun's fetch would also read file: and s3: URLs.
     if (!(next.protocol in defaultPort)) throw new Error(`redirect to unsupported protocol scheme ${JSON.stringify(next.protocol)}`);
-    if (next.origin !== at.origin) for (const name of ["authorization", "cookie"]) common.delete(name);
+    if (next.origin !== currentUrl.origin) for (const name of ["authorization", "cookie"]) common.delete(name);
     if (method === "POST" && response.status < 307) [method, body] = ["GET", undefined];
-    at = next;
+    currentUrl = next;
   }
 }

@@ -2,7 +2,7 @@
 // Components that share a process report the same values.
 
 import { readdirSync, readFileSync } from "node:fs";
-import { family } from "./metrics.ts";
+import { metricFamily } from "./metrics.ts";
 import { isLinux } from "./system.ts";
 
 /** A number in a file of /proc/self. Linux only. */
@@ -10,7 +10,7 @@ export const processField = (file: string, name: string): string | undefined =>
   new RegExp(`^${name}\\s+(\\d+)`, "m").exec(readFileSync(`/proc/self/${file}`, "utf8"))?.[1];
 
 /** Linux only. */
-export const openFiles = (): number => readdirSync("/proc/self/fd").length;
+export const openFdCount = (): number => readdirSync("/proc/self/fd").length;
 /** A soft limit by its name in /proc/self/limits; -1 if it is unlimited. Linux only. */
 export const softLimit = (name: string): number => Number(processField("limits", name) ?? -1);
 
@@ -35,7 +35,7 @@ const portable: readonly Row[] = [
 ];
 
 const onLinux: readonly Row[] = [
-  ["process_open_fds", "gauge", "Number of open file descriptors.", openFiles],
+  ["process_open_fds", "gauge", "Number of open file descriptors.", openFdCount],
   ["process_max_fds", "gauge", "Maximum number of open file descriptors.", () => softLimit("Max open files")],
   ["process_virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", () => Number(processField("status", "VmSize:") ?? 0) * 1024],
   [
@@ -46,7 +46,7 @@ const onLinux: readonly Row[] = [
   ],
 ];
 
-const text = ([name, type, help, read]: Row): string => family(name, help, type, [[{}, read()]]);
+const text = ([name, type, help, read]: Row): string => metricFamily(name, help, type, [[{}, read()]]);
 
 export const startTimeMetric = (): string => text(startTime);
 

@@ -1,4 +1,4 @@
-// What the system knows about processes, on Linux and on macOS.
+// Reads the process table on Linux and on macOS.
 import { readdirSync, readFileSync } from "node:fs";
 import * as darwin from "./darwin/processes.ts";
 import { isLinux } from "./system.ts";
@@ -24,17 +24,17 @@ export function procStat(pid: number | "self"): string[] | undefined {
 export const allPids = (): number[] => (isLinux ? readdirSync("/proc").map(Number).filter(Number.isInteger) : darwin.allPids());
 
 /** A process's parent PID. Undefined if the process is gone, and 0 if its parent is outside this PID namespace. */
-export function parentOf(pid: number): number | undefined {
+export function parentPidOf(pid: number): number | undefined {
   const parent = isLinux ? procStat(pid)?.[1] : darwin.processInfo(pid)?.parent;
   return parent === undefined ? undefined : Number(parent);
 }
 
 /** A process's command line. Undefined if the process is gone. */
-export const argumentsOf = (pid: number): string[] | undefined =>
+export const commandLineOf = (pid: number): string[] | undefined =>
   isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.argsAndEnvOf(pid)?.args;
 
 /** Reads a variable from a process's initial environment. On Linux, throws EACCES if the process belongs to another user. */
-export function variableOf(pid: number, name: string): string | undefined {
+export function envVarOf(pid: number, name: string): string | undefined {
   const env = isLinux ? procFile(pid, "environ")?.split("\0") : darwin.argsAndEnvOf(pid)?.env;
   return env?.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);
 }
@@ -43,7 +43,7 @@ const SIGHUP = 1;
 
 /** Whether this process ignores SIGHUP, as under nohup. */
 export function ignoresHangup(): boolean {
-  if (!isLinux) return darwin.ignores(SIGHUP);
+  if (!isLinux) return darwin.ignoresSignal(SIGHUP);
   const mask = /^SigIgn:\s*(\S+)/m.exec(procFile("self", "status") ?? "")?.[1] ?? "0";
   return (BigInt(`0x${mask}`) & 1n) === 1n;
 }

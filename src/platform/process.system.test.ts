@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { alive, identify, reactsToSignal, run } from "./process.ts";
+import { identifyProcess, isProcessAlive, reactsToSignal, run } from "./process.ts";
 
 const stateOf = (pid: number) => /^.*\) (\S)/s.exec(readFileSync(`/proc/${pid}/stat`, "latin1"))![1];
 
@@ -18,16 +18,16 @@ test("a process is alive until its last thread exits, and then gone even if it i
     };`;
   const child = Bun.spawn([process.execPath, "-e", script], { stdout: "ignore", stderr: "ignore" });
   try {
-    const id = identify(child.pid)!;
+    const id = identifyProcess(child.pid)!;
     await until("the first thread to end", () => stateOf(child.pid) === "Z");
-    expect(alive(id)).toBe(true);
+    expect(isProcessAlive(id)).toBe(true);
     child.kill("SIGKILL");
-    await until("all to end", () => !alive(id));
+    await until("all to end", () => !isProcessAlive(id));
   } finally {
     child.kill("SIGKILL");
   }
   await child.exited;
-  expect(identify(child.pid)).toBeUndefined();
+  expect(identifyProcess(child.pid)).toBeUndefined();
 }, 60_000);
 
 test("an abort kills the program, and rejects with the reason", async () => {
@@ -36,10 +36,10 @@ test("an abort kills the program, and rejects with the reason", async () => {
   const stop = new AbortController();
   const running = run(["sh", "-c", "echo $$ > next; mv next pid; exec sleep 600"], { cwd: dir, signal: stop.signal });
   await until("the program to start", () => existsSync(join(dir, "pid")));
-  const id = identify(Number(readFileSync(join(dir, "pid"), "utf8")))!;
+  const id = identifyProcess(Number(readFileSync(join(dir, "pid"), "utf8")))!;
   stop.abort(new Error("stopped"));
   await expect(running).rejects.toThrow("stopped");
-  await until("the program to exit", () => !alive(id));
+  await until("the program to exit", () => !isProcessAlive(id));
 });
 
 test.skipIf(lacks("root"))("PID 1 of a namespace notices only signals that it handles or explicitly ignores", async () => {

@@ -15,24 +15,24 @@ export interface ProcessId {
 }
 
 /** Identifies the process with this PID. Returns undefined if it has exited, even if it is still a zombie. */
-export function identify(pid: number): ProcessId | undefined {
+export function identifyProcess(pid: number): ProcessId | undefined {
   if (!isLinux) {
     const start = processInfo(pid)?.start;
     return start === undefined ? undefined : { pid, start };
   }
   const fields = procStat(pid);
-  return fields === undefined || hasEnded(fields) ? undefined : { pid, start: fields[19] ?? "" };
+  return fields === undefined || hasExited(fields) ? undefined : { pid, start: fields[19] ?? "" };
 }
 
 /**
  * Whether all threads have exited. The main thread becomes a zombie before the others, which may still hold files open, as during
  * fdatasync.
  */
-const hasEnded = ({ 0: state, 17: threads }: string[]) => state === "X" || (state === "Z" && Number(threads) <= 1);
+const hasExited = ({ 0: state, 17: threads }: string[]) => state === "X" || (state === "Z" && Number(threads) <= 1);
 
 /** Whether the process is still running. False if its PID has been reused by another process. */
-export function alive(id: ProcessId): boolean {
-  return identify(id.pid)?.start === id.start;
+export function isProcessAlive(id: ProcessId): boolean {
+  return identifyProcess(id.pid)?.start === id.start;
 }
 
 /** Whether a process's main thread is running or waiting for a CPU or a disk, as opposed to idle, stopped or gone. */
@@ -42,8 +42,8 @@ export function isBusy(id: ProcessId): boolean {
 }
 
 /** Sends a signal to exactly this process; false if it is gone. */
-export function signal(id: ProcessId, name: NodeJS.Signals | number): boolean {
-  if (!alive(id)) return false;
+export function signalProcess(id: ProcessId, name: NodeJS.Signals | number): boolean {
+  if (!isProcessAlive(id)) return false;
   try {
     process.kill(id.pid, name);
     return true;
@@ -55,9 +55,9 @@ export function signal(id: ProcessId, name: NodeJS.Signals | number): boolean {
 
 /** Gives the processes `grace` milliseconds to exit, and kills the rest. Resolves when all are gone. */
 export async function killAfter(processes: readonly ProcessId[], grace: number): Promise<void> {
-  const haveExited = (): boolean => !processes.some(alive);
+  const haveExited = (): boolean => !processes.some(isProcessAlive);
   await pollUntil(haveExited, { interval: 5, timeout: grace });
-  for (const id of processes) signal(id, "SIGKILL");
+  for (const id of processes) signalProcess(id, "SIGKILL");
   await pollUntil(haveExited, { interval: 5 });
 }
 

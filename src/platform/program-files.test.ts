@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { codeOnDisk } from "./program-files.ts";
+import { programFingerprint } from "./program-files.ts";
 
 test("the code's fingerprint changes when a source file is edited, added or removed", () => {
   const src = mkdtempSync(join(tmpdir(), "program-files-"));
@@ -10,17 +10,17 @@ test("the code's fingerprint changes when a source file is edited, added or remo
   try {
     mkdirSync(join(src, "a"));
     write("a/b.ts", "1");
-    const seen = [codeOnDisk(src)];
-    expect(codeOnDisk(src)).toBe(seen[0]!);
+    const seen = [programFingerprint(src)];
+    expect(programFingerprint(src)).toBe(seen[0]!);
     write("a/b.test.ts", "1");
-    expect(codeOnDisk(src)).toBe(seen[0]!);
+    expect(programFingerprint(src)).toBe(seen[0]!);
 
     write("a/b.ts", "12");
-    seen.push(codeOnDisk(src));
+    seen.push(programFingerprint(src));
     write("a/c.ts", "");
-    seen.push(codeOnDisk(src));
+    seen.push(programFingerprint(src));
     rmSync(join(src, "a/b.ts"));
-    seen.push(codeOnDisk(src));
+    seen.push(programFingerprint(src));
     expect(new Set(seen).size).toBe(4);
   } finally {
     rmSync(src, { recursive: true });

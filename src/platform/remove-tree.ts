@@ -2,11 +2,11 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync, rmdirSync } from "node:fs";
 import { readdir, rmdir, unlink } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
-import { pathOfOpen, pathOnly } from "./files.ts";
+import { pathOfFd, pathOnlyFlag } from "./files.ts";
 import { isLinux } from "./system.ts";
 
 /** O_PATH sends no request to the server of a mount, which may never answer. */
-const directoryFlags = pathOnly | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+const directoryFlags = pathOnlyFlag | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** The number of files that are deleted concurrently. */
 const BATCH = 64;
 
@@ -25,7 +25,7 @@ function open(at: string | Buffer, path: string): OpenDirectory {
   try {
     // macOS has no bind mounts.
     const mount = isLinux ? /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]! : String(fstatSync(fd).dev);
-    return { fd, path, mount, handle: Buffer.from(pathOfOpen(fd, at)) };
+    return { fd, path, mount, handle: Buffer.from(pathOfFd(fd, at)) };
   } catch (error) {
     closeSync(fd);
     throw error;
@@ -63,7 +63,7 @@ class Remover {
     return false;
   }
 
-  async entries(directory: OpenDirectory, names: readonly Buffer[]): Promise<void> {
+  async removeEntries(directory: OpenDirectory, names: readonly Buffer[]): Promise<void> {
     const directories: Buffer[] = [];
     for (let i = 0; i < names.length; i += BATCH) {
       const batch = names.slice(i, i + BATCH);
@@ -81,7 +81,7 @@ class Remover {
       try {
         if (directory.mount !== parent.mount) throw Object.assign(new Error("a mount"), { code: "EBUSY" });
         // Names are bytes, because a container's file names need not be UTF-8.
-        await this.entries(directory, (await readdir(directory.handle, { encoding: "buffer" })) as unknown as Buffer[]);
+        await this.removeEntries(directory, (await readdir(directory.handle, { encoding: "buffer" })) as unknown as Buffer[]);
       } finally {
         closeSync(directory.fd);
       }
@@ -109,7 +109,7 @@ export async function removeTree(path: string): Promise<void> {
   }
   const remover = new Remover();
   try {
-    await remover.entries(parent, [Buffer.from(basename(full))]);
+    await remover.removeEntries(parent, [Buffer.from(basename(full))]);
   } finally {
     closeSync(parent.fd);
   }
@@ -117,7 +117,7 @@ export async function removeTree(path: string): Promise<void> {
 }
 
 /** Removes a directory, unless it is not empty or is a mount point. */
-export function removeEmpty(path: string): void {
+export function removeDirIfEmpty(path: string): void {
   try {
     rmdirSync(path);
   } catch (error) {

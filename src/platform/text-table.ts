@@ -7,7 +7,7 @@ const widthsOf = (rows: readonly Row[]): number[] =>
   rows[0]!.map((_, i) => rows.reduce((width, row) => Math.max(width, row[i]!.length), 0));
 
 /** Aligns the cells in columns, as kubectl does. */
-export function columns(table: readonly Row[]): string {
+export function formatColumns(table: readonly Row[]): string {
   const rows = table.map((row) => row.map(singleLine));
   const widths = widthsOf(rows);
   const lines = rows.map((row) => row.map((cell, i) => cell.padEnd(widths[i]!)).join("   "));
@@ -15,7 +15,7 @@ export function columns(table: readonly Row[]): string {
 }
 
 /** Draws borders and centers the headings, as etcdutl and calicoctl do. */
-export function boxed(header: Row, rows: readonly Row[], align: "left" | "right"): string {
+export function formatBorderedTable(header: Row, rows: readonly Row[], align: "left" | "right"): string {
   const widths = widthsOf([header, ...rows]);
   const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
   const line = (row: Row) =>

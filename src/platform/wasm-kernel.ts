@@ -4,7 +4,7 @@
  *
  * @param builds WebAssembly modules in base64, the fastest first
  */
-export function firstSupported(builds: readonly string[]): WebAssembly.Module {
+export function compileFirstSupported(builds: readonly string[]): WebAssembly.Module {
   const modules = builds.map((build) => Buffer.from(build, "base64"));
   // If none is valid, compiling the last one throws the engine's reason.
   return new WebAssembly.Module(modules.slice(0, -1).find((bytes) => WebAssembly.validate(bytes)) ?? modules.at(-1)!);

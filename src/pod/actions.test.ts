@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { restartsAfter } from "../api/rules/restarts.ts";
+import { shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { computePodActions, type PodActions } from "./actions.ts";
 import type { ProbeResults } from "./probe-results.ts";
 import type { RuntimePod } from "./runtime-pod.ts";
@@ -11,7 +11,7 @@ function summary(a: PodActions): string {
   const parts = [
     a.killPod ? "kill pod" : "",
     a.createSandbox ? `sandbox ${a.attempt}` : "",
-    ...a.kill.map((k) => `kill ${k.container.name} (${k.reason})`),
+    ...a.containersToKill.map((k) => `kill ${k.container.name} (${k.reason})`),
     ...a.initContainers.map((c) => `init ${c.name}`),
     ...a.ephemeralContainers.map((c) => `debug ${c.name}`),
     ...a.containers.map((c) => `start ${c.name}`),
@@ -166,7 +166,11 @@ describe("computePodActions", () => {
       restartPolicy: "Never",
       restartPolicyRules: [{ action: "Restart", exitCodes: { operator: "In", values: [42] } }],
     };
-    expect([restartsAfter(rules, spec, 42), restartsAfter(rules, spec, 1), restartsAfter(rules, spec, 0)]).toEqual([true, false, false]);
+    expect([
+      shouldRestartAfterExit(rules, spec, 42),
+      shouldRestartAfterExit(rules, spec, 1),
+      shouldRestartAfterExit(rules, spec, 0),
+    ]).toEqual([true, false, false]);
   });
 });
 

@@ -3,7 +3,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar } from "../api/rules/pods.ts";
-import { restartsAfter } from "../api/rules/restarts.ts";
+import { shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { matchesHash } from "./labels.ts";
 import type { ProbeResults } from "./probe-results.ts";
 import { containersToRemove } from "./restart-all.ts";
@@ -11,7 +11,7 @@ import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from ".
 
 export type KillReason = "LivenessProbe" | "StartupProbe" | "Changed" | "Unknown";
 
-export interface Kill {
+export interface ContainerToKill {
   container: RuntimeContainer;
   spec?: coreV1.Container;
   /** The message of the Killing event. */
@@ -25,14 +25,14 @@ export interface PodActions {
   createSandbox: boolean;
   /** The attempt of the sandbox to create, from 0. */
   attempt: number;
-  /** The sandbox to start containers in, if it stays. */
+  /** The ID of the existing sandbox. Containers start in it unless `createSandbox` is set. */
   sandboxId?: string;
   initContainers: coreV1.Container[];
   ephemeralContainers: coreV1.EphemeralContainer[];
   containers: coreV1.Container[];
-  kill: Kill[];
+  containersToKill: ContainerToKill[];
   /** The containers to kill and remove, in order, for a restart of all containers. No other action is taken then. */
-  reset?: RuntimeContainer[];
+  containersToReset?: RuntimeContainer[];
 }
 
 /** Whether a regular container has to be started. */
@@ -41,7 +41,7 @@ function shouldStart(container: coreV1.Container, pod: coreV1.Pod, status: Runti
   if (!status) return true;
   if (status.state === "running") return false;
   if (status.state === "unknown" || status.state === "created") return true;
-  return restartsAfter(container, pod.spec, status.exitCode);
+  return shouldRestartAfterExit(container, pod.spec, status.exitCode);
 }
 
 const runsOnce = (spec: coreV1.PodSpec): boolean =>
@@ -113,7 +113,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults
     }
     if (status.state === "running") return false;
     if (status.state === "unknown") {
-      actions.kill.push({
+      actions.containersToKill.push({
         container: status,
         spec: c,
         message: `Init container is in "unknown" state, try killing it before restart`,
@@ -123,7 +123,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults
       return false;
     }
     if (status.exitCode === 0) continue;
-    if (!restartsAfter(c, pod.spec, status.exitCode)) {
+    if (!shouldRestartAfterExit(c, pod.spec, status.exitCode)) {
       actions.killPod = true;
       return false;
     }
@@ -142,7 +142,7 @@ function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, pr
     return false;
   }
   if (status.state === "unknown") {
-    actions.kill.push({
+    actions.containersToKill.push({
       container: status,
       spec: c,
       message: `Init container is in "unknown" state, try killing it before restart`,
@@ -151,16 +151,21 @@ function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, pr
     actions.initContainers.push(c);
     return false;
   }
-  const verdict = runningVerdict(c, status, probeResults, "Init container");
-  if (verdict) {
-    actions.kill.push({ container: status, spec: c, message: `${verdict.message}, will be restarted`, reason: verdict.reason });
+  const killCause = reasonToKill(c, status, probeResults, "Init container");
+  if (killCause) {
+    actions.containersToKill.push({
+      container: status,
+      spec: c,
+      message: `${killCause.message}, will be restarted`,
+      reason: killCause.reason,
+    });
     actions.initContainers.push(c);
     return false;
   }
   return probeResults.started(status.id);
 }
 
-function runningVerdict(
+function reasonToKill(
   c: coreV1.Container,
   status: RuntimeContainer,
   probeResults: ProbeResults,
@@ -183,10 +188,10 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
     initContainers: [],
     ephemeralContainers: [],
     containers: [],
-    kill: [],
+    containersToKill: [],
   };
-  const reset = containersToRemove(pod, rt);
-  if (reset.length > 0) return { ...actions, killPod: false, createSandbox: false, reset };
+  const containersToReset = containersToRemove(pod, rt);
+  if (containersToReset.length > 0) return { ...actions, killPod: false, createSandbox: false, containersToReset };
   if (sandbox.create) {
     if (runsOnce(pod.spec) && sandbox.attempt !== 0 && rt.containers.length > 0) {
       actions.createSandbox = false;
@@ -194,7 +199,7 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
     }
     const start = pod.spec.containers.filter((c) => {
       const status = findContainer(rt, c.name);
-      return !(status?.state === "exited" && !restartsAfter(c, pod.spec, status.exitCode));
+      return !(status?.state === "exited" && !shouldRestartAfterExit(c, pod.spec, status.exitCode));
     });
     if (start.length === 0) {
       actions.createSandbox = false;
@@ -210,14 +215,14 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
 
   if (!initActions(pod, rt, probeResults, actions) || actions.killPod) return actions;
 
-  let keep = 0;
+  let keepCount = 0;
   for (const c of pod.spec.containers) {
     const status = findContainer(rt, c.name);
     if (status?.state !== "running") {
       if (!shouldStart(c, pod, status)) continue;
       actions.containers.push(c);
       if (status?.state === "unknown") {
-        actions.kill.push({
+        actions.containersToKill.push({
           container: status,
           spec: c,
           message: `Container is in "Unknown" state, try killing it before restart`,
@@ -226,24 +231,24 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults:
       }
       continue;
     }
-    const verdict = runningVerdict(c, status, probeResults, "Container");
-    if (!verdict) {
-      keep++;
+    const killCause = reasonToKill(c, status, probeResults, "Container");
+    if (!killCause) {
+      keepCount++;
       continue;
     }
-    const restart = verdict.reason === "Changed" || (c.restartPolicy ?? pod.spec.restartPolicy ?? "Always") !== "Never";
+    const restart = killCause.reason === "Changed" || (c.restartPolicy ?? pod.spec.restartPolicy ?? "Always") !== "Never";
     if (restart) actions.containers.push(c);
-    actions.kill.push({
+    actions.containersToKill.push({
       container: status,
       spec: c,
-      message: restart ? `${verdict.message}, will be restarted` : verdict.message,
-      reason: verdict.reason,
+      message: restart ? `${killCause.message}, will be restarted` : killCause.message,
+      reason: killCause.reason,
     });
   }
   const ephemeralRunning =
     (pod.spec.ephemeralContainers ?? []).length > 0 &&
     rt.containers.some((c) => isLive(c) && pod.spec.ephemeralContainers!.some((e) => e.name === c.name));
-  if (keep === 0 && actions.containers.length === 0 && actions.kill.length === 0) {
+  if (keepCount === 0 && actions.containers.length === 0 && actions.containersToKill.length === 0) {
     actions.killPod = true;
     // Sidecars end with the pod: none is started again.
     actions.initContainers = [];

@@ -21,19 +21,21 @@ const changedResourceNames = (before: Resources, after: Resources): string[] =>
 
 /** The resources applied to a container. */
 interface AppliedResources {
-  readonly own: Resources;
+  readonly containerResources: Resources;
   readonly podLimits: Resources["limits"];
 }
 
 const desiredResources = (pod: coreV1.Pod, container: coreV1.Container): AppliedResources => ({
-  own: container.resources ?? {},
+  containerResources: container.resources ?? {},
   podLimits: pod.spec.resources?.limits,
 });
 
 /** A container without a CPU or memory limit inherits the pod-level limit. */
-function effective({ own, podLimits = {} }: AppliedResources): Resources {
+function effectiveResources({ containerResources, podLimits = {} }: AppliedResources): Resources {
   const inherited = Object.entries(podLimits).filter(([name]) => name === "cpu" || name === "memory");
-  return inherited.length === 0 ? own : { ...own, limits: { ...Object.fromEntries(inherited), ...own.limits } };
+  return inherited.length === 0
+    ? containerResources
+    : { ...containerResources, limits: { ...Object.fromEntries(inherited), ...containerResources.limits } };
 }
 
 export class ActuatedResources {
@@ -49,13 +51,16 @@ export class ActuatedResources {
   /** Returns a running container's actual resources for its status, if known. */
   resourcesOf({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
     if (state !== "running") return undefined;
-    const actuated = this.#actuated.get(id) ?? (resources && { own: resources, podLimits });
+    const actuated = this.#actuated.get(id) ?? (resources && { containerResources: resources, podLimits });
     if (!actuated) return undefined;
     // Upstream reports the cgroup's limits or requests only if the container's spec has that field. Without a CPU request,
     // cpu.shares is derived from the CPU limit, even from one that is inherited from the pod.
-    const { limits } = effective(actuated);
-    const { requests } = actuated.own;
-    return { limits: actuated.own.limits && limits, requests: requests && limits?.cpu ? { cpu: limits.cpu, ...requests } : requests };
+    const { limits } = effectiveResources(actuated);
+    const { requests } = actuated.containerResources;
+    return {
+      limits: actuated.containerResources.limits && limits,
+      requests: requests && limits?.cpu ? { cpu: limits.cpu, ...requests } : requests,
+    };
   }
 
   /** The running containers whose resources differ from the spec. */
@@ -66,41 +71,45 @@ export class ActuatedResources {
       const desired = desiredResources(pod, spec);
       // A container without the annotation was created by another kubelet. Assume that it matches the spec.
       const actuated = this.#actuated.get(container.id) ?? {
-        own: container.resources ?? desired.own,
+        containerResources: container.resources ?? desired.containerResources,
         podLimits: container.podLimits ?? desired.podLimits,
       };
       if (!container.resources || (desired.podLimits && !container.podLimits)) this.#actuated.set(container.id, actuated);
-      const [before, after] = [effective(actuated), effective(desired)];
-      return deepEqual(before, after) && deepEqual(actuated.own, desired.own) ? [] : [{ container, spec, before, after }];
+      const [before, after] = [effectiveResources(actuated), effectiveResources(desired)];
+      return deepEqual(before, after) && deepEqual(actuated.containerResources, desired.containerResources)
+        ? []
+        : [{ container, spec, before, after }];
     });
   }
 
   /** Whether the pod's total requests and limits have yet to be applied to its cgroup. */
-  isPodDue({ spec }: coreV1.Pod): boolean {
+  needsPodCgroupUpdate({ spec }: coreV1.Pod): boolean {
     return this.podSpec !== undefined && this.podSpec !== spec && !deepEqual(podTotals(this.podSpec), podTotals(spec));
   }
 
   /** Adds the restarts that a resize requires to the pod's actions. */
   addRestarts(actions: PodActions, pod: coreV1.Pod, rt: RuntimePod): void {
-    if (actions.killPod || actions.reset) return;
+    if (actions.killPod || actions.containersToReset) return;
     for (const { container, spec, before, after } of this.unappliedResizes(pod, rt)) {
       const changed = changedResourceNames(before, after);
       const restarts = spec.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName));
-      if (!restarts || actions.kill.some((k) => k.container === container)) continue;
+      if (!restarts || actions.containersToKill.some((k) => k.container === container)) continue;
       this.#restarting.set(spec.name, container.id);
-      actions.kill.push({ container, spec, message: `Container ${spec.name} resize requires restart`, reason: "Changed" });
+      actions.containersToKill.push({ container, spec, message: `Container ${spec.name} resize requires restart`, reason: "Changed" });
       (pod.spec.containers.includes(spec) ? actions.containers : actions.initContainers).push(spec);
     }
   }
 
   /** Records that a running container now has the resources of its spec. */
-  applied(pod: coreV1.Pod, container: RuntimeContainer, spec: coreV1.Container): void {
+  markApplied(pod: coreV1.Pod, container: RuntimeContainer, spec: coreV1.Container): void {
     this.#actuated.set(container.id, desiredResources(pod, spec));
   }
 
   /** Whether a container does not yet have the resources that the pod was granted. */
-  isInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
-    const awaitsSuccessor = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
-    return awaitsSuccessor || this.unappliedResizes(pod, rt).length > 0 || (this.isPodDue(pod) && pod.spec.resources !== undefined);
+  isResizeInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
+    const awaitsRestart = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
+    return (
+      awaitsRestart || this.unappliedResizes(pod, rt).length > 0 || (this.needsPodCgroupUpdate(pod) && pod.spec.resources !== undefined)
+    );
   }
 }

@@ -18,7 +18,7 @@ const place: AdmissionContext = {
   },
   sysctls: new SysctlAllowlist(),
   apparmor: false,
-  pressure: () => [],
+  pressureConditions: () => [],
 };
 const tolerations: coreV1.Toleration[] = [{ key: "down", operator: "Exists" }];
 const makePod = (spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<coreV1.Pod["metadata"]> = {}) =>

@@ -2,14 +2,14 @@
 // and pods with a nodeName bypass the scheduler, and two schedulers can conflict.
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
-import { comesFromClaim } from "../api/rules/extended-resources.ts";
+import { featuresRequiredByPod, missingFeatures } from "../api/rules/declared-features.ts";
+import { isBackedByResourceClaim } from "../api/rules/extended-resources.ts";
 import { hostPorts, portsConflict } from "../api/rules/host-ports.ts";
-import { matchesRequired } from "../api/rules/node-affinity.ts";
+import { matchesNodeSelectorAndAffinity } from "../api/rules/node-affinity.ts";
 import { allContainers } from "../api/rules/pods.ts";
 import { podQos } from "../api/rules/qos.ts";
-import { amount, isNative, podRequests } from "../api/rules/resources.ts";
-import { untolerated } from "../api/rules/taints.ts";
+import { isNativeResource, podRequests, resourceAmount } from "../api/rules/resources.ts";
+import { findUntoleratedTaint } from "../api/rules/taints.ts";
 import { nodeTaints } from "../api/rules/well-known.ts";
 import { hugePagesOf } from "./huge-pages.ts";
 import { isCritical, isStaticPod } from "./labels.ts";
@@ -36,15 +36,15 @@ export interface AdmissionContext {
   /** The node's status.declaredFeatures; absent without the feature gate NodeDeclaredFeatures. */
   declaredFeatures?: readonly string[] | undefined;
   /** Names the CPU manager or memory manager policy that gives Guaranteed pods exclusive CPUs or memory, if one is enabled. */
-  pinnedBy?: string;
+  staticPolicyName?: string;
   /** Why the sizeLimit of memory-backed volumes cannot change on this node, if so. */
-  noVolumeResize?: "is disabled" | "is not supported on cgroups v1" | undefined;
+  volumeResizeUnsupportedReason?: "is disabled" | "is not supported on cgroups v1" | undefined;
   /** Whether a container gets swap. */
-  swaps?(pod: coreV1.Pod, container: coreV1.Container): boolean;
+  usesSwap?(pod: coreV1.Pod, container: coreV1.Container): boolean;
   /** The active pressure conditions. */
-  pressure(): readonly coreV1.NodeConditionType[];
+  pressureConditions(): readonly coreV1.NodeConditionType[];
   /** Returns a reason if the node rejects all pods. */
-  closed?(): AdmissionFailure | undefined;
+  rejectAllReason?(): AdmissionFailure | undefined;
 }
 
 /** Why a pod is rejected, as its status and event report it. */
@@ -56,14 +56,14 @@ export interface AdmissionFailure {
 const resources = ["cpu", "memory", "ephemeral-storage"] as const;
 
 /** The message prefix of an admission failure for insufficient resources. */
-export const SHORTAGE = "Node didn't have enough resource";
+export const INSUFFICIENT_RESOURCE_PREFIX = "Node didn't have enough resource";
 
 const outOf = (resource: string, requested: number, used: number, capacity: number): AdmissionFailure => ({
   reason: `OutOf${resource}`,
-  message: `${SHORTAGE}: ${resource}, requested: ${requested}, used: ${used}, capacity: ${capacity}`,
+  message: `${INSUFFICIENT_RESOURCE_PREFIX}: ${resource}, requested: ${requested}, used: ${used}, capacity: ${capacity}`,
 });
 
-const failed = (predicate: string, text: string): AdmissionFailure => ({
+const predicateFailure = (predicate: string, text: string): AdmissionFailure => ({
   reason: predicate,
   message: `Predicate ${predicate} failed: ${text}`,
 });
@@ -80,7 +80,7 @@ function checkNodePredicates(
   { metadata, spec }: coreV1.Pod,
   { node, sysctls, apparmor, declaredFeatures }: AdmissionContext,
 ): AdmissionFailure | undefined {
-  const forbidden = sysctls.refusal(spec);
+  const forbidden = sysctls.forbiddenReason(spec);
   if (forbidden) return { reason: "SysctlForbidden", message: forbidden };
   if (!apparmor && wantsAppArmor(spec))
     return { reason: "AppArmor", message: "Cannot enforce AppArmor: AppArmor is not enabled on the host" };
@@ -92,7 +92,7 @@ function checkNodePredicates(
     return { reason: "PodOSNotSupported", message: "Failed to admit pod as the OS field doesn't match node OS" };
   if (spec.securityContext?.supplementalGroupsPolicy === "Strict" && !node.status?.features?.supplementalGroupsPolicy)
     return { reason: "SupplementalGroupsPolicyNotSupported", message: "SupplementalGroupsPolicy=Strict is not supported in this node" };
-  const missing = declaredFeatures ? undeclared(featuresToRun(spec), declaredFeatures) : [];
+  const missing = declaredFeatures ? missingFeatures(featuresRequiredByPod(spec), declaredFeatures) : [];
   if (missing.length > 0)
     return { reason: "PodFeatureUnsupported", message: `Pod requires node features that are not available: ${missing.join(", ")}` };
   return undefined;
@@ -108,7 +108,7 @@ function insufficientResource(
   const otherRequests = others.map((p) => podRequests(p.spec));
   // As upstream, an extended resource that the node does not advertise is left to the scheduler.
   const extended = Object.entries(node.status?.allocatable ?? {}).filter(
-    ([name]) => !isNative(name) && !hasDevicePlugin?.(name) && !comesFromClaim(pod, name),
+    ([name]) => !isNativeResource(name) && !hasDevicePlugin?.(name) && !isBackedByResourceClaim(pod, name),
   );
   const native = [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])].map(
     (name) => [name, allocatable[name] ?? 0] as const,
@@ -118,7 +118,7 @@ function insufficientResource(
     const requested = ownRequests.get(name) ?? 0;
     if (requested === 0) continue;
     const used = otherRequests.reduce((sum, requests) => sum + (requests.get(name) ?? 0), 0);
-    const capacity = amount(name, quantity);
+    const capacity = resourceAmount(name, quantity);
     if (requested > capacity - used) return outOf(name, requested, used, capacity);
   }
   return undefined;
@@ -129,7 +129,7 @@ function checkPressure(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditio
   if (conditions.length === 0 || isCritical(pod)) return undefined;
   const onlyMemory = conditions.every((type) => type === "MemoryPressure");
   const taint: coreV1.Taint = { key: nodeTaints.memory, effect: "NoSchedule" };
-  if (onlyMemory && (podQos(pod) !== "BestEffort" || !untolerated([taint], pod.spec.tolerations ?? []))) return undefined;
+  if (onlyMemory && (podQos(pod) !== "BestEffort" || !findUntoleratedTaint([taint], pod.spec.tolerations ?? []))) return undefined;
   return { reason: "Evicted", message: `The node had condition: [${conditions.join(" ")}]. ` };
 }
 
@@ -144,20 +144,21 @@ export function admissionFailure(
 ): AdmissionFailure | undefined {
   const { node } = admission;
   const failure =
-    checkPressure(pod, admission.pressure()) ??
+    checkPressure(pod, admission.pressureConditions()) ??
     checkNodePredicates(pod, admission) ??
     insufficientResource(pod, others, admission) ??
-    admission.closed?.();
+    admission.rejectAllReason?.();
   if (failure) return failure;
-  if (!matchesRequired(pod.spec, node)) return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
+  if (!matchesNodeSelectorAndAffinity(pod.spec, node))
+    return predicateFailure("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   if (pod.spec.nodeName && pod.spec.nodeName !== node.metadata.name)
-    return failed("NodeName", "node(s) didn't match the requested node name");
+    return predicateFailure("NodeName", "node(s) didn't match the requested node name");
   const ports = hostPorts(pod.spec);
   if (ports.length > 0 && others.some((p) => hostPorts(p.spec).some((theirs) => ports.some((ours) => portsConflict(ours, theirs)))))
-    return failed("NodePorts", "node(s) didn't have free ports for the requested pod ports");
+    return predicateFailure("NodePorts", "node(s) didn't have free ports for the requested pod ports");
   // Only the scheduler enforces the other taint effects.
   const taints = (node.spec.taints ?? []).filter((t) => t.effect === "NoExecute");
-  if (!isStaticPod(pod) && untolerated(taints, pod.spec.tolerations ?? []))
-    return failed("TaintToleration", "node(s) had taints that the pod didn't tolerate");
+  if (!isStaticPod(pod) && findUntoleratedTaint(taints, pod.spec.tolerations ?? []))
+    return predicateFailure("TaintToleration", "node(s) had taints that the pod didn't tolerate");
   return undefined;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluatedCondition } from "../api/rules/deferred-resize.ts";
+import { resizeEvaluatedCondition } from "../api/rules/deferred-resize.ts";
 import type { AdmissionContext } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
@@ -12,7 +12,7 @@ const place: AdmissionContext = {
   node: { metadata: { name: "n1" }, spec: {} },
   sysctls: new SysctlAllowlist(),
   apparmor: false,
-  pressure: () => [],
+  pressureConditions: () => [],
 };
 const podRequesting = (cpu: string, status?: coreV1.PodStatus): coreV1.Pod => ({
   ...makePod({ containers: [{ name: "a", image: "i", resources: { requests: { cpu } } }] }),
@@ -98,7 +98,7 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
 test("the scheduler is asked again once for each shortage that it did not see", () => {
   const allocations = new Allocations();
   allocations.add(podRequesting("1"));
-  const pod = podRequesting("2", { conditions: [evaluatedCondition] });
+  const pod = podRequesting("2", { conditions: [resizeEvaluatedCondition] });
   const beside = (cpu: string) => allocations.allocate(pod, [podRequesting(cpu)], place).pending!;
   expect(allocations.shouldRequestReevaluation(podRequesting("2"), beside("1"))).toBe(false);
   expect(["1", "1", "500m", "500m"].map((cpu) => allocations.shouldRequestReevaluation(pod, beside(cpu)))).toEqual([
@@ -107,7 +107,7 @@ test("the scheduler is asked again once for each shortage that it did not see", 
     true,
     false,
   ]);
-  allocations.forgetDisputes();
+  allocations.clearReevaluationRequests();
   expect(allocations.shouldRequestReevaluation(pod, beside("500m"))).toBe(true);
 });
 
@@ -119,7 +119,7 @@ test("a container with swap gets other memory only by a restart", () => {
   const pending = (policy: "NotRequired" | "RestartContainer") => {
     const allocations = new Allocations();
     allocations.add(pod("1Mi", policy));
-    return allocations.allocate(pod("2Mi", policy), [], { ...place, swaps: () => true }).pending;
+    return allocations.allocate(pod("2Mi", policy), [], { ...place, usesSwap: () => true }).pending;
   };
   expect(pending("NotRequired")).toEqual({ reason: "Infeasible", message: "In-place resize of containers with swap is not supported." });
   expect(pending("RestartContainer")).toBeUndefined();
@@ -144,7 +144,7 @@ describe("a new sizeLimit of a memory-backed volume", () => {
   test("waits with the rest of its resize", () => expect(settle(sized("2Mi", "1500m")).slice(0, 2)).toEqual(["1Mi", "Deferred"]));
 
   test("is infeasible on cgroup v1", () =>
-    expect(settle(sized("2Mi"), { noVolumeResize: "is not supported on cgroups v1" })).toEqual([
+    expect(settle(sized("2Mi"), { volumeResizeUnsupportedReason: "is not supported on cgroups v1" })).toEqual([
       "1Mi",
       "Infeasible",
       "Memory-backed emptyDir volume resize is not supported on cgroups v1",

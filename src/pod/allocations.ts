@@ -3,12 +3,12 @@
 import { deepEqual } from "../api/equal.ts";
 import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluationOf } from "../api/rules/deferred-resize.ts";
+import { resizeEvaluationOf } from "../api/rules/deferred-resize.ts";
 import { memoryVolumesOf, resizesMemoryVolume } from "../api/rules/memory-volumes.ts";
 import { initAndRegularContainers, longRunningContainers } from "../api/rules/pods.ts";
 import { podQos } from "../api/rules/qos.ts";
-import { amount, podRequests } from "../api/rules/resources.ts";
-import { type AdmissionContext, admissionFailure, SHORTAGE } from "./admission.ts";
+import { podRequests, resourceAmount } from "../api/rules/resources.ts";
+import { type AdmissionContext, admissionFailure, INSUFFICIENT_RESOURCE_PREFIX } from "./admission.ts";
 import { isStaticPod } from "./labels.ts";
 
 /** Resources by container name, with pod-level resources under POD_LEVEL. */
@@ -60,34 +60,34 @@ function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
 }
 
 /** Whether a resize would change a running container's swap limit, which is derived from its memory request. */
-function changesSwap(pod: coreV1.Pod, allocated: coreV1.Pod, { swaps }: AdmissionContext): boolean {
+function changesSwap(pod: coreV1.Pod, allocated: coreV1.Pod, { usesSwap }: AdmissionContext): boolean {
   const before = longRunningContainers(allocated.spec);
   return longRunningContainers(pod.spec).some((c, i) => {
     const restarts = c.resizePolicy?.some((p) => p.resourceName === "memory" && p.restartPolicy === "RestartContainer");
     return (
       !restarts &&
       c.resources?.requests?.memory !== before[i]!.resources?.requests?.memory &&
-      (swaps?.(pod, c) || swaps?.(allocated, before[i]!))
+      (usesSwap?.(pod, c) || usesSwap?.(allocated, before[i]!))
     );
   });
 }
 
-function resizeRefusal(
+function checkResize(
   pod: coreV1.Pod,
   allocated: coreV1.Pod,
   others: readonly coreV1.Pod[],
   admission: AdmissionContext,
 ): PendingResize | undefined {
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
-  if (admission.noVolumeResize && resizesMemoryVolume(allocated.spec, pod.spec))
-    return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${admission.noVolumeResize}` };
-  if (admission.pinnedBy && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(allocated)) !== pod)
-    return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${admission.pinnedBy}` };
+  if (admission.volumeResizeUnsupportedReason && resizesMemoryVolume(allocated.spec, pod.spec))
+    return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${admission.volumeResizeUnsupportedReason}` };
+  if (admission.staticPolicyName && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(allocated)) !== pod)
+    return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${admission.staticPolicyName}` };
   if (changesSwap(pod, allocated, admission))
     return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
   const desired = podRequests(pod.spec);
   for (const name of ["memory", "cpu"] as const) {
-    const [requested, capacity] = [desired.get(name) ?? 0, amount(name, admission.allocatable[name])];
+    const [requested, capacity] = [desired.get(name) ?? 0, resourceAmount(name, admission.allocatable[name])];
     if (requested <= capacity) continue;
     return { reason: "Infeasible", message: `Node didn't have enough capacity: ${name}, requested: ${requested}, capacity: ${capacity}` };
   }
@@ -106,7 +106,7 @@ export interface AllocationResult {
 export class Allocations {
   readonly #allocated = new Map<string, PodAllocation>();
   /** By pod UID, the generation and admission message for which the kubelet last asked the scheduler to reevaluate a resize. */
-  readonly #disputed = new Map<string, string>();
+  readonly #reevaluationRequests = new Map<string, string>();
   readonly #sizeLimits = new Map<string, SizeLimits>();
 
   /** Adds a pod. If a resize was pending before a kubelet restart, the allocation is restored from the pod's status and mounts. */
@@ -132,7 +132,7 @@ export class Allocations {
   allocate(pod: coreV1.Pod, others: readonly coreV1.Pod[], admission: AdmissionContext): AllocationResult {
     const allocated = this.#withAllocatedResources(pod);
     if (allocated === pod) return { pod };
-    const pending = resizeRefusal(pod, allocated, others, admission);
+    const pending = checkResize(pod, allocated, others, admission);
     if (pending) return { pod: allocated, pending };
     this.#allocated.set(pod.metadata.uid!, allocationOf(pod));
     this.#sizeLimits.set(pod.metadata.uid!, sizeLimitsOf(pod));
@@ -141,18 +141,18 @@ export class Allocations {
 
   /**
    * Whether the scheduler should evaluate a resize again, because it found capacity and the kubelet did not. Returns true only
-   * once per shortage until `forgetDisputes`, or the scheduler and the kubelet would loop for as long as they disagree.
+   * once per shortage until `clearReevaluationRequests`, or the scheduler and the kubelet would loop while they disagree.
    */
   shouldRequestReevaluation(pod: coreV1.Pod, { message }: PendingResize): boolean {
-    if (!evaluationOf(pod) || !message.startsWith(SHORTAGE)) return false;
+    if (!resizeEvaluationOf(pod) || !message.startsWith(INSUFFICIENT_RESOURCE_PREFIX)) return false;
     const shortage = `${pod.metadata.generation} ${message}`;
-    if (this.#disputed.get(pod.metadata.uid!) === shortage) return false;
-    this.#disputed.set(pod.metadata.uid!, shortage);
+    if (this.#reevaluationRequests.get(pod.metadata.uid!) === shortage) return false;
+    this.#reevaluationRequests.set(pod.metadata.uid!, shortage);
     return true;
   }
 
-  forgetDisputes(): void {
-    this.#disputed.clear();
+  clearReevaluationRequests(): void {
+    this.#reevaluationRequests.clear();
   }
 
   /**
@@ -180,9 +180,9 @@ export class Allocations {
     return withSizeLimits(withAllocation(pod, this.#allocated.get(uid) ?? new Map()), this.#sizeLimits.get(uid) ?? new Map());
   }
 
-  forget(uid: string): void {
+  removePod(uid: string): void {
     this.#allocated.delete(uid);
-    this.#disputed.delete(uid);
+    this.#reevaluationRequests.delete(uid);
     this.#sizeLimits.delete(uid);
   }
 }

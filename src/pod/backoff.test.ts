@@ -39,7 +39,7 @@ test("keys can be forgotten by prefix", () => {
   const b = new Backoff(10, 100);
   b.next("pod_a", 0);
   b.next("other_a", 0);
-  b.forget("pod_");
+  b.resetByPrefix("pod_");
   expect([b.get("pod_a"), b.get("other_a")]).toEqual([0, 10]);
 });
 

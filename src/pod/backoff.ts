@@ -25,7 +25,7 @@ export class Backoff {
     return this.#entries.get(key)?.delay ?? 0;
   }
 
-  /** Milliseconds that are left of the delay that began at `since`; 0 when it may be tried. */
+  /** Returns the remaining milliseconds of the backoff that began at `since`, or 0 if the caller may retry now. */
   remaining(key: string, since: number, now: number): number {
     const entry = this.#entries.get(key);
     // If the clock was set back, the elapsed time is unknown.
@@ -38,10 +38,10 @@ export class Backoff {
     return this.remaining(key, this.#entries.get(key)?.updated ?? 0, now);
   }
 
-  /** Records a failure at `failed` and a retry at `now`. */
-  next(key: string, failed: number, now = failed): void {
+  /** Records a failure at `failedAt` and a retry at `now`. */
+  next(key: string, failedAt: number, now = failedAt): void {
     const entry = this.#entries.get(key);
-    const delay = !entry || this.#expired(entry, failed) ? this.#initial : Math.min(entry.delay * 2, this.#max);
+    const delay = !entry || this.#expired(entry, failedAt) ? this.#initial : Math.min(entry.delay * 2, this.#max);
     this.#entries.set(key, { delay, updated: now });
   }
 
@@ -49,12 +49,12 @@ export class Backoff {
     this.#entries.delete(key);
   }
 
-  /** Forgets every key that starts with a prefix. */
-  forget(prefix: string): void {
+  /** Resets every key that starts with a prefix. */
+  resetByPrefix(prefix: string): void {
     for (const key of this.#entries.keys()) if (key.startsWith(prefix)) this.#entries.delete(key);
   }
 
-  #expired(entry: Entry, failed: number): boolean {
-    return failed - entry.updated > this.#max * 2;
+  #expired(entry: Entry, failedAt: number): boolean {
+    return failedAt - entry.updated > this.#max * 2;
   }
 }

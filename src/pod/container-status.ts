@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar } from "../api/rules/pods.ts";
-import { restartsAfter } from "../api/rules/restarts.ts";
+import { shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isRestartingAll, removedForRestart } from "./restart-all.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
@@ -27,11 +27,12 @@ export interface ContainerView {
   /** Whether the pod's runtime handler supports recursive read-only mounts. Used for containers that do not exist yet. */
   supportsRecursiveReadOnly?: boolean | undefined;
   /** The names of containers that are being stopped so that new ones can take their place, whatever their restart policy is. */
-  replacing?: readonly string[];
+  containersBeingReplaced?: readonly string[];
   deviceHealth?(container: coreV1.Container): coreV1.ResourceStatus[];
 }
 
-export const asksRecursiveReadOnly = ({ recursiveReadOnly = "Disabled" }: coreV1.VolumeMount): boolean => recursiveReadOnly !== "Disabled";
+export const requestsRecursiveReadOnly = ({ recursiveReadOnly = "Disabled" }: coreV1.VolumeMount): boolean =>
+  recursiveReadOnly !== "Disabled";
 
 const notLocated = {
   reason: "ContainerStatusUnknown",
@@ -137,14 +138,15 @@ function containerStatus(
   }
 
   // Report a replaced container as waiting: the API server does not let it run again once it was reported as terminated.
-  const isReplaced = current?.state === "exited" && view.replacing?.includes(c.name) && !restartsAfter(c, pod.spec, current.exitCode);
+  const isReplaced =
+    current?.state === "exited" && view.containersBeingReplaced?.includes(c.name) && !shouldRestartAfterExit(c, pod.spec, current.exitCode);
   const reason = view.reasons.get(c.name) ?? (isRestarting || isReplaced ? waitDefault : undefined);
   const dead = !current || current.state === "exited" || current.state === "created";
   if (
     reason &&
     dead &&
     !isPodTerminating &&
-    (!current || isReplaced || newest?.state === "created" || restartsAfter(c, pod.spec, current.exitCode))
+    (!current || isReplaced || newest?.state === "created" || shouldRestartAfterExit(c, pod.spec, current.exitCode))
   ) {
     if (status.state?.terminated) status.lastState = { terminated: status.state.terminated };
     status.state = { waiting: waitingState(reason) };
@@ -160,7 +162,7 @@ function containerStatus(
   } else if (current?.state === "running") status.ready = false;
   const recursive = (current?.recursiveReadOnly ?? []).map((path) => resolve("/", path));
   const isRecursive = (m: coreV1.VolumeMount) =>
-    current ? recursive.includes(resolve("/", m.mountPath)) : asksRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
+    current ? recursive.includes(resolve("/", m.mountPath)) : requestsRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
   const mounts = (c.volumeMounts ?? []).map((m) => ({
     name: m.name,
     mountPath: m.mountPath,

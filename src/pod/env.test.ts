@@ -3,7 +3,7 @@ import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { notFound } from "../api/status.ts";
 import { serviceEnv } from "../kubelet/pod/service-env.ts";
-import { type EnvSources, environment } from "./env.ts";
+import { type EnvSources, makeEnvironmentVariables } from "./env.ts";
 import { expand } from "./expand.ts";
 import { makePod } from "./testing.ts";
 import { unescapedBytes } from "./utf8.ts";
@@ -22,7 +22,7 @@ const sources = (services: Record<string, string> = {}): EnvSources => ({
 
 async function env(container: Partial<coreV1.Container>, services?: Record<string, string>): Promise<Record<string, string>> {
   const c = { name: "a", ...container };
-  return Object.fromEntries(await environment(makePod({ containers: [c] }), c, sources(services)));
+  return Object.fromEntries(await makeEnvironmentVariables(makePod({ containers: [c] }), c, sources(services)));
 }
 
 test("a Secret that is not UTF-8 keeps its bytes, also where it is expanded", async () => {
@@ -32,7 +32,7 @@ test("a Secret that is not UTF-8 keeps its bytes, also where it is expanded", as
     { env: [{ name: "k", valueFrom: { secretKeyRef: { name: "bin", key: "k" } } }] },
   ]) {
     const c = { name: "a", ...container, env: [...(container.env ?? []), { name: "COPY", value: "💀$(k)" }] };
-    const made = await environment(makePod({ containers: [c] }), c, { ...sources(), secret });
+    const made = await makeEnvironmentVariables(makePod({ containers: [c] }), c, { ...sources(), secret });
     expect(Array.from(made.values(), (value) => unescapedBytes(value).toHex())).toEqual(["61ff", "f09f928061ff"]);
   }
 });
@@ -116,7 +116,7 @@ describe("environment", () => {
       env: names.map((name) => ({ name, valueFrom: { resourceFieldRef: { resource: `limits.${name}` } } })),
     };
     const pod = makePod({ resources: { limits: { cpu: "2", memory: "64Mi" } }, containers: [container] });
-    expect(Object.fromEntries(await environment(pod, container, sources()))).toEqual({
+    expect(Object.fromEntries(await makeEnvironmentVariables(pod, container, sources()))).toEqual({
       cpu: "2",
       memory: String(64 * 2 ** 20),
       "ephemeral-storage": "1000000000",

@@ -76,7 +76,11 @@ async function refValue(
 }
 
 /** The variables in the order in which they are defined; `unescapedBytes` encodes their values. Throws ConfigError. */
-export async function environment(pod: coreV1.Pod, container: coreV1.Container, sources: EnvSources): Promise<Map<string, string>> {
+export async function makeEnvironmentVariables(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  sources: EnvSources,
+): Promise<Map<string, string>> {
   const env = new Map<string, string>();
   const budget = new TextBudget();
   const put = (name: string, value: string) => {

@@ -118,7 +118,7 @@ export interface TerminationInfo {
 }
 
 /** Ignores invalid JSON, because another kubelet may have written the annotation. */
-function parsed<T>(text: string | undefined): T | undefined {
+function parseAnnotation<T>(text: string | undefined): T | undefined {
   try {
     return text === undefined ? undefined : (JSON.parse(text) as T);
   } catch (error) {
@@ -134,14 +134,14 @@ export function containerInfo(annotations: Record<string, string>): ContainerInf
     restartCount: Number.parseInt(annotations[RESTART_COUNT_ANNOTATION] ?? "0", 10) || 0,
     terminationMessagePath: annotations[MESSAGE_PATH_ANNOTATION] ?? "",
     terminationMessagePolicy: annotations[MESSAGE_POLICY_ANNOTATION] ?? "File",
-    resources: parsed(annotations[RESOURCES_ANNOTATION]),
-    podLimits: parsed(annotations[POD_LIMITS_ANNOTATION]),
-    devices: parsed(annotations[DEVICES_ANNOTATION]),
+    resources: parseAnnotation(annotations[RESOURCES_ANNOTATION]),
+    podLimits: parseAnnotation(annotations[POD_LIMITS_ANNOTATION]),
+    devices: parseAnnotation(annotations[DEVICES_ANNOTATION]),
     termination: {
-      grace: parsed(annotations[POD_GRACE_ANNOTATION]),
-      preStop: parsed(annotations[PRE_STOP_ANNOTATION]),
-      ports: parsed(annotations[PORTS_ANNOTATION]),
-      sidecar: parsed(annotations[SIDECAR_ANNOTATION]),
+      grace: parseAnnotation(annotations[POD_GRACE_ANNOTATION]),
+      preStop: parseAnnotation(annotations[PRE_STOP_ANNOTATION]),
+      ports: parseAnnotation(annotations[PORTS_ANNOTATION]),
+      sidecar: parseAnnotation(annotations[SIDECAR_ANNOTATION]),
     },
   };
 }

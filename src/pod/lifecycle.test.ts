@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { type ObservedState, type Stage, step, timeLeft } from "./lifecycle.ts";
+import { nextStep, type ObservedState, type Stage, timeUntilActiveDeadline } from "./lifecycle.ts";
 import { makePod } from "./testing.ts";
 
 const pod = makePod();
@@ -13,7 +13,7 @@ const plain: ObservedState = { pod, removed: false, termination: undefined, phas
 function runUntilWaiting(from: Stage, seen: Partial<ObservedState>): string[] {
   const trace: string[] = [];
   for (let stage = from; ; ) {
-    const next = step(stage, { ...plain, ...seen });
+    const next = nextStep(stage, { ...plain, ...seen });
     trace.push(...next.effects);
     if (next.next === next.stage) return [...trace, next.stage];
     stage = next.next;
@@ -26,45 +26,35 @@ test.each<[what: string, from: Stage, seen: Partial<ObservedState>, runUntilWait
     "is deleted in the API",
     "running",
     { pod: deleted },
-    ["end containers", "tell the end", "clean up", "delete the object", "remove what is left", "finished"],
+    ["killPod", "publishFinalStatus", "cleanUp", "deleteFromApi", "removeLocalState", "finished"],
   ],
-  [
-    "is gone from its source",
-    "running",
-    { removed: true },
-    ["end containers", "tell the end", "clean up", "remove what is left", "finished"],
-  ],
+  ["is gone from its source", "running", { removed: true }, ["killPod", "publishFinalStatus", "cleanUp", "removeLocalState", "finished"]],
   [
     "came from a file that is gone",
     "running",
     { pod: ofFile },
-    ["end containers", "tell the end", "clean up", "remove what is left", "finished"],
+    ["killPod", "publishFinalStatus", "cleanUp", "removeLocalState", "finished"],
   ],
-  ["has run to its end", "running", { phase: "Succeeded" }, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
-  ["had to leave the node", "running", { termination: evicted }, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
-  [
-    "had ended, and is deleted later",
-    "cleaned",
-    { pod: deleted, phase: "Failed" },
-    ["delete the object", "remove what is left", "finished"],
-  ],
-  ["could not be ended at the first try", "terminating", {}, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
+  ["has run to its end", "running", { phase: "Succeeded" }, ["killPod", "publishFinalStatus", "cleanUpKeepingData", "cleaned"]],
+  ["had to leave the node", "running", { termination: evicted }, ["killPod", "publishFinalStatus", "cleanUpKeepingData", "cleaned"]],
+  ["had ended, and is deleted later", "cleaned", { pod: deleted, phase: "Failed" }, ["deleteFromApi", "removeLocalState", "finished"]],
+  ["could not be ended at the first try", "terminating", {}, ["killPod", "publishFinalStatus", "cleanUpKeepingData", "cleaned"]],
   ["is finished", "finished", { removed: true }, ["finished"]],
 ])("a pod that %s", (_, from, seen, wanted) => {
   expect(runUntilWaiting(from, seen)).toEqual(wanted);
 });
 
 test("a pod is terminating as soon as it has to stop", () => {
-  expect(step("running", { ...plain, pod: deleted })).toMatchObject({ stage: "terminating", next: "terminated" });
+  expect(nextStep("running", { ...plain, pod: deleted })).toMatchObject({ stage: "terminating", next: "terminated" });
 });
 
 test("the active deadline counts from the start of a running pod", () => {
   const limited: coreV1.Pod = { ...pod, spec: { ...pod.spec, activeDeadlineSeconds: 10 } };
   const startTime = "2026-01-01T00:00:00Z";
   const at = (seconds: number) => Date.parse(startTime) + seconds * 1000;
-  expect(timeLeft(limited, { startTime, phase: "Running" }, at(4))).toBe(6000);
-  expect(timeLeft(limited, { startTime, phase: "Running" }, at(11))).toBe(-1000);
-  expect(timeLeft(limited, { startTime, phase: "Succeeded" }, at(11))).toBeUndefined();
-  expect(timeLeft(limited, {}, at(11))).toBeUndefined();
-  expect(timeLeft(pod, { startTime, phase: "Running" }, at(11))).toBeUndefined();
+  expect(timeUntilActiveDeadline(limited, { startTime, phase: "Running" }, at(4))).toBe(6000);
+  expect(timeUntilActiveDeadline(limited, { startTime, phase: "Running" }, at(11))).toBe(-1000);
+  expect(timeUntilActiveDeadline(limited, { startTime, phase: "Succeeded" }, at(11))).toBeUndefined();
+  expect(timeUntilActiveDeadline(limited, {}, at(11))).toBeUndefined();
+  expect(timeUntilActiveDeadline(pod, { startTime, phase: "Running" }, at(11))).toBeUndefined();
 });

@@ -35,14 +35,14 @@ export interface ObservedState {
 export type Effect =
   /** Syncs the runtime with the spec. */
   | "sync"
-  | "end containers"
+  | "killPod"
   /** Publishes the final status. */
-  | "tell the end"
+  | "publishFinalStatus"
   /** Removes volumes and the cgroup. Data is kept while the pod is still in the API. */
-  | "clean up, keeping data"
-  | "clean up"
-  | "delete the object"
-  | "remove what is left";
+  | "cleanUpKeepingData"
+  | "cleanUp"
+  | "deleteFromApi"
+  | "removeLocalState";
 
 export interface Step {
   /** The stage while the effects are carried out. */
@@ -53,20 +53,20 @@ export interface Step {
   readonly next: Stage;
 }
 
-export function step(stage: Stage, { pod, removed, termination, phase }: ObservedState): Step {
+export function nextStep(stage: Stage, { pod, removed, termination, phase }: ObservedState): Step {
   const deleted = removed || Boolean(pod.metadata.deletionTimestamp);
   switch (stage) {
     case "running":
       if (!deleted && !termination && !isTerminalPhase(phase)) return { stage, effects: ["sync"], next: stage };
-      return { stage: "terminating", effects: ["end containers"], next: "terminated" };
+      return { stage: "terminating", effects: ["killPod"], next: "terminated" };
     case "terminating":
-      return { stage, effects: ["end containers"], next: "terminated" };
+      return { stage, effects: ["killPod"], next: "terminated" };
     case "terminated":
-      return { stage, effects: ["tell the end", deleted ? "clean up" : "clean up, keeping data"], next: "cleaned" };
+      return { stage, effects: ["publishFinalStatus", deleted ? "cleanUp" : "cleanUpKeepingData"], next: "cleaned" };
     case "cleaned": {
       if (!deleted) return { stage, effects: [], next: stage };
       const isInApi = !removed && !isStaticPod(pod);
-      return { stage, effects: [...(isInApi ? ["delete the object" as const] : []), "remove what is left"], next: "finished" };
+      return { stage, effects: [...(isInApi ? ["deleteFromApi" as const] : []), "removeLocalState"], next: "finished" };
     }
     case "finished":
       return { stage, effects: [], next: stage };
@@ -74,7 +74,7 @@ export function step(stage: Stage, { pod, removed, termination, phase }: Observe
 }
 
 /** Returns the milliseconds until activeDeadlineSeconds expires, if it is set. */
-export function timeLeft(pod: coreV1.Pod, status: coreV1.PodStatus | undefined, now: number): number | undefined {
+export function timeUntilActiveDeadline(pod: coreV1.Pod, status: coreV1.PodStatus | undefined, now: number): number | undefined {
   const seconds = pod.spec.activeDeadlineSeconds;
   if (seconds === undefined || status?.startTime === undefined || isTerminalPhase(status.phase)) return undefined;
   return Date.parse(status.startTime) + seconds * 1000 - now;

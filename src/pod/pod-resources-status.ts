@@ -3,7 +3,7 @@ import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { fromMilli, fromValue } from "../api/quantity.ts";
 import { type Amounts, podRequests } from "../api/rules/resources.ts";
-import { PAGE, podTotals, reportedLimits } from "./resources.ts";
+import { PAGE_SIZE, podTotals, reportedLimits } from "./resources.ts";
 
 /** In milli-CPUs. Requests up to this all map to the minimum cpu.shares, so they cannot be read back from the cgroup. */
 const MIN_REQUEST = 2;
@@ -39,7 +39,7 @@ function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
     limits: {
       ...declared?.limits,
       ...(cpuLimit > MIN_LIMIT ? { cpu: quantity("cpu", cpuLimit) } : {}),
-      ...(memoryLimit ? { memory: quantity("memory", memoryLimit - (memoryLimit % PAGE)) } : {}),
+      ...(memoryLimit ? { memory: quantity("memory", memoryLimit - (memoryLimit % PAGE_SIZE)) } : {}),
     },
   };
 }

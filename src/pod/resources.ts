@@ -5,7 +5,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { toBytes, toMilli } from "../api/quantity.ts";
 import { initAndRegularContainers, isSidecar } from "../api/rules/pods.ts";
 import { podQos, qosClass } from "../api/rules/qos.ts";
-import { type Amounts, amount, podLimits, podRequests } from "../api/rules/resources.ts";
+import { type Amounts, podLimits, podRequests, resourceAmount } from "../api/rules/resources.ts";
 import { SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
 
 /** Parses a CPU quantity into millicores. An unset quantity is 0. */
@@ -13,7 +13,7 @@ const milliCpu = (text: string | undefined): number => (text === undefined ? 0 :
 const bytes = (text: string | undefined): number => (text === undefined ? 0 : toBytes(text));
 
 /** The kernel rounds memory limits down to whole pages. */
-export const PAGE = 4096;
+export const PAGE_SIZE = 4096;
 
 /** Microseconds. */
 export const DEFAULT_CPU_PERIOD = 100_000;
@@ -91,7 +91,7 @@ function completeLimits(spec: coreV1.PodSpec): Amounts {
   const limits = podLimits(spec);
   const all = initAndRegularContainers(spec);
   for (const name of ["cpu", "memory"]) {
-    const isLimited = ({ resources }: Pick<coreV1.Container, "resources">) => amount(name, resources?.limits?.[name] ?? 0) !== 0;
+    const isLimited = ({ resources }: Pick<coreV1.Container, "resources">) => resourceAmount(name, resources?.limits?.[name] ?? 0) !== 0;
     if (!isLimited(spec) && !all.every(isLimited)) limits.delete(name);
   }
   return limits;

@@ -28,11 +28,11 @@ function sync(pod: coreV1.Pod, ...containers: RuntimeContainer[]) {
 
 test("an exit that matches the rule removes all containers, its own last, and the pod starts over", () => {
   const running = sync(watched, container("a"), container("watcher"), exited("init", 0));
-  expect([running.condition("AllContainersRestarting"), running.actions.reset]).toEqual(["False", undefined]);
+  expect([running.condition("AllContainersRestarting"), running.actions.containersToReset]).toEqual(["False", undefined]);
 
   const due = sync(running.pod, container("a"), exited("watcher", 42), exited("init", 0));
   expect(due.condition("AllContainersRestarting")).toBe("True");
-  expect(due.actions.reset?.map((c) => c.name)).toEqual(["a", "init", "watcher"]);
+  expect(due.actions.containersToReset?.map((c) => c.name)).toEqual(["a", "init", "watcher"]);
 
   const killed = sync(due.pod, exited("a", 137), exited("watcher", 42), exited("init", 0));
   expect(killed.status.phase).toBe("Running");
@@ -58,5 +58,5 @@ test("an exit that matches the rule removes all containers, its own last, and th
 
 test("another exit code restarts the sidecar alone", () => {
   const { actions } = sync(watched, container("a"), exited("watcher", 1), exited("init", 0));
-  expect([actions.reset, actions.initContainers.map((c) => c.name)]).toEqual([undefined, ["watcher"]]);
+  expect([actions.containersToReset, actions.initContainers.map((c) => c.name)]).toEqual([undefined, ["watcher"]]);
 });

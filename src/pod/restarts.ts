@@ -1,4 +1,4 @@
-// When a container that has exited starts again, and how its restarts are counted.
+// Computes a container's CrashLoopBackOff delay and restart count.
 
 import { formatDuration } from "../api/codec/time.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -7,19 +7,19 @@ import type { WaitReason } from "./container-status.ts";
 import { containerHash } from "./labels.ts";
 import { removedForRestart } from "./restart-all.ts";
 import { findContainer, type RuntimePod } from "./runtime-pod.ts";
-import { podTitle } from "./title.ts";
+import { formatPod } from "./title.ts";
 
 /** The first and the longest delay of CrashLoopBackOff, in milliseconds. */
-export const crashLoop = { initial: 10_000, max: 300_000 } as const;
+export const crashLoopBackoff = { initial: 10_000, max: 300_000 } as const;
 
 export const backoffKey = (pod: coreV1.Pod, container: coreV1.Container): string =>
-  `${podTitle(pod)}_${container.name}_${containerHash(container)}`;
+  `${formatPod(pod)}_${container.name}_${containerHash(container)}`;
 
 export interface CrashLoopWait extends WaitReason {
   /** The message of the BackOff event. */
-  event: string;
+  eventMessage: string;
   /** Milliseconds until the container may start. */
-  left: number;
+  remainingMs: number;
 }
 
 /** Returns why a container must not start again yet. If it may, the restart is recorded in `backoff`. */
@@ -33,14 +33,14 @@ export function crashLoopWait(
   const last = findContainer(rt, container.name);
   if (last?.state !== "exited") return undefined;
   const key = backoffKey(pod, container);
-  const left = backoff.remaining(key, last.finishedAt, now);
-  if (left <= 0) return void backoff.next(key, last.finishedAt, now);
+  const remainingMs = backoff.remaining(key, last.finishedAt, now);
+  if (remainingMs <= 0) return void backoff.next(key, last.finishedAt, now);
   const delay = formatDuration(Math.trunc(backoff.get(key)) * 1e6);
   return {
     reason: "CrashLoopBackOff",
-    message: `back-off ${delay} restarting failed container=${container.name} pod=${podTitle(pod)}`,
-    event: `Back-off restarting failed container ${container.name} in pod ${podTitle(pod)}`,
-    left,
+    message: `back-off ${delay} restarting failed container=${container.name} pod=${formatPod(pod)}`,
+    eventMessage: `Back-off restarting failed container ${container.name} in pod ${formatPod(pod)}`,
+    remainingMs,
   };
 }
 

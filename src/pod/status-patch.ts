@@ -3,9 +3,9 @@
 
 import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluatedCondition } from "../api/rules/deferred-resize.ts";
+import { resizeEvaluatedCondition } from "../api/rules/deferred-resize.ts";
 import { illegallyRestarted, statusLists } from "../api/rules/restarts.ts";
-import { isOwn } from "./status.ts";
+import { isKubeletCondition } from "./status.ts";
 
 type Addresses = { ip: string }[];
 
@@ -18,7 +18,7 @@ function addressPatch(before: Addresses = [], after: Addresses = []): unknown[] 
 export function statusPatch(
   before: coreV1.PodStatus,
   after: coreV1.PodStatus,
-  dropsEvaluation = false,
+  deleteEvaluatedCondition = false,
 ): Record<string, unknown> | undefined {
   const patch: Record<string, unknown> = {};
   const a = before as Record<string, unknown>;
@@ -33,16 +33,21 @@ export function statusPatch(
   }
   const conditions = (after.conditions ?? []).filter(
     (c) =>
-      isOwn(c) &&
+      isKubeletCondition(c) &&
       !deepEqual(
         before.conditions?.find((o) => o.type === c.type),
         c,
       ),
   );
-  const removedConditions = (before.conditions ?? []).filter((c) => isOwn(c) && !after.conditions?.some((a) => a.type === c.type));
+  const removedConditions = (before.conditions ?? []).filter(
+    (c) => isKubeletCondition(c) && !after.conditions?.some((a) => a.type === c.type),
+  );
   const changes = [
     ...conditions.map((c) => ({ reason: null, message: null, ...c })),
-    ...(dropsEvaluation ? [...removedConditions, evaluatedCondition] : removedConditions).map(({ type }) => ({ $patch: "delete", type })),
+    ...(deleteEvaluatedCondition ? [...removedConditions, resizeEvaluatedCondition] : removedConditions).map(({ type }) => ({
+      $patch: "delete",
+      type,
+    })),
   ];
   if (changes.length > 0) patch.conditions = changes;
   return Object.keys(patch).length > 0 ? patch : undefined;
@@ -78,5 +83,5 @@ const kubeletFields: ReadonlySet<string> = new Set([
 ]);
 
 /** The part of a status that the scheduler and the controllers write. */
-export const foreignFields = (status: coreV1.PodStatus = {}): coreV1.PodStatus =>
+export const nonKubeletFields = (status: coreV1.PodStatus = {}): coreV1.PodStatus =>
   Object.fromEntries(Object.entries(status).filter(([field]) => !kubeletFields.has(field)));

@@ -332,7 +332,8 @@ describe("the last status of a pod", () => {
 
 test("a pod that never restarts does not fail while its container is replaced for a new image", () => {
   const pod = { ...makePod({ restartPolicy: "Never" }), status: { phase: "Running" as const } };
-  const phaseIf = (replacing: string[]) => podStatus(pod, runtimePod(up, [exited("a", 143)]), input({ replacing })).phase;
+  const phaseIf = (containersBeingReplaced: string[]) =>
+    podStatus(pod, runtimePod(up, [exited("a", 143)]), input({ containersBeingReplaced })).phase;
   expect([phaseIf(["a"]), phaseIf([])]).toEqual(["Running", "Failed"]);
 });
 
@@ -353,7 +354,7 @@ test("a container that never restarts is waiting, not terminated, while it is re
   const { containerStatuses } = podStatus(
     makePod({ ...two, restartPolicy: "Never" }),
     runtimePod(up, [exited("a", 143), exited("b", 1)]),
-    input({ replacing: ["a"] }),
+    input({ containersBeingReplaced: ["a"] }),
   );
   expect(containerStatuses).toMatchObject([
     { state: { waiting: { reason: "ContainerCreating" } }, lastState: { terminated: { exitCode: 143 } } },

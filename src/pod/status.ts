@@ -4,7 +4,7 @@ import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar, isTerminalPhase, longRunningContainers, sidecarsOf } from "../api/rules/pods.ts";
 import { qosClass } from "../api/rules/qos.ts";
-import { canRestartAll, restartsAfter } from "../api/rules/restarts.ts";
+import { canRestartAll, shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { hasInitialized, sandboxProblem } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
@@ -21,7 +21,7 @@ export interface StatusInput extends ContainerView {
   /** Milliseconds since the epoch. */
   now: number;
   hostIPs: string[];
-  /** Nothing runs any more and nothing will be started. */
+  /** Whether all containers have stopped and none will be started again. */
   terminal: boolean;
   /** Why a resize is pending. */
   pendingResize?: PendingResize;
@@ -39,7 +39,7 @@ export interface StatusInput extends ContainerView {
 }
 
 const willRestart = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
-  end.reason === removedForRestart.reason || restartsAfter(c, pod.spec, end.exitCode);
+  end.reason === removedForRestart.reason || shouldRestartAfterExit(c, pod.spec, end.exitCode);
 
 type Counts = { pendingInit: number; pendingSidecars: number; failedInit: number };
 
@@ -196,7 +196,7 @@ const ownedConditions: ReadonlySet<string> = new Set([
 const BY_KUBELET = "TerminationByKubelet";
 
 /** Whether the kubelet owns a condition. */
-export const isOwn = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
+export const isKubeletCondition = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
   ownedConditions.has(type) || (type === "DisruptionTarget" && reason === BY_KUBELET);
 
 function withTransitionTime(
@@ -217,7 +217,7 @@ function withTransitionTime(
   };
 }
 
-/** The whole status of a pod. `pod.status` is the last one known. */
+/** Computes a pod's status. `pod.status` must hold the previous status. */
 export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): coreV1.PodStatus {
   const old = pod.status ?? {};
   const termination =
@@ -244,7 +244,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
   const isRestarting = !isPodTerminating && containersToRemove(pod, rt).length > 0;
   // Containers that are killed for a restart look as if they had terminated permanently.
-  if ((isRestarting || input.replacing?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
+  if ((isRestarting || input.containersBeingReplaced?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A terminal phase never changes.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.termination) phase = "Failed";

@@ -5,7 +5,7 @@ import { parseDefaultSysctls, podSysctls, SysctlAllowlist } from "./sysctls.ts";
 import { makePod } from "./testing.ts";
 
 const refusal = (name: string, more: Partial<coreV1.PodSpec> = {}, patterns: string[] = []) =>
-  new SysctlAllowlist(patterns).refusal(makePod({ securityContext: { sysctls: [{ name, value: "1" }] }, ...more }).spec);
+  new SysctlAllowlist(patterns).forbiddenReason(makePod({ securityContext: { sysctls: [{ name, value: "1" }] }, ...more }).spec);
 
 test("safe parameters may be set, with either separator", () => {
   for (const name of ["kernel.shm_rmid_forced", "net.ipv4.tcp_rmem", "net/ipv4/ip_unprivileged_port_start"])
@@ -66,6 +66,8 @@ test("from 1.38 on a node may allow pods to set these themselves", () => {
   expect(() => new SysctlAllowlist(patterns)).toThrow("not known to be namespaced");
   const allowlist = new SysctlAllowlist(patterns, new FeatureGates({}, "1.38"));
   const securityContext = { sysctls: ["kernel.domainname", "user.max_user_namespaces"].map((name) => ({ name, value: "1" })) };
-  expect(allowlist.refusal(makePod({ securityContext, hostUsers: false }).spec)).toBeUndefined();
-  expect(allowlist.refusal(makePod({ securityContext }).spec)).toContain('"user.max_user_namespaces" not allowed with host user enabled');
+  expect(allowlist.forbiddenReason(makePod({ securityContext, hostUsers: false }).spec)).toBeUndefined();
+  expect(allowlist.forbiddenReason(makePod({ securityContext }).spec)).toContain(
+    '"user.max_user_namespaces" not allowed with host user enabled',
+  );
 });

@@ -56,7 +56,7 @@ export class SysctlAllowlist {
   }
 
   /** Returns why the pod's sysctls are forbidden, if they are. */
-  refusal(spec: coreV1.PodSpec): string | undefined {
+  forbiddenReason(spec: coreV1.PodSpec): string | undefined {
     const host = hostNamespaces(spec);
     for (const { name: raw } of spec.securityContext?.sysctls ?? []) {
       const name = dottedSysctl(raw);

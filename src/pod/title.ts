@@ -1,4 +1,4 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 
-/** "name_namespace(uid)", as messages name a pod. */
-export const podTitle = (pod: coreV1.Pod): string => `${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`;
+/** Formats a pod as "name_namespace(uid)" for messages, like upstream's format.Pod. */
+export const formatPod = (pod: coreV1.Pod): string => `${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`;

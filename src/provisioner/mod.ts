@@ -17,8 +17,8 @@ import type { ApiTransport } from "../client/transport.ts";
 import { WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
-import { limitDirectory } from "../platform/linux/project-quota.ts";
-import { checkResponsive } from "../platform/linux/remote-mounts.ts";
+import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
+import { checkMountResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { isBelow, isOnNode, projectOf, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
@@ -149,7 +149,7 @@ export class Provisioner implements Component {
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
   #setQuota(volume: string, size: string): string | undefined {
     try {
-      return limitDirectory(this.#pathOf(volume), projectOf(volume), toBytes(size));
+      return setDirectoryQuota(this.#pathOf(volume), projectOf(volume), toBytes(size));
     } catch (error) {
       this.#log.warn("Failed to set the volume's disk quota", { volume, err: error });
       return error instanceof Error ? error.message : String(error);
@@ -163,7 +163,7 @@ export class Provisioner implements Component {
     // Check the live PV, because deleting data on a stale cache cannot be undone.
     const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
-    await checkResponsive(this.#pathOf(name));
+    await checkMountResponsive(this.#pathOf(name));
     if (existsSync(this.#pathOf(name))) this.#setQuota(name, "0");
     await removeTree(this.#pathOf(name));
     await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);

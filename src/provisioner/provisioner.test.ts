@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { coreEvents, nodes, persistentVolumeClaims, persistentVolumes, resource, storageClasses } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { limitDirectory } from "../platform/linux/project-quota.ts";
+import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
@@ -71,7 +71,7 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
 const noQuotas = ((): string | undefined => {
   const dir = mkdtempSync(join(tmpdir(), "provisioner-"));
   try {
-    return limitDirectory(dir, projectOf(dir), 2 ** 30);
+    return setDirectoryQuota(dir, projectOf(dir), 2 ** 30);
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -83,7 +83,7 @@ test.skipIf(lacks(["a disk without project quotas", noQuotas !== undefined]))(
     const { api, claim, bound, root } = await cluster();
     await claim("data", "one");
     const { spec } = await bound("data");
-    const reason = limitDirectory(join(root, spec.volumeName!), projectOf(spec.volumeName!), 2 ** 30);
+    const reason = setDirectoryQuota(join(root, spec.volumeName!), projectOf(spec.volumeName!), 2 ** 30);
     const event = await until("the event", async () =>
       (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "SizeNotEnforced"),
     );

@@ -1,19 +1,19 @@
 // The proxy's metrics, under upstream's names.
-import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
+import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
 import type { Family } from "../api/rules/ip.ts";
-import { RequestMeter } from "../client/request-metrics.ts";
-import { exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
+import { RestClientMetrics } from "../client/request-metrics.ts";
+import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 
 export class Metrics {
-  readonly requests = new RequestMeter();
+  readonly requests = new RestClientMetrics();
   readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
   readonly #duration = this.#set.histogram(
     "kubeproxy_sync_proxy_rules_duration_seconds",
     "SyncProxyRules latency in seconds",
-    exponentialBounds(0.001, 2, 15),
+    exponentialBuckets(0.001, 2, 15),
   );
   readonly #programming = this.#set.histogram(
     "kubeproxy_network_programming_duration_seconds",
@@ -56,7 +56,7 @@ export class Metrics {
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
-    this.native = nativeHistograms(gates, this.#set, this.requests);
+    this.native = enableNativeHistograms(gates, this.#set, this.requests);
   }
 
   queued(now: number): void {

@@ -1,7 +1,7 @@
 // Interprets --nodeport-addresses, which selects the node addresses that serve NodePorts.
 import type { FeatureGates } from "../api/features/gates.ts";
 import { UsageError } from "../api/options/usage-error.ts";
-import { contains, type Family, parseAddress, parseNetwork, widthOf } from "../api/rules/ip.ts";
+import { addressBits, contains, type Family, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { addressesOf, familySyntax, networksOf } from "./family.ts";
 
 const keywords = ["primary", "localhost", "all"];
@@ -40,7 +40,7 @@ export function nodePortNetworks(list: readonly string[], family: Family, nodeIP
     if (entry !== "primary") return [entry];
     return addressesOf(family, nodeIPs)
       .slice(0, 1)
-      .map((ip) => `${ip}/${widthOf(family)}`);
+      .map((ip) => `${ip}/${addressBits(family)}`);
   });
 }
 

@@ -2,12 +2,12 @@
 // repairs changes by other programs.
 
 import { networkInterfaces } from "node:os";
-import { type ComponentInfo, describe } from "../api/features/z-pages.ts";
+import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { FlagValues } from "../api/options/settings.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
-import { serviceOf } from "../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
@@ -131,7 +131,7 @@ export class KubeProxy implements Component, Status {
   #stopped = false;
 
   constructor(options: ProxyOptions) {
-    this.described = describe("kube-proxy", proxyOptions, options, [...healthPaths, "/metrics", "/proxyMode"]);
+    this.described = componentInfo("kube-proxy", proxyOptions, options, [...healthPaths, "/metrics", "/proxyMode"]);
     this.metrics = new Metrics(this.described.gates);
     const transport = this.metrics.requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
@@ -175,7 +175,7 @@ export class KubeProxy implements Component, Status {
   async start(): Promise<void> {
     const serviceInformer = this.#informers.for(services);
     const sliceInformer = this.#informers.for(endpointSlices).addIndex("service", (s) => {
-      const key = serviceOf(s);
+      const key = serviceKeyOf(s);
       return key ? [key] : [];
     });
     const nodeInformer = this.#informers.for(nodes, { fieldSelector: `metadata.name=${this.#options.nodeName}` });
@@ -280,7 +280,7 @@ export class KubeProxy implements Component, Status {
     this.metrics.endpointsChanged();
     const time = Date.parse(slice.metadata.annotations?.[TRIGGER_TIME] ?? "");
     if (!Number.isNaN(time) && this.#started) this.#triggerTimes.push(time);
-    for (const key of new Set([serviceOf(slice), before && serviceOf(before)])) if (key) this.#markDirty(key);
+    for (const key of new Set([serviceKeyOf(slice), before && serviceKeyOf(before)])) if (key) this.#markDirty(key);
   }
 
   #markDirty(service: string): void {

@@ -141,7 +141,7 @@ test("setting the clock back does not delay a sync", async () => {
     const before = syncs();
     clock.advance(2000);
     await until(`the sync of ${name} has ended`, () => syncs() > before);
-    clock.set(-3_600_000);
+    clock.stepWallClock(-3_600_000);
   }
 });
 

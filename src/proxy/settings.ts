@@ -1,5 +1,5 @@
 // The options of kube-proxy, with upstream's names and defaults.
-import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
+import { kubernetesVersion, nodeGatesOption } from "../api/features/option.ts";
 import { choice, duration, list } from "../api/options/option.ts";
 import { parseNodePortAddresses } from "./node-port-addresses.ts";
 
@@ -15,7 +15,7 @@ export const serviceLoadBalancing = choice(
 
 export const proxyOptions = {
   kubernetesVersion,
-  featureGates: nodeGates,
+  featureGates: nodeGatesOption,
   nftablesSyncPeriod: duration(30_000, "interval between checks for changes to the nftables table by other programs"),
   nftablesMinSyncPeriod: duration(100, "minimum interval between updates of the nftables table"),
   serviceLoadBalancing,

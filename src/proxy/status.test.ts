@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { describe } from "../api/features/z-pages.ts";
+import { componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { proxyOptions } from "./settings.ts";
 import { answerHealth, answerStatus, isNodeTerminating } from "./status.ts";
 
-const described = describe("kube-proxy", proxyOptions, { kubernetesVersion: "1.36" }, []);
+const described = componentInfo("kube-proxy", proxyOptions, { kubernetesVersion: "1.36" }, []);
 const status = {
   described,
   notReady: () => undefined as string | undefined,

@@ -1,6 +1,6 @@
 // kube-proxy's health and metrics endpoints, at upstream's paths.
 
-import { type ComponentInfo, zPaths, zResponse } from "../api/features/z-pages.ts";
+import { type ComponentInfo, enabledZPagePaths, zPageResponse } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
@@ -39,7 +39,8 @@ export function answerHealth(status: Status, { url }: Request): Response {
 /** Handles requests on the metrics address, which also serves the health checks. */
 export function answerStatus(status: Status, request: Request): Response | Promise<Response> {
   const { pathname } = new URL(request.url);
-  if (zPaths(status.described.gates).includes(pathname)) return zResponse(status.described, pathname, request.headers.get("accept"));
+  if (enabledZPagePaths(status.described.gates).includes(pathname))
+    return zPageResponse(status.described, pathname, request.headers.get("accept"));
   if (pathname === "/proxyMode") return new Response("nftables", { headers: plain });
   if (pathname !== "/metrics") return answerHealth(status, request);
   return scrapeResponse(status.metrics, request.headers.get("accept"));

@@ -49,18 +49,18 @@ export interface RequestStream {
 /**
  * Starts a client-streaming call without an iterator: each request goes straight to the connection's output buffer.
  *
- * @param ended called once, with the error if the call failed
+ * @param onEnd called once, with the error if the call failed
  */
-export function openRequests(
+export function openRequestStream(
   channel: Channel,
   method: DescMethod & { methodKind: "client_streaming" },
-  ended: (error: RpcError | undefined) => void,
+  onEnd: (error: RpcError | undefined) => void,
 ): RequestStream {
   let opened: GrpcClientCall | undefined;
   const captureCall = (call: GrpcClientCall) => {
     opened = call;
   };
-  callWithSingleResponse(channel, method, {}, captureCall, decoderOf(method)).then(() => ended(undefined), ended);
+  callWithSingleResponse(channel, method, {}, captureCall, decoderOf(method)).then(() => onEnd(undefined), onEnd);
   return opened!;
 }
 
@@ -91,7 +91,7 @@ const decoderOf =
     fromBinary(output, bytes);
 
 /** Makes a unary call, for hot paths that encode and decode their own messages. */
-export const callWith = <T extends object>(
+export const callWithDecoder = <T extends object>(
   channel: Channel,
   method: DescMethod & { methodKind: "unary" },
   request: Uint8Array,
@@ -109,8 +109,8 @@ export const callWith = <T extends object>(
     decode,
   );
 
-/** Like `callWith`, for a bidirectional streaming method. */
-export const streamWith = <T extends object>(
+/** Like `callWithDecoder`, for a bidirectional streaming method. */
+export const streamWithDecoder = <T extends object>(
   channel: Channel,
   method: DescMethod & { methodKind: "bidi_streaming" },
   requests: AsyncIterable<object>,

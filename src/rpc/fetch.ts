@@ -3,7 +3,7 @@ import type { Exchange } from "./model/exchange.ts";
 import { ErrorCode } from "./model/http2-errors.ts";
 import { toHeaders } from "./model/metadata.ts";
 import type { StreamListener } from "./model/stream.ts";
-import { fieldOf } from "./web/base.ts";
+import { headerValue } from "./web/base.ts";
 
 const log = logger("rpc");
 
@@ -15,8 +15,8 @@ export function serveFetch(exchange: Exchange, fields: readonly string[], fetch:
   let sentHead = false;
   let drained: (() => void) | undefined;
   const respond = async () => {
-    const url = `${fieldOf(fields, ":scheme")}://${fieldOf(fields, ":authority") || "localhost"}${fieldOf(fields, ":path")}`;
-    const response = await fetch(new Request(url, { method: fieldOf(fields, ":method"), headers: toHeaders(fields) }));
+    const url = `${headerValue(fields, ":scheme")}://${headerValue(fields, ":authority") || "localhost"}${headerValue(fields, ":path")}`;
+    const response = await fetch(new Request(url, { method: headerValue(fields, ":method"), headers: toHeaders(fields) }));
     const head = [":status", String(response.status)];
     for (const [name, value] of response.headers) if (name !== "connection" && name !== "transfer-encoding") head.push(name, value);
     sentHead = true;
@@ -28,7 +28,7 @@ export function serveFetch(exchange: Exchange, fields: readonly string[], fetch:
     if (response.body) exchange.end();
   };
   const failed = (error: unknown) => {
-    log.error("Failed to handle request", error, { path: fieldOf(fields, ":path") });
+    log.error("Failed to handle request", error, { path: headerValue(fields, ":path") });
     if (sentHead) exchange.reset(ErrorCode.INTERNAL_ERROR);
     else exchange.sendHeaders([":status", "500"], true);
   };

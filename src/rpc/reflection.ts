@@ -15,7 +15,7 @@ import { Code, type HandlerContext } from "./model/types.ts";
 type MessageResponse = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
 
 /** Derives the v1alpha service, which differs from v1 only in its package name. */
-function alpha(): DescService {
+function deriveV1alphaService(): DescService {
   const rename = (name: string) => name.replace(/\bgrpc\.reflection\.v1\b/, "grpc.reflection.v1alpha");
   const proto = fromBinary(FileDescriptorProtoSchema, toBinary(FileDescriptorProtoSchema, file.proto));
   proto.name = proto.name.replace("/v1/", "/v1alpha/");
@@ -36,8 +36,8 @@ function alpha(): DescService {
  * @param admit rejects if the caller is not authorized
  */
 export function reflection(services: readonly DescService[], admit?: (call: HandlerContext) => Promise<unknown>): Service[] {
-  const v1alpha = alpha();
-  const index = new Index([...services, ServerReflection, v1alpha]);
+  const v1alpha = deriveV1alphaService();
+  const index = new DescriptorIndex([...services, ServerReflection, v1alpha]);
   async function* handle(requests: AsyncIterable<ServerReflectionRequest>, call: HandlerContext) {
     await admit?.(call);
     for await (const request of requests) {
@@ -49,7 +49,7 @@ export function reflection(services: readonly DescService[], admit?: (call: Hand
   return [service(ServerReflection, impl), { desc: v1alpha, impl }];
 }
 
-class Index {
+class DescriptorIndex {
   readonly #services: readonly DescService[];
   readonly #files = new Map<string, DescFile>();
   /** Services, methods, messages, enums and extensions by their full names. */

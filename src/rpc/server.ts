@@ -20,7 +20,7 @@ import type { Keepalive } from "./transport/session.ts";
 import { connectGet } from "./web/connect.ts";
 import { Cors } from "./web/cors.ts";
 import type { Gateway } from "./web/gateway/routes.ts";
-import { isWeb, serveWeb } from "./web/serve.ts";
+import { isWebContentType, serveWeb } from "./web/serve.ts";
 
 export { PreparedMessage, raw, rawUnary, service } from "./model/service.ts";
 export { writeOut } from "./transport/flush.ts";
@@ -131,41 +131,45 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
     return reflectionMethods.get(path);
   };
   /** Handles every protocol except native gRPC, over HTTP/1.1 or HTTP/2. */
-  const web = (plain: Exchange, fields: readonly string[], end: boolean, head: RequestHead, peer: Peer): StreamListener => {
+  const serveNonGrpc = (plain: Exchange, fields: readonly string[], end: boolean, head: RequestHead, peer: Peer): StreamListener => {
     const exchange = cors?.wrap(plain, fields) ?? plain;
     if (head.method === "OPTIONS" && cors) {
       const preflight = cors.preflight(fields);
       if (preflight) return respondEmpty(plain, preflight);
     }
-    if (options.gateway?.owns(head.path)) {
+    if (options.gateway?.handlesPath(head.path)) {
       return loadGateway().serveGateway(exchange, fields, end, head, options.gateway, methods, peer, grpc);
     }
-    if (isWeb(head.contentType)) {
-      if (head.method !== "POST") return refuse(exchange, "405");
+    if (isWebContentType(head.contentType)) {
+      if (head.method !== "POST") return respondWithStatus(exchange, "405");
       const bound = methodAt(head.path);
-      if (!bound) return refuse(exchange, "404");
-      return serveWeb(exchange, fields, end, bound, head.contentType, peer, grpc) ?? refuse(exchange, "415");
+      if (!bound) return respondWithStatus(exchange, "404");
+      return serveWeb(exchange, fields, end, bound, head.contentType, peer, grpc) ?? respondWithStatus(exchange, "415");
     }
     const query = head.method === "GET" ? head.path.indexOf("?") : -1;
     const bound = query > 0 ? methods.get(head.path.slice(0, query)) : undefined;
     if (bound?.method.methodKind === "unary") {
-      if (bound.method.idempotency !== NO_SIDE_EFFECTS) return refuse(exchange, "405", ["allow", "POST"]);
-      return connectGet(exchange, fields, new URLSearchParams(head.path.slice(query)), bound, peer, grpc) ?? refuse(exchange, "415");
+      if (bound.method.idempotency !== NO_SIDE_EFFECTS) return respondWithStatus(exchange, "405", ["allow", "POST"]);
+      return (
+        connectGet(exchange, fields, new URLSearchParams(head.path.slice(query)), bound, peer, grpc) ?? respondWithStatus(exchange, "415")
+      );
     }
-    if (head.method === "POST" && methods.has(head.path)) return refuse(exchange, "415");
-    return options.fetch && fetchMethods.has(head.method) ? serveFetch(exchange, fields, options.fetch) : refuse(exchange, "404");
+    if (head.method === "POST" && methods.has(head.path)) return respondWithStatus(exchange, "415");
+    return options.fetch && fetchMethods.has(head.method)
+      ? serveFetch(exchange, fields, options.fetch)
+      : respondWithStatus(exchange, "404");
   };
   return {
     methods,
     request(stream, fields, end, peer) {
       const head = requestHead(fields);
-      if (!GRPC.test(head.contentType)) return web(stream, fields, end, head, peer);
-      if (head.method !== "POST") return refuse(stream, "405");
+      if (!GRPC.test(head.contentType)) return serveNonGrpc(stream, fields, end, head, peer);
+      if (head.method !== "POST") return respondWithStatus(stream, "405");
       return serveGrpc(stream, fields, end, methodAt(head.path), head.path, isService, peer, grpc);
     },
     request1(exchange, fields, end, peer) {
-      exchange.proceed?.();
-      return web(exchange, fields, end, requestHead(fields), peer);
+      exchange.sendContinue?.();
+      return serveNonGrpc(exchange, fields, end, requestHead(fields), peer);
     },
   };
 }
@@ -203,7 +207,8 @@ const requestHead = memoizeByFields((fields): RequestHead => {
   return head;
 });
 
-const refuse = (exchange: Exchange, status: string, more: readonly string[] = []) => respondEmpty(exchange, [":status", status, ...more]);
+const respondWithStatus = (exchange: Exchange, status: string, extraHeaders: readonly string[] = []) =>
+  respondEmpty(exchange, [":status", status, ...extraHeaders]);
 
 function respondEmpty(exchange: Exchange, fields: readonly string[]): StreamListener {
   exchange.sendHeaders(fields, true);

@@ -11,7 +11,7 @@ export const CONNECTED = "OK";
 
 /** Milliseconds between heartbeats, which keep a NAT mapping alive. */
 const HEARTBEAT = 15_000;
-const MAX_SILENCE = 3 * HEARTBEAT;
+const HEARTBEAT_TIMEOUT = 3 * HEARTBEAT;
 const MAX_LINE = 1024;
 const NEWLINE = 10;
 
@@ -32,7 +32,10 @@ export class TunnelEnd {
   constructor(channel: ByteChannel, events: TunnelEvents) {
     this.#channel = channel;
     this.events = events;
-    this.#heartbeat = setInterval(() => (performance.now() - this.#lastReceivedAt > MAX_SILENCE ? this.close() : this.send("")), HEARTBEAT);
+    this.#heartbeat = setInterval(
+      () => (performance.now() - this.#lastReceivedAt > HEARTBEAT_TIMEOUT ? this.close() : this.send("")),
+      HEARTBEAT,
+    );
   }
 
   start(): void {

@@ -10,9 +10,9 @@ import { readJson, readText } from "../platform/files.ts";
 import { killCgroup, removeCgroup } from "../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { logger } from "../platform/log.ts";
-import { identify, killAfter, type ProcessId } from "../platform/process.ts";
+import { identifyProcess, killAfter, type ProcessId } from "../platform/process.ts";
 import { realPath } from "../platform/real-path.ts";
-import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
+import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { loadConfig } from "./cni/config.ts";
 import { removeAllHostPorts } from "./cni/hostport.ts";
 import { delNetwork } from "./cni/invoke.ts";
@@ -55,7 +55,7 @@ function monitors(paths: layout.RuntimePaths): ProcessId[] {
   const found: ProcessId[] = [];
   for (const id of entries(layout.containers(paths))) {
     const file = conmonPidFile(layout.containerDir(paths, id));
-    const process = existsSync(file) ? identify(Number(readFileSync(file, "utf8"))) : undefined;
+    const process = existsSync(file) ? identifyProcess(Number(readFileSync(file, "utf8"))) : undefined;
     if (process && readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(id)) found.push(process);
   }
   return found;
@@ -109,7 +109,7 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
       if (ours.length < files.length || !existsSync(dir)) continue;
       for (const name of entries(dir)) rmSync(join(dir, name), { force: true });
       rmdirSync(dir);
-      if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeEmpty(directory);
+      if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeDirIfEmpty(directory);
     }
   } catch (error) {
     log.warn("Failed to release pod IP addresses", { err: message(error) });
@@ -157,5 +157,5 @@ export async function removeImages(unresolved: layout.RuntimePaths): Promise<voi
   const paths = { ...unresolved, root: realPath(unresolved.root) };
   await removeTree(layout.images(paths));
   for (const file of [layout.settingsFile(paths), layout.lockFile(paths)]) rmSync(file, { force: true });
-  removeEmpty(paths.root);
+  removeDirIfEmpty(paths.root);
 }

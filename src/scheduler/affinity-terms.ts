@@ -9,10 +9,10 @@ export interface AffinityTerm {
   readonly topologyKey: string;
   readonly namespaces: ReadonlySet<string>;
   /** Matches a namespace's labels against the term's namespaceSelector. Undefined if the term has no namespaceSelector. */
-  readonly inNamespace: LabelMatcher | undefined;
-  readonly everyNamespace: boolean;
+  readonly matchesNamespaceLabels: LabelMatcher | undefined;
+  readonly matchesAllNamespaces: boolean;
   readonly selector: coreV1.PodAffinityTerm["labelSelector"];
-  readonly selects: LabelMatcher;
+  readonly matchesPodLabels: LabelMatcher;
 }
 
 export interface WeightedTerm {
@@ -45,10 +45,10 @@ function parse(term: coreV1.PodAffinityTerm, pod: coreV1.Pod): AffinityTerm {
     key: JSON.stringify([namespaces, namespaceSelector, labelSelector]),
     topologyKey,
     namespaces: new Set(namespaces),
-    inNamespace: namespaceSelector && labelMatcher(namespaceSelector),
-    everyNamespace: selectsAll(namespaceSelector),
+    matchesNamespaceLabels: namespaceSelector && labelMatcher(namespaceSelector),
+    matchesAllNamespaces: selectsAll(namespaceSelector),
     selector: labelSelector,
-    selects: labelMatcher(labelSelector),
+    matchesPodLabels: labelMatcher(labelSelector),
   };
 }
 
@@ -89,10 +89,11 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
 /** Whether a pod matches a term's namespaces and label selector. `namespaceLabels` are the labels of the pod's namespace. */
 export function termMatches(term: AffinityTerm, pod: coreV1.Pod, namespaceLabels: Labels): boolean {
   const { namespace, labels } = pod.metadata;
-  const matchesNamespace = term.everyNamespace || term.namespaces.has(namespace!) || (term.inNamespace?.(namespaceLabels) ?? false);
-  return matchesNamespace && term.selects(labels);
+  const matchesNamespace =
+    term.matchesAllNamespaces || term.namespaces.has(namespace!) || (term.matchesNamespaceLabels?.(namespaceLabels) ?? false);
+  return matchesNamespace && term.matchesPodLabels(labels);
 }
 
 /** Like `termMatches`, but assumes that any namespaceSelector matches. */
 export const termMayMatch = (term: AffinityTerm, { metadata }: coreV1.Pod): boolean =>
-  (term.inNamespace !== undefined || term.namespaces.has(metadata.namespace!)) && term.selects(metadata.labels);
+  (term.matchesNamespaceLabels !== undefined || term.namespaces.has(metadata.namespace!)) && term.matchesPodLabels(metadata.labels);

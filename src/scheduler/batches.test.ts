@@ -77,7 +77,7 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             return next / 2 ** 32;
           };
           const empty = { services: new Store(), replicationControllers: new Store(), replicaSets: new Store(), statefulSets: new Store() };
-          const cycle = new Cycle(cache, random, undefined, new Topology(cache, { groups: empty as never }));
+          const cycle = new Cycle(cache, random, undefined, new Topology(cache, { defaultSelectorListers: empty as never }));
           const batch = Array.from({ length: count }, (_, i) =>
             podInfo(makePod(`new${i}`, isWeb ? "web" : "db", constraint), cache.columns),
           );

@@ -9,7 +9,7 @@ import type { VolumeBinding } from "./volume-binding.ts";
 import type { BindingInfo, Volumes } from "./volumes.ts";
 
 /** A plugin rejected the pod. */
-export class Rejected extends Error {
+export class PluginRejectedError extends Error {
   readonly plugin: string;
   constructor(plugin: string, reason: string) {
     super(reason);
@@ -30,8 +30,8 @@ export class Binder {
     this.#options = options;
   }
 
-  static needsPrepare({ hasClaims, profile }: PodInfo): boolean {
-    return hasClaims || profile.plugins.permit.length > 0 || profile.plugins.preBind.length > 0;
+  static needsPrepare({ hasPvcs, profile }: PodInfo): boolean {
+    return hasPvcs || profile.plugins.permit.length > 0 || profile.plugins.preBind.length > 0;
   }
 
   /** Whether Permit or PreBind may block. */
@@ -41,7 +41,7 @@ export class Binder {
   }
 
   #delayedBindings(info: PodInfo, node: coreV1.Node | undefined): BindingInfo[] {
-    return (node && info.hasClaims && this.#options.volumes.needs(info.pod, info.profile.on.filter)?.bindings(node)) || [];
+    return (node && info.hasPvcs && this.#options.volumes.podVolumes(info.pod, info.profile.enabledPlugins.filter)?.bindings(node)) || [];
   }
 
   /** Runs Permit and PreBind, including volume binding. Throws if a plugin rejects the pod or fails. */
@@ -49,7 +49,7 @@ export class Binder {
     const { plugins } = info.profile;
     for (const { name, plugin } of plugins.permit) {
       const reason = await plugin.permit!(attempt, nodeName);
-      if (reason !== undefined) throw new Rejected(name, reason);
+      if (reason !== undefined) throw new PluginRejectedError(name, reason);
     }
     await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, node, nodeName));
     for (const { name, plugin } of plugins.preBind) await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
@@ -62,7 +62,7 @@ export class Binder {
     const holder = info.pod.metadata.uid ?? info.key;
     volumes.reserve(holder, bindings);
     try {
-      await volumeBinding.bind(bindings, nodeName, 1000 * info.profile.bindTimeout);
+      await volumeBinding.bind(bindings, nodeName, 1000 * info.profile.volumeBindTimeoutSeconds);
     } finally {
       volumes.release(holder);
     }
@@ -72,7 +72,7 @@ export class Binder {
     if (extender) return extender.bind(pod, nodeName);
     for (const { plugin } of profile.plugins.bind) if (await plugin.bind!(attempt!, nodeName)) return;
     const { namespace, name, uid } = pod.metadata;
-    if (!profile.on.bind.has("DefaultBinder")) throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
+    if (!profile.enabledPlugins.bind.has("DefaultBinder")) throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
     const binding: coreV1.Binding = {
       apiVersion: "v1",
       kind: "Binding",

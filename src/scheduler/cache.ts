@@ -3,7 +3,7 @@
 import { FLAG_PRESENT, FLAG_UNSCHEDULABLE } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isTerminal } from "../api/rules/pods.ts";
-import { amount } from "../api/rules/resources.ts";
+import { resourceAmount } from "../api/rules/resources.ts";
 import { Columns } from "./columns.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { PodCounts } from "./pod-counts.ts";
@@ -63,13 +63,13 @@ export class Cache {
     if (!info.node || nodeFingerprint(info.node) !== nodeFingerprint(node)) this.generation++;
     info.node = node;
     const slots = new Map<number, number>();
-    const others = new Map<string, number>();
+    const slotless = new Map<string, number>();
     for (const [name, quantity] of Object.entries(node.status?.allocatable ?? {})) {
       const slot = this.columns.slot(name);
-      if (slot === undefined) others.set(name, amount(name, quantity));
-      else slots.set(slot, amount(name, quantity));
+      if (slot === undefined) slotless.set(name, resourceAmount(name, quantity));
+      else slots.set(slot, resourceAmount(name, quantity));
     }
-    info.slotlessAllocatable = others;
+    info.slotlessAllocatable = slotless;
     const flags = FLAG_PRESENT | (node.spec?.unschedulable ? FLAG_UNSCHEDULABLE : 0);
     this.columns.setNode(info.row, slots, flags, node.spec?.taints ?? []);
     return info;
@@ -145,10 +145,10 @@ export class Cache {
    * Temporarily adds a pod to a node (1) or removes it (-1). The caller must undo this before it yields. A `nominated`
    * pod does not satisfy other pods' required affinity.
    */
-  simulate(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
+  simulatePod(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
     if (sign === 1) nodeInfo.pods.set(info.key, info);
     else nodeInfo.pods.delete(info.key);
-    this.columns.use(nodeInfo.row, info.usage, sign);
+    this.columns.addUsage(nodeInfo.row, info.usage, sign);
     this.counts.add(info, nodeInfo, sign, nominated);
   }
 
@@ -167,7 +167,7 @@ export class Cache {
     const nodeInfo = this.#nodeInfo(node);
     nodeInfo.pods.set(info.key, info);
     this.#pods.set(info.key, { info, nodeInfo, isAssumed });
-    if (count) this.columns.use(nodeInfo.row, info.usage, 1);
+    if (count) this.columns.addUsage(nodeInfo.row, info.usage, 1);
     this.counts.add(info, nodeInfo, 1);
   }
 
@@ -175,7 +175,7 @@ export class Cache {
     this.#pods.delete(info.key);
     this.#expiries.delete(info.key);
     nodeInfo.pods.delete(info.key);
-    this.columns.use(nodeInfo.row, info.usage, -1);
+    this.columns.addUsage(nodeInfo.row, info.usage, -1);
     this.counts.add(info, nodeInfo, -1);
     this.#removeIfEmpty(nodeInfo);
   }

@@ -16,22 +16,22 @@ const BYTES_PER_ROW = (2 * L.RESOURCES_MAX + 2) * 8 + 4 * 4;
 
 const fixedSlotResources = ["cpu", "memory", "ephemeral-storage", "pods"];
 
-/** A pod's requests. Resources without a slot are in `others`, and are checked in TypeScript. */
+/** A pod's requests. Resources without a slot are in `slotlessRequests`, and are checked in TypeScript. */
 export interface Usage {
   readonly slots: readonly (readonly [slot: number, amount: number])[];
-  readonly others: readonly (readonly [name: string, amount: number])[];
+  readonly slotlessRequests: readonly (readonly [name: string, amount: number])[];
   readonly nonzeroCpu: number;
   readonly nonzeroMemory: number;
 }
 
 export class Columns {
-  readonly pods = PODS_AT;
+  readonly podsOffset = PODS_AT;
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
   readonly #kernel: Kernel;
   readonly #slots = new Map(fixedSlotResources.map((name, i) => [name, i]));
   readonly #taintSets = new Map<string, number>([["[]", 0]]);
   readonly #taints: (readonly coreV1.Taint[])[] = [[]];
-  readonly #free: number[] = [];
+  readonly #freeRows: number[] = [];
   #capacity = 0;
   #rows = 0;
   #scratchAt = columnsAt;
@@ -69,7 +69,7 @@ export class Columns {
   }
 
   addRow(): number {
-    const free = this.#free.pop();
+    const free = this.#freeRows.pop();
     if (free !== undefined) return free;
     if (this.#rows === this.#capacity) this.#layOut(this.#capacity * 2);
     const row = this.#rows++;
@@ -84,7 +84,7 @@ export class Columns {
     }
     for (let r = 0; r < 2; r++) this.f64[this.#cell(L.HEADER_NONZERO, r, row)] = 0;
     this.setNode(row, new Map(), 0, []);
-    this.#free.push(row);
+    this.#freeRows.push(row);
   }
 
   /** `allocatable` is indexed by slot, and `flags` is a set of FLAG_* bits. */
@@ -95,7 +95,7 @@ export class Columns {
   }
 
   /** Adds a pod's requests to a row (1), or subtracts them (-1). */
-  use(row: number, usage: Usage, sign: 1 | -1): void {
+  addUsage(row: number, usage: Usage, sign: 1 | -1): void {
     for (const [slot, amount] of usage.slots) this.f64[this.#cell(L.HEADER_USED, slot, row)]! += sign * amount;
     this.f64[this.#cell(L.HEADER_NONZERO, 0, row)]! += sign * usage.nonzeroCpu;
     this.f64[this.#cell(L.HEADER_NONZERO, 1, row)]! += sign * usage.nonzeroMemory;
@@ -108,7 +108,7 @@ export class Columns {
     return this.f64[this.#cell(L.HEADER_USED, slot, row)]!;
   }
   /** Like `used`, but with scoring's default requests for containers that have none. Slot 0 is CPU, and 1 is memory. */
-  nonzero(row: number, slot: number): number {
+  nonzeroRequested(row: number, slot: number): number {
     return this.f64[this.#cell(L.HEADER_NONZERO, slot, row)]!;
   }
   /** The row's filter result from the last run: VERDICT_* and resource bits. */
@@ -129,7 +129,7 @@ export class Columns {
   allocate(bytes: number): number {
     const at = this.#scratch;
     this.#scratch += Math.ceil(bytes / 16) * 16;
-    this.#ensure(this.#scratch);
+    this.#growMemoryTo(this.#scratch);
     this.u8.fill(0, at, this.#scratch);
     return at;
   }
@@ -157,7 +157,7 @@ export class Columns {
     return id;
   }
 
-  #ensure(bytes: number): void {
+  #growMemoryTo(bytes: number): void {
     const missing = bytes - this.#memory.buffer.byteLength;
     if (missing > 0) {
       this.#memory.grow(Math.ceil(missing / 65536));
@@ -175,11 +175,11 @@ export class Columns {
     this.#capacity = capacity;
     this.#scratchAt = columnsAt + capacity * BYTES_PER_ROW;
     this.#scratch = this.#scratchAt;
-    this.#ensure(this.#scratchAt);
+    this.#growMemoryTo(this.#scratchAt);
     this.u8.fill(0, columnsAt, this.#scratchAt);
 
     let next = columnsAt;
-    const take = (bytes: number) => {
+    const reserveBytes = (bytes: number) => {
       const at = next;
       next += bytes;
       return at;
@@ -189,13 +189,13 @@ export class Columns {
       Math.ceil(this.#rows / 4) * 4,
       this.#slots.size,
       stride,
-      take(stride * L.RESOURCES_MAX),
-      take(stride * L.RESOURCES_MAX),
-      take(stride * 2),
-      take(capacity * 4),
-      take(capacity * 4),
-      take(capacity * 4),
-      take(capacity * 4),
+      reserveBytes(stride * L.RESOURCES_MAX),
+      reserveBytes(stride * L.RESOURCES_MAX),
+      reserveBytes(stride * 2),
+      reserveBytes(capacity * 4),
+      reserveBytes(capacity * 4),
+      reserveBytes(capacity * 4),
+      reserveBytes(capacity * 4),
     ];
     this.i32.set(header, HEADER_AT / 4);
     if (!copy) return;

@@ -2,17 +2,17 @@
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
+import { featuresRequiredByPod, missingFeatures } from "../api/rules/declared-features.ts";
 import { portsConflict } from "../api/rules/host-ports.ts";
 import {
   matchesAffinity,
-  matchesRequired,
-  namedNodes,
-  preferredKey,
+  matchesNodeSelectorAndAffinity,
+  preferredAffinityCacheKey,
   preferredTermsScore,
-  requiredKey,
+  requiredAffinityCacheKey,
+  requiredNodeNames,
 } from "../api/rules/node-affinity.ts";
-import { countIntolerablePreferNoSchedule, toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
+import { countIntolerablePreferNoSchedule, findUntoleratedTaint, toleratesUnschedulable } from "../api/rules/taints.ts";
 import type { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
 import { slotlessRequests, slotlessUsage } from "./diagnosis.ts";
@@ -40,7 +40,7 @@ export interface PluginResults {
 export class Cycle {
   readonly #cache: Cache;
   readonly #random: () => number;
-  readonly #volumes: Pick<Volumes, "needs" | "limits"> | undefined;
+  readonly #volumes: Pick<Volumes, "podVolumes" | "volumeLimitFilter"> | undefined;
   readonly #topology: Pick<Topology, "rules"> | undefined;
   #lastRules: { info: PodInfo; version: number; rules: TopologyRules | undefined } | undefined;
   /** Whether a pod that is pinned to one node is evaluated only against that node. */
@@ -53,7 +53,12 @@ export class Cycle {
   readonly #offsets = new Map<string, number>();
 
   /** `random` returns numbers in [0, 1), and breaks ties. */
-  constructor(cache: Cache, random: () => number, volumes?: Pick<Volumes, "needs" | "limits">, topology?: Pick<Topology, "rules">) {
+  constructor(
+    cache: Cache,
+    random: () => number,
+    volumes?: Pick<Volumes, "podVolumes" | "volumeLimitFilter">,
+    topology?: Pick<Topology, "rules">,
+  ) {
     this.#cache = cache;
     this.#volumes = volumes;
     this.#topology = topology;
@@ -72,7 +77,7 @@ export class Cycle {
     const rules = this.#topology?.rules(info, pinnedNode(info) === undefined);
     this.#lastRules = { info, version: this.#cache.counts.version, rules };
     if (!rules) return "";
-    return rules.batch ? (template ?? templateOf(info.pod)) : undefined;
+    return rules.encodeBatch ? (template ?? templateOf(info.pod)) : undefined;
   }
 
   /** Reuses the rules that `batchKey` computed, unless the counts have changed since. */
@@ -89,21 +94,21 @@ export class Cycle {
   run(infos: readonly PodInfo[], commit: boolean, pluginResults?: PluginResults): (NodeInfo | undefined)[] {
     if (infos.length > MAX_BATCH) throw new RangeError(`${infos.length} pods in a batch of ${MAX_BATCH}`);
     const { columns } = this.#cache;
-    this.#forgetStale();
+    this.#evictStaleResults();
     columns.beginBatch();
     this.#offsets.clear();
     const rules = infos.length > 0 ? this.#rules(infos[0]!) : undefined;
     this.#checksPinnedOnly = commit && !rules;
     const singlePodRules = infos.length === 1 ? rules : undefined;
-    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.pods + i * L.POD_BYTES, singlePodRules, pluginResults);
+    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.podsOffset + i * L.POD_BYTES, singlePodRules, pluginResults);
     if (singlePodRules?.scores) this.#addScores(singlePodRules.scores);
-    else if (rules?.batch && !singlePodRules) {
-      const at = writeTopology(rules.batch(), columns);
-      for (let i = 0; i < infos.length; i++) columns.i32[(columns.pods + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
+    else if (rules?.encodeBatch && !singlePodRules) {
+      const at = writeTopology(rules.encodeBatch(), columns);
+      for (let i = 0; i < infos.length; i++) columns.i32[(columns.podsOffset + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
     }
     columns.run(infos.length, commit);
     return infos.map((_, i) => {
-      const row = columns.i32[(columns.pods + i * L.POD_BYTES) / 4 + L.POD_ROW]!;
+      const row = columns.i32[(columns.podsOffset + i * L.POD_BYTES) / 4 + L.POD_ROW]!;
       return row < 0 ? undefined : this.#cache.atRow(row);
     });
   }
@@ -125,7 +130,7 @@ export class Cycle {
     for (let row = 0; row < feasible.length; row++) if (columns.verdict(row) === 0) feasible[count++] = row;
     const rows = feasible.subarray(0, count);
     const scores = scoresOf(rows);
-    const word = columns.pods / 4 + L.POD_EXTRA;
+    const word = columns.podsOffset / 4 + L.POD_EXTRA;
     const before = columns.i32[word]!;
     const at = columns.allocate(Math.ceil(columns.rows / 4) * 16);
     const { i32 } = columns;
@@ -138,10 +143,10 @@ export class Cycle {
     const { spec } = info.pod;
     const { profile } = info;
     const tolerations = spec.tolerations ?? [];
-    const taints = this.#taintTable(tolerations, profile.on.filter.has("TaintToleration"));
+    const taints = this.#taintTable(tolerations, profile.enabledPlugins.filter.has("TaintToleration"));
     const name = this.#checksPinnedOnly && !pluginResults ? pinnedNode(info) : undefined;
     const pinned = name === undefined ? undefined : this.#cache.node(name);
-    const fits = pinned?.node && matchesRequired(spec, pinned.node) && matchesAffinity(profile.addedAffinity, pinned.node);
+    const fits = pinned?.node && matchesNodeSelectorAndAffinity(spec, pinned.node) && matchesAffinity(profile.addedAffinity, pinned.node);
     const mask = name === undefined ? this.#mask(info, topology, pluginResults) : 0;
     const preferred = this.#preferences(spec, profile);
     const extra = this.#extraScores(info, pluginResults);
@@ -160,9 +165,9 @@ export class Cycle {
     i32[word + L.POD_PREFERRED] = preferred;
     i32[word + L.POD_EXTRA] = extra;
     i32[word + L.POD_BEST_EFFORT] = info.bestEffort ? 1 : 0;
-    i32[word + L.POD_IGNORED] = info.ignored;
-    i32[word + L.POD_WEIGHT_FIT] = profile.fit ? 0 : profile.weight("NodeResourcesFit");
-    i32[word + L.POD_WEIGHT_BALANCE] = profile.balanced ? 0 : profile.weight("NodeResourcesBalancedAllocation");
+    i32[word + L.POD_IGNORED] = info.ignoredVerdictBits;
+    i32[word + L.POD_WEIGHT_FIT] = profile.fitScoring ? 0 : profile.weight("NodeResourcesFit");
+    i32[word + L.POD_WEIGHT_BALANCE] = profile.balancedResources ? 0 : profile.weight("NodeResourcesBalancedAllocation");
     i32[word + L.POD_BALANCE_CHANGE] = profile.scoresBalanceChange ? 1 : 0;
     i32[word + L.POD_WEIGHT_TAINTS] = profile.weight("TaintToleration");
     i32[word + L.POD_WEIGHT_AFFINITY] = profile.weight("NodeAffinity");
@@ -171,7 +176,7 @@ export class Cycle {
     for (const [slot, amount] of info.usage.slots) f64[(at + L.POD_REQUEST_BYTE) / 8 + slot] = amount;
   }
 
-  #forgetStale(): void {
+  #evictStaleResults(): void {
     if (this.#generation !== this.#cache.generation) {
       this.#affinity.clear();
       this.#preferred.clear();
@@ -199,7 +204,7 @@ export class Cycle {
     let table = this.#taints.get(key);
     if (!table || table.length < sets.length) {
       table = Int32Array.from(sets, (set) =>
-        filters && untolerated(set, tolerations) ? L.TAINT_UNTOLERATED : countIntolerablePreferNoSchedule(set, tolerations),
+        filters && findUntoleratedTaint(set, tolerations) ? L.TAINT_UNTOLERATED : countIntolerablePreferNoSchedule(set, tolerations),
       );
       this.#taints.set(key, table);
     }
@@ -214,10 +219,10 @@ export class Cycle {
   /** `spec` is undefined if node affinity is not checked. Declared features use the same mask bit, since both depend only on the Node. */
   #affinityBytes(spec: coreV1.PodSpec | undefined, features: readonly string[], { addedAffinity }: Profile, key: string): Uint8Array {
     const fits = (node: coreV1.Node) =>
-      (!spec || (matchesRequired(spec, node) && matchesAffinity(addedAffinity, node))) &&
-      undeclared(features, node.status?.declaredFeatures).length === 0;
+      (!spec || (matchesNodeSelectorAndAffinity(spec, node) && matchesAffinity(addedAffinity, node))) &&
+      missingFeatures(features, node.status?.declaredFeatures).length === 0;
     const matches = ({ node }: NodeInfo) => (node && fits(node) ? 0 : MASK_AFFINITY);
-    const named = spec && namedNodes(spec);
+    const named = spec && requiredNodeNames(spec);
     if (named) {
       // Each DaemonSet pod names a different node, so evaluate only that node, and do not cache the result.
       const mask = new Uint8Array(this.#cache.columns.rows).fill(MASK_AFFINITY);
@@ -236,34 +241,36 @@ export class Cycle {
   }
 
   #affinityOf({ pod: { spec }, profile }: PodInfo): { key: string; bytes: Uint8Array } | undefined {
-    const isOn = profile.on.filter.has("NodeAffinity");
-    const required = isOn ? requiredKey(spec) : undefined;
-    const added = isOn ? profile.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution : undefined;
-    const features = profile.on.filter.has("NodeDeclaredFeatures") ? featuresToRun(spec) : [];
+    const isEnabled = profile.enabledPlugins.filter.has("NodeAffinity");
+    const required = isEnabled ? requiredAffinityCacheKey(spec) : undefined;
+    const added = isEnabled ? profile.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution : undefined;
+    const features = profile.enabledPlugins.filter.has("NodeDeclaredFeatures") ? featuresRequiredByPod(spec) : [];
     if (required === undefined && !added && features.length === 0) return undefined;
     const key = added || features.length > 0 ? JSON.stringify([required, added, features]) : required!;
-    return { key, bytes: this.#affinityBytes(isOn ? spec : undefined, features, profile, key) };
+    return { key, bytes: this.#affinityBytes(isEnabled ? spec : undefined, features, profile, key) };
   }
 
   #mask(info: PodInfo, topology: TopologyRules | undefined, pluginResults: PluginResults | undefined): number {
     const found = this.#affinityOf(info);
     const affinity = found?.bytes;
-    if (usesOnlyColumns(info) && !topology?.mask && !pluginResults) return found ? this.#writeTable(`mask ${found.key}`, found.bytes) : 0;
+    if (usesOnlyColumns(info) && !topology?.markRejectedRows && !pluginResults)
+      return found ? this.#writeTable(`mask ${found.key}`, found.bytes) : 0;
     const mask = affinity ? affinity.slice() : new Uint8Array(this.#cache.columns.rows);
     if (!usesOnlyColumns(info)) for (const at of this.#cache.nodes()) mask[at.row]! |= conflictMask(info, at);
-    const needs = info.hasClaims ? this.#volumes?.needs(info.pod, info.profile.on.filter) : undefined;
-    if (needs) for (const at of this.#cache.nodes()) if (at.node && needs.rejection(at.node) !== undefined) mask[at.row]! |= MASK_VOLUMES;
-    const limits = info.hasClaims ? this.#volumes?.limits(info.pod, info.profile) : undefined;
+    const podVolumes = info.hasPvcs ? this.#volumes?.podVolumes(info.pod, info.profile.enabledPlugins.filter) : undefined;
+    if (podVolumes)
+      for (const at of this.#cache.nodes()) if (at.node && podVolumes.rejection(at.node) !== undefined) mask[at.row]! |= MASK_VOLUMES;
+    const limits = info.hasPvcs ? this.#volumes?.volumeLimitFilter(info.pod, info.profile) : undefined;
     if (limits) for (const at of this.#cache.nodes()) if (limits(at)) mask[at.row]! |= MASK_LIMITS;
-    topology?.mask?.(mask, MASK_TOPOLOGY);
+    topology?.markRejectedRows?.(mask, MASK_TOPOLOGY);
     if (pluginResults) for (let row = 0; row < mask.length; row++) if (!pluginResults.feasible[row]) mask[row]! |= MASK_PLUGINS;
     return this.#writeTable(`mask of ${info.key}`, mask);
   }
 
   #preferences(spec: coreV1.PodSpec, { addedAffinity }: Profile): number {
-    const [own, added] = [preferredKey(spec.affinity?.nodeAffinity), preferredKey(addedAffinity)];
-    if (own === undefined && added === undefined) return 0;
-    const key = `${own} ${added}`;
+    const [podTermsKey, added] = [preferredAffinityCacheKey(spec.affinity?.nodeAffinity), preferredAffinityCacheKey(addedAffinity)];
+    if (podTermsKey === undefined && added === undefined) return 0;
+    const key = `${podTermsKey} ${added}`;
     let weights = this.#preferred.get(key);
     if (!weights) {
       weights = this.#perRow(new Int32Array(this.#cache.columns.rows), ({ node }) =>
@@ -279,8 +286,12 @@ export class Cycle {
     const weight = profile.weight("ImageLocality");
     const key = `images ${weight} ${imagesOf(info).join(" ")}`;
     const { storageShape } = profile;
-    const needs = info.hasClaims && storageShape ? this.#volumes?.needs(info.pod, profile.on.filter) : undefined;
-    const isPodSpecific = pluginResults !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
+    const podVolumes = info.hasPvcs && storageShape ? this.#volumes?.podVolumes(info.pod, profile.enabledPlugins.filter) : undefined;
+    const isPodSpecific =
+      pluginResults !== undefined ||
+      podVolumes !== undefined ||
+      profile.fitScoring !== undefined ||
+      profile.balancedResources !== undefined;
     const cachedOffset = isPodSpecific ? undefined : this.#offsets.get(key);
     if (cachedOffset !== undefined) return cachedOffset;
     const images = weight === 0 ? undefined : imageScores(info, this.#cache);
@@ -291,11 +302,12 @@ export class Cycle {
       if (factor !== 0) for (let row = 0; row < sums.length; row++) sums[row]! += factor * score(row);
     };
     if (images) add(weight, (row) => images[row]!);
-    if (profile.fit) add(profile.weight("NodeResourcesFit"), fitScore(profile.fit, info, columns));
-    if (profile.balanced) add(profile.weight("NodeResourcesBalancedAllocation"), balanceScore(profile.balanced, info, columns));
-    if (needs)
+    if (profile.fitScoring) add(profile.weight("NodeResourcesFit"), fitScore(profile.fitScoring, info, columns));
+    if (profile.balancedResources)
+      add(profile.weight("NodeResourcesBalancedAllocation"), balanceScore(profile.balancedResources, info, columns));
+    if (podVolumes)
       for (const { node, row } of this.#cache.nodes())
-        if (node) sums[row]! += profile.weight("VolumeBinding") * capacityScore(needs.utilization(node), storageShape!);
+        if (node) sums[row]! += profile.weight("VolumeBinding") * capacityScore(podVolumes.utilization(node), storageShape!);
     if (pluginResults) add(1, (row) => pluginResults.scores[row] ?? 0);
     return this.#writeTable(`scores for ${info.key}`, bytesOf(sums));
   }
@@ -310,18 +322,18 @@ function templateOf({ metadata: { namespace, labels, ownerReferences }, spec }: 
 
 /** The only node that the pod's affinity allows by name, if there is one. */
 function pinnedNode({ pod: { spec }, profile }: PodInfo): string | undefined {
-  if (!spec.affinity?.nodeAffinity || !profile.on.filter.has("NodeAffinity")) return undefined;
-  const named = namedNodes(spec);
+  if (!spec.affinity?.nodeAffinity || !profile.enabledPlugins.filter.has("NodeAffinity")) return undefined;
+  const named = requiredNodeNames(spec);
   return named?.size === 1 ? [...named][0] : undefined;
 }
 
 const bytesOf = (table: Int32Array) => new Uint8Array(table.buffer, table.byteOffset, table.byteLength);
 
 /** Whether the pod needs only resources that the kernel tracks: no host ports, no PVCs, and no resources without a column. */
-const usesOnlyColumns = (info: PodInfo) => info.ports.length === 0 && info.usage.others.length === 0 && !info.hasClaims;
+const usesOnlyColumns = (info: PodInfo) => info.ports.length === 0 && info.usage.slotlessRequests.length === 0 && !info.hasPvcs;
 
 /** Whether all scores come from data that the kernel keeps up to date during a batch. */
-const usesKernelScoring = ({ fit, balanced, kernelOnly }: Profile) => !fit && !balanced && kernelOnly;
+const usesKernelScoring = ({ fitScoring, balancedResources, kernelOnly }: Profile) => !fitScoring && !balancedResources && kernelOnly;
 
 /** The mask bits for conflicts with the node's pods: over host ports, and over resources that have no column. */
 export function conflictMask(info: PodInfo, at: NodeInfo): number {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluationOf } from "../api/rules/deferred-resize.ts";
+import { resizeEvaluationOf } from "../api/rules/deferred-resize.ts";
 import { nodes, pods } from "../client/resources.ts";
 import { until } from "../testing/until.ts";
 import { clusterWith, node, pod } from "./testing.ts";
@@ -40,20 +40,20 @@ async function clusterOf(kubernetesVersion: "1.37" | "1.38", n: coreV1.Node, ...
 
 const staying = async ({ api }: Cluster) =>
   (await api.list<coreV1.Pod>(pods)).items.flatMap(({ metadata }) => (metadata.deletionTimestamp ? [] : [metadata.name])).sort();
-const evaluation = (c: Cluster, name: string) => until("the evaluation", async () => evaluationOf(await c.get(name)));
+const evaluation = (c: Cluster, name: string) => until("the evaluation", async () => resizeEvaluationOf(await c.get(name)));
 const preempted = (c: Cluster, name: string) => until("a victim", async () => (await c.get(name)).metadata.deletionTimestamp);
 const warning = (c: Cluster) => until("a warning", async () => (await c.events()).find((e) => e.startsWith("Warning FailedScheduling")));
 
 test("the least important pod makes room for a deferred resize, which is then marked as evaluated", async () => {
   await using c = await clusterOf("1.38", node("n"), running("low", "1", 1), running("middle", "2", 2), deferred("p", "2", 9));
   await preempted(c, "low");
-  expect(evaluationOf(await c.get("p"))).toBeUndefined();
+  expect(resizeEvaluationOf(await c.get("p"))).toBeUndefined();
   await c.remove("low");
   await evaluation(c, "p");
   expect(await staying(c)).toEqual(["middle", "p"]);
   const { status } = await c.get("p");
   expect(status?.nominatedNodeName).toBeUndefined();
-  expect(evaluationOf(await c.get("p"))?.observedGeneration).toBe(2);
+  expect(resizeEvaluationOf(await c.get("p"))?.observedGeneration).toBe(2);
 });
 
 test("other pods' deferred resizes, taints and the pod's own usage are ignored", async () => {
@@ -61,7 +61,7 @@ test("other pods' deferred resizes, taints and the pod's own usage are ignored",
   await using c = await clusterOf("1.38", full, deferred("low", "4", 1, { schedulerName: "another" }), deferred("p", "3", 9));
   await evaluation(c, "p");
   expect(await staying(c)).toEqual(["low", "p"]);
-  expect(evaluationOf(await c.get("low"))).toBeUndefined();
+  expect(resizeEvaluationOf(await c.get("low"))).toBeUndefined();
 });
 
 test.each([

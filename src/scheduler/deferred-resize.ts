@@ -12,7 +12,7 @@ import { type PodInfo, podInfo } from "./pod-info.ts";
 
 const NAME = "DeferredPodScheduling";
 
-export const evaluatesResizes = ({ on }: Profile): boolean => on.filter.has(NAME) && on.bind.has(NAME);
+export const evaluatesResizes = ({ enabledPlugins }: Profile): boolean => enabledPlugins.filter.has(NAME) && enabledPlugins.bind.has(NAME);
 
 /** The PodInfo to queue for a resize. It omits the host ports and the pod slot, which the pod already holds. */
 export function resizeInfo(pod: coreV1.Pod, columns: Columns, profile: Profile): PodInfo {
@@ -27,12 +27,12 @@ function withoutResize(info: PodInfo, columns: Columns): PodInfo {
 }
 
 /** Runs `work` on the kubelet's view of the node: without this pod, and without other pods' deferred resizes. */
-export function asKubeletSees<R>(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, work: () => R): R {
+export function withKubeletNodeView<R>(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, work: () => R): R {
   const deferred = [...nodeInfo.pods.values()].filter((p) => p.key === info.key || isResizeDeferred(p.pod));
   const allocated = deferred.filter((p) => p.key !== info.key).map((p) => withoutResize(p, cache.columns));
   const swap = (out: readonly PodInfo[], into: readonly PodInfo[]) => {
-    for (const p of out) cache.simulate(p, nodeInfo, -1);
-    for (const p of into) cache.simulate(p, nodeInfo, 1);
+    for (const p of out) cache.simulatePod(p, nodeInfo, -1);
+    for (const p of into) cache.simulatePod(p, nodeInfo, 1);
   };
   swap(deferred, allocated);
   try {
@@ -54,10 +54,15 @@ function filterResize(info: PodInfo, nodeInfo: NodeInfo, cache: Cache): Rejectio
   };
 }
 
-/** Why the resize does not fit, or undefined if it does. Call it within `asKubeletSees`. */
+/** Why the resize does not fit, or undefined if it does. Call it within `withKubeletNodeView`. */
 export function diagnoseResize(info: PodInfo, nodeInfo: NodeInfo, cache: Cache): Diagnosis | undefined {
-  const found = filterResize(info, nodeInfo, cache);
-  if (!found) return undefined;
-  const message = fitErrorMessage(1, new Map(found.reasons.map((reason) => [reason, 1])));
-  return { nodes: 1, plugins: new Set([found.plugin]), message, candidates: found.resolvable ? [nodeInfo] : [] };
+  const rejection = filterResize(info, nodeInfo, cache);
+  if (!rejection) return undefined;
+  const message = fitErrorMessage(1, new Map(rejection.reasons.map((reason) => [reason, 1])));
+  return {
+    nodeCount: 1,
+    unschedulablePlugins: new Set([rejection.plugin]),
+    message,
+    preemptionCandidates: rejection.resolvable ? [nodeInfo] : [],
+  };
 }

@@ -7,20 +7,20 @@ import {
   VERDICT_TAINT,
   VERDICT_UNSCHEDULABLE,
 } from "../../wasm/scheduler/layout.ts";
-import { matchesAffinity, matchesRequired, namedNodes } from "../api/rules/node-affinity.ts";
+import { matchesAffinity, matchesNodeSelectorAndAffinity, requiredNodeNames } from "../api/rules/node-affinity.ts";
 import type { Cache } from "./cache.ts";
 import type { Plugin } from "./hints.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
 import type { TopologyRules } from "./topology.ts";
 import { MASK_AFFINITY, MASK_LIMITS, MASK_PORTS, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
-import type { Limits } from "./volume-limits.ts";
-import type { VolumeNeeds } from "./volumes.ts";
+import type { VolumeLimitFilter } from "./volume-limits.ts";
+import type { PodVolumes } from "./volumes.ts";
 
 /** Supplies detailed rejection reasons. The scheduling kernel's verdict bits only record which filters rejected a node. */
-export interface Rules {
-  volumes?: VolumeNeeds | undefined;
-  limits?: Limits | undefined;
+export interface RejectionSources {
+  volumes?: PodVolumes | undefined;
+  limits?: VolumeLimitFilter | undefined;
   topology?: TopologyRules | undefined;
   /** Rejections by framework plugins and extenders. */
   pluginRejections?: ReadonlyMap<NodeInfo, Rejection> | undefined;
@@ -36,12 +36,12 @@ export interface Rejection {
 }
 
 export interface Diagnosis {
-  nodes: number;
-  plugins: ReadonlySet<string>;
+  nodeCount: number;
+  unschedulablePlugins: ReadonlySet<string>;
   /** "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable." */
   message: string;
   /** Nodes where preemption may help. */
-  candidates: NodeInfo[];
+  preemptionCandidates: NodeInfo[];
   /** Whether the pod was rejected in PreFilter, before any node was evaluated. */
   failedPreFilter?: boolean;
 }
@@ -53,7 +53,7 @@ const excludedByName: Rejection = {
 };
 
 /** Decodes the kernel's verdict on the node, and returns the first plugin's rejection. */
-export function firstRejection(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, rules: Rules = {}): Rejection | undefined {
+export function firstRejection(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, rules: RejectionSources = {}): Rejection | undefined {
   for (const first of rejections(info, nodeInfo, cache, rules)) return first;
   return undefined;
 }
@@ -63,7 +63,7 @@ export function* rejections(
   info: PodInfo,
   nodeInfo: NodeInfo,
   cache: Cache,
-  { volumes, limits, topology, pluginRejections }: Rules = {},
+  { volumes, limits, topology, pluginRejections }: RejectionSources = {},
 ): Generator<Rejection> {
   const verdict = cache.columns.verdict(nodeInfo.row);
   const mask = verdict >>> VERDICT_MASK_SHIFT;
@@ -73,7 +73,9 @@ export function* rejections(
   if (verdict & VERDICT_TAINT) yield unresolvable("TaintToleration", "node(s) had untolerated taint(s)");
   const enforced = mask & MASK_AFFINITY && !matchesAffinity(info.profile.addedAffinity, nodeInfo.node!);
   const isAffinity =
-    mask & MASK_AFFINITY && info.profile.on.filter.has("NodeAffinity") && (enforced || !matchesRequired(info.pod.spec, nodeInfo.node!));
+    mask & MASK_AFFINITY &&
+    info.profile.enabledPlugins.filter.has("NodeAffinity") &&
+    (enforced || !matchesNodeSelectorAndAffinity(info.pod.spec, nodeInfo.node!));
   if (isAffinity) {
     yield unresolvable(
       "NodeAffinity",
@@ -115,7 +117,8 @@ export function insufficientResources(
   // As upstream, "Too many pods" comes first.
   const slots = [...info.usage.slots].sort((a, b) => Number(b[0] === RESOURCE_PODS) - Number(a[0] === RESOURCE_PODS) || a[0] - b[0]);
   for (const [slot, wanted] of slots)
-    if (!(info.ignored & (1 << slot))) add(names[slot]!, wanted, columns.allocatable(nodeInfo.row, slot), columns.used(nodeInfo.row, slot));
+    if (!(info.ignoredVerdictBits & (1 << slot)))
+      add(names[slot]!, wanted, columns.allocatable(nodeInfo.row, slot), columns.used(nodeInfo.row, slot));
   for (const [name, wanted] of slotlessRequests(info))
     add(name, wanted, nodeInfo.slotlessAllocatable.get(name) ?? 0, slotlessUsage(nodeInfo, name));
   return found;
@@ -123,12 +126,12 @@ export function insufficientResources(
 
 /** The pod's requests for resources that have no column in the kernel's node table, except resources that the profile ignores. */
 export const slotlessRequests = ({ usage, profile }: PodInfo) =>
-  profile.on.filter.has("NodeResourcesFit") ? usage.others.filter(([name]) => !profile.ignores(name)) : [];
+  profile.enabledPlugins.filter.has("NodeResourcesFit") ? usage.slotlessRequests.filter(([name]) => !profile.ignoresResource(name)) : [];
 
 /** Sums the requests of the node's pods for a resource that has no column in the kernel's node table. */
 export function slotlessUsage(nodeInfo: NodeInfo, name: string): number {
   let used = 0;
-  for (const pod of nodeInfo.pods.values()) for (const [other, amount] of pod.usage.others) if (other === name) used += amount;
+  for (const pod of nodeInfo.pods.values()) for (const [other, amount] of pod.usage.slotlessRequests) if (other === name) used += amount;
   return used;
 }
 
@@ -139,18 +142,18 @@ export function fitErrorMessage(nodes: number, reasons: ReadonlyMap<string, numb
 }
 
 /** Summarizes the per-node verdicts of the scheduling kernel's last run. That run must have evaluated only this pod. */
-export function diagnose(info: PodInfo, cache: Cache, rules: Rules = {}): Diagnosis {
-  const plugins = new Set<string>();
+export function diagnose(info: PodInfo, cache: Cache, rules: RejectionSources = {}): Diagnosis {
+  const unschedulablePlugins = new Set<string>();
   const counts = new Map<string, number>();
-  const candidates: NodeInfo[] = [];
+  const preemptionCandidates: NodeInfo[] = [];
   const preFilterFailure = (plugin: Plugin, message: string): Diagnosis => ({
-    nodes: cache.size,
-    plugins: new Set([plugin]),
+    nodeCount: cache.size,
+    unschedulablePlugins: new Set([plugin]),
     message: `0/${cache.size} nodes are available: ${message}.`,
-    candidates,
+    preemptionCandidates,
     failedPreFilter: true,
   });
-  const named = info.profile.on.filter.has("NodeAffinity") ? namedNodes(info.pod.spec) : undefined;
+  const named = info.profile.enabledPlugins.filter.has("NodeAffinity") ? requiredNodeNames(info.pod.spec) : undefined;
   if (named?.size === 0 && cache.size > 0) return preFilterFailure("NodeAffinity", "pod affinity terms conflict");
   const preFilterReason = rules.volumes?.preFilterReason;
   if (preFilterReason !== undefined && cache.size > 0) return preFilterFailure("VolumeBinding", preFilterReason);
@@ -159,10 +162,10 @@ export function diagnose(info: PodInfo, cache: Cache, rules: Rules = {}): Diagno
     // Filters do not run on the nodes that a pod's affinity excludes by name.
     const found = named && !named.has(nodeInfo.name) ? excludedByName : firstRejection(info, nodeInfo, cache, rules);
     if (!found) continue;
-    plugins.add(found.plugin);
+    unschedulablePlugins.add(found.plugin);
     for (const reason of found.reasons) counts.set(reason, (counts.get(reason) ?? 0) + 1);
-    if (found.resolvable) candidates.push(nodeInfo);
+    if (found.resolvable) preemptionCandidates.push(nodeInfo);
   }
-  if (cache.size === 0) return { nodes: 0, plugins, message: "no nodes available to schedule pods", candidates };
-  return { nodes: cache.size, plugins, message: fitErrorMessage(cache.size, counts), candidates };
+  if (cache.size === 0) return { nodeCount: 0, unschedulablePlugins, message: "no nodes available to schedule pods", preemptionCandidates };
+  return { nodeCount: cache.size, unschedulablePlugins, message: fitErrorMessage(cache.size, counts), preemptionCandidates };
 }

@@ -1,15 +1,15 @@
 // Assigns a numeric ID to each topology domain, such as a zone, and maps each node's row in the node table to its domain ID.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Cache } from "./cache.ts";
-import type { Scope } from "./pod-counts.ts";
+import type { TopologyScope } from "./pod-counts.ts";
 
 const MAX_CACHED_SCOPES = 256;
 
 export class Domains {
   readonly #cache: Cache;
   #generation = -1;
-  readonly #all = new Map<string, Scope>();
-  readonly #filteredScopes = new Map<string, Scope>();
+  readonly #unfilteredScopes = new Map<string, TopologyScope>();
+  readonly #filteredScopes = new Map<string, TopologyScope>();
 
   constructor(cache: Cache) {
     this.#cache = cache;
@@ -17,16 +17,16 @@ export class Domains {
 
   /** Call this before evaluating a pod. It drops the cached scopes and counts if nodes have changed. */
   refresh(): void {
-    if (this.#generation === this.#cache.generation && this.#all.size + this.#filteredScopes.size <= MAX_CACHED_SCOPES) return;
+    if (this.#generation === this.#cache.generation && this.#unfilteredScopes.size + this.#filteredScopes.size <= MAX_CACHED_SCOPES) return;
     this.#generation = this.#cache.generation;
-    this.#all.clear();
+    this.#unfilteredScopes.clear();
     this.#filteredScopes.clear();
-    this.#cache.counts.forgetDomains();
+    this.#cache.counts.clearDomainCounts();
   }
 
   /** Returns the domains of all nodes that have the label `topologyKey`. */
-  all(topologyKey: string): Scope {
-    let scope = this.#all.get(topologyKey);
+  forAllNodes(topologyKey: string): TopologyScope {
+    let scope = this.#unfilteredScopes.get(topologyKey);
     if (!scope) {
       const domainOf = new Int32Array(this.#cache.columns.rows).fill(-1);
       const ids = new Map<string, number>();
@@ -37,18 +37,18 @@ export class Domains {
         ids.set(value, id);
         domainOf[row] = id;
       }
-      scope = { domainOf, size: ids.size, present: [...ids.values()] };
-      this.#all.set(topologyKey, scope);
+      scope = { domainOf, size: ids.size, nonEmptyDomains: [...ids.values()] };
+      this.#unfilteredScopes.set(topologyKey, scope);
     }
     return scope;
   }
 
-  /** Like `all`, with the same domain IDs, but only for nodes that satisfy `includes`. `key` is the predicate's cache key. */
-  filtered(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): Scope {
+  /** Like `forAllNodes`, with the same domain IDs, but only for nodes that satisfy `includes`. `key` is the predicate's cache key. */
+  forMatchingNodes(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): TopologyScope {
     const name = JSON.stringify([topologyKey, key]);
     let scope = this.#filteredScopes.get(name);
     if (!scope) {
-      const all = this.all(topologyKey);
+      const all = this.forAllNodes(topologyKey);
       const domainOf = all.domainOf.slice();
       const present = new Set<number>();
       for (const { row, node } of this.#cache.nodes()) {
@@ -56,7 +56,7 @@ export class Domains {
         if (node && includes(node)) present.add(domainOf[row]!);
         else domainOf[row] = -1;
       }
-      scope = { domainOf, size: all.size, present: [...present] };
+      scope = { domainOf, size: all.size, nonEmptyDomains: [...present] };
       this.#filteredScopes.set(name, scope);
     }
     return scope;

@@ -1,7 +1,7 @@
 // The informers' event handlers. Nodes and bound pods go to the cache, pending pods to the queue, and changes that may
 // make a pod schedulable become cluster events.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { awaitsEvaluation } from "../api/rules/deferred-resize.ts";
+import { awaitsResizeEvaluation } from "../api/rules/deferred-resize.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import type { Clock } from "../platform/time/clock.ts";
 import type { Cache } from "./cache.ts";
@@ -25,7 +25,7 @@ export interface EventHandlersOptions {
   profiles: ReadonlyMap<string, Profile>;
   devices: Devices;
   clock: Clock;
-  event(event: ClusterEvent): void;
+  emitClusterEvent(event: ClusterEvent): void;
   /** Wakes the scheduling loop. */
   wake(): void;
 }
@@ -41,14 +41,14 @@ export class EventHandlers {
 
   /** Returns functions that remove the handlers. */
   addAllEventHandlers(sources: SchedulerInformers): (() => void)[] {
-    const { event, devices } = this.#options;
+    const { emitClusterEvent, devices } = this.#options;
     const namespaceLabels = this.#options.namespaces;
-    const { nodes, pods, namespaces, claims, volumes, classes, drivers, capacities, csiNodes, attachments } = sources;
+    const { nodes, pods, namespaces, pvcs, volumes, storageClasses, drivers, capacities, csiNodes, attachments } = sources;
     const onNamespace = (namespace: coreV1.Namespace) => {
-      if (namespaceLabels.set(namespace)) event({ resource: "namespace" });
+      if (namespaceLabels.set(namespace)) emitClusterEvent({ resource: "namespace" });
     };
-    const onClaim = (claim: coreV1.PersistentVolumeClaim) => event({ resource: "claim", claim });
-    const onStorage = () => event({ resource: "volume" });
+    const onClaim = (claim: coreV1.PersistentVolumeClaim) => emitClusterEvent({ resource: "claim", claim });
+    const onStorage = () => emitClusterEvent({ resource: "volume" });
     // Re-evaluate pending pods: a pod needs the DynamicResources plugin if a DeviceClass provides one of its extended resources.
     const onDeviceClass = () => {
       for (const pod of pods.lister.list()) if (!pod.spec.nodeName && !isTerminal(pod)) this.#podUpdated(pod, pod);
@@ -69,64 +69,64 @@ export class EventHandlers {
         update: (_, namespace) => onNamespace(namespace),
         delete: (namespace) => namespaceLabels.delete(namespace),
       }),
-      claims.on({ add: onClaim, update: (_, claim) => onClaim(claim) }),
+      pvcs.on({ add: onClaim, update: (_, claim) => onClaim(claim) }),
       volumes.on({ add: onStorage, update: onStorage }),
-      classes.on({ add: onStorage, update: onStorage }),
+      storageClasses.on({ add: onStorage, update: onStorage }),
       drivers.on({ update: onStorage, delete: onStorage }),
       capacities.on({ add: onStorage, update: onStorage }),
       csiNodes.on({ add: onStorage, update: onStorage }),
       attachments.on({ delete: onStorage }),
       sources.deviceClasses.on({ add: onDeviceClass, update: onDeviceClass, delete: onDeviceClass }),
-      ...devices.addEventHandlers(sources, event),
+      ...devices.addEventHandlers(sources, emitClusterEvent),
     ];
   }
 
   #nodeAdded(node: coreV1.Node): void {
-    const { cache, event } = this.#options;
+    const { cache, emitClusterEvent } = this.#options;
     cache.setNode(node);
-    event({ resource: "node", change: "added", node });
+    emitClusterEvent({ resource: "node", change: "added", node });
   }
 
   #nodeUpdated(before: coreV1.Node, node: coreV1.Node): void {
-    const { cache, event } = this.#options;
+    const { cache, emitClusterEvent } = this.#options;
     cache.setNode(node);
-    for (const change of nodeEvents(before, node)) event(change);
+    for (const change of nodeEvents(before, node)) emitClusterEvent(change);
   }
 
   #nodeDeleted(node: coreV1.Node): void {
-    const { cache, event } = this.#options;
+    const { cache, emitClusterEvent } = this.#options;
     cache.removeNode(node.metadata.name!);
-    event({ resource: "node", change: "removed", node });
+    emitClusterEvent({ resource: "node", change: "removed", node });
   }
 
   #podUpdated(before: coreV1.Pod | undefined, pod: coreV1.Pod): void {
-    const { cache, queue, nominator, profiles, devices, clock, event, wake } = this.#options;
+    const { cache, queue, nominator, profiles, devices, clock, emitClusterEvent, wake } = this.#options;
     const key = podKey(pod);
     if (pod.spec.nodeName || isTerminal(pod)) {
       if (!this.#evaluatesResizes || !this.#queueResize(pod)) queue.remove(key);
-      if (nominator.remove(key, pod.spec.nodeName)) event({ resource: "pod", change: "removed", pod });
+      if (nominator.remove(key, pod.spec.nodeName)) emitClusterEvent({ resource: "pod", change: "removed", pod });
       cache.setPod(pod);
-      for (const change of podEvents(before, pod)) event(change);
+      for (const change of podEvents(before, pod)) emitClusterEvent(change);
       return;
     }
     const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
     if (!profile || pod.metadata.deletionTimestamp) {
       queue.remove(key);
-      if (nominator.remove(key)) event({ resource: "pod", change: "removed", pod });
+      if (nominator.remove(key)) emitClusterEvent({ resource: "pod", change: "removed", pod });
       return;
     }
     // The pod is being bound.
     if (cache.isAssumed(key)) return;
     const info = podInfo(pod, cache.columns, devices.profileFor(pod, profile));
-    const freed = nominator.observe(before?.status?.nominatedNodeName, info);
+    const freed = nominator.syncFromPodStatus(before?.status?.nominatedNodeName, info);
     queue.update(info, clock.elapsed());
-    if (freed) event({ resource: "pod", change: "removed", pod });
+    if (freed) emitClusterEvent({ resource: "pod", change: "removed", pod });
     wake();
   }
 
   /** Returns whether the pod is in the queue for a deferred resize. */
   #queueResize(pod: coreV1.Pod): boolean {
-    if (!awaitsEvaluation(pod) || isTerminal(pod) || pod.metadata.deletionTimestamp) return false;
+    if (!awaitsResizeEvaluation(pod) || isTerminal(pod) || pod.metadata.deletionTimestamp) return false;
     const { cache, queue, profiles, clock, wake } = this.#options;
     const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
     if (!profile || !evaluatesResizes(profile)) return false;
@@ -139,12 +139,12 @@ export class EventHandlers {
   }
 
   #podDeleted(pod: coreV1.Pod): void {
-    const { cache, queue, nominator, preemptions, event } = this.#options;
+    const { cache, queue, nominator, preemptions, emitClusterEvent } = this.#options;
     const key = podKey(pod);
     queue.remove(key);
     const nominated = nominator.remove(key);
     preemptions.end(key);
     cache.removePod(key);
-    if ((pod.spec.nodeName && !isTerminal(pod)) || nominated) event({ resource: "pod", change: "removed", pod });
+    if ((pod.spec.nodeName && !isTerminal(pod)) || nominated) emitClusterEvent({ resource: "pod", change: "removed", pod });
   }
 }

@@ -11,7 +11,7 @@ import { type Explanation, explain } from "./explain.ts";
 import { profilesOf } from "./framework/profile.ts";
 import { SchedulerInformers } from "./informers.ts";
 import { Namespaces } from "./namespaces.ts";
-import { stateOf } from "./plugin-runner.ts";
+import { toNodeState } from "./plugin-runner.ts";
 import type { SchedulerOptions } from "./scheduler.ts";
 import { Topology } from "./topology.ts";
 import { Volumes } from "./volumes.ts";
@@ -32,7 +32,7 @@ export async function explainPod(
   const schedulerName = pod.spec.schedulerName || "default-scheduler";
   const gates = gatesOf(features);
   const cache = new Cache();
-  const nodes = () => Array.from(cache.nodes()).flatMap((at) => (at.node ? [stateOf(at)] : []));
+  const nodes = () => Array.from(cache.nodes()).flatMap((at) => (at.node ? [toNodeState(at)] : []));
   const profiles = profilesOf(configuration, { plugins, handle: { transport, nodes }, gates });
   const profile = profiles.get(schedulerName);
   if (!profile)
@@ -51,11 +51,11 @@ export async function explainPod(
   const simulated = await withGeneratedClaims(pod, sources.devices.claims, transport);
   const devices = new Devices(
     { ...sources.devices, claims: simulated.claims },
-    { transport, gates, clock: realClock, explains: true, warn() {} },
+    { transport, gates, clock: realClock, explainMode: true, warn() {} },
   );
   return explain(simulated.pod, devices.profileFor(pod, profile), {
     cache,
-    topology: new Topology(cache, { groups: sources.groups, namespaces, claims: sources.claims.lister }),
+    topology: new Topology(cache, { defaultSelectorListers: sources.defaultSelectorListers, namespaces, claims: sources.pvcs.lister }),
     volumes: new Volumes(sources.storage),
   });
 }

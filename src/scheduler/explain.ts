@@ -9,17 +9,17 @@ import type { Attempt } from "./framework/plugin.ts";
 import { defaultFit, type Profile } from "./framework/profile.ts";
 import { imageScores } from "./image-locality.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { newAttempt, prepareAndFilter, runScorePlugin, stateOf } from "./plugin-runner.ts";
+import { newAttempt, prepareAndFilter, runScorePlugin, toNodeState } from "./plugin-runner.ts";
 import { type PodInfo, podInfo, podKey } from "./pod-info.ts";
 import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
-import type { VolumeNeeds, Volumes } from "./volumes.ts";
+import type { PodVolumes, Volumes } from "./volumes.ts";
 
 export interface ExplainedNode {
   name: string;
   /** Whether the pod is bound to this node. */
   current: boolean;
-  /** Empty if the node is feasible. */
+  /** The filter plugins that rejected the node, with their reasons. Empty if the node is feasible. */
   refused: { plugin: string; reason: string }[];
   /** Each plugin's score from 0 to 100, if the node is feasible. */
   scores: Record<string, number>;
@@ -30,7 +30,7 @@ export interface ExplainedNode {
 export interface Explanation {
   pod: string;
   schedulerName: string;
-  /** The reason, if PreFilter rejected the pod. */
+  /** The PreFilter rejection message, if the pod was rejected for all nodes at once. */
   nowhere: string | undefined;
   /** The filter plugins, in execution order. */
   filters: string[];
@@ -66,8 +66,8 @@ function scoreByPlugin(
     cache,
     topology,
     attempt,
-    needs,
-  }: { cache: Cache; needs: VolumeNeeds | undefined; topology: TopologyRules | undefined; attempt: Attempt | undefined },
+    podVolumes,
+  }: { cache: Cache; podVolumes: PodVolumes | undefined; topology: TopologyRules | undefined; attempt: Attempt | undefined },
 ): PluginScores[] {
   const { profile, pod } = info;
   const { storageShape } = profile;
@@ -76,19 +76,20 @@ function scoreByPlugin(
   const images = imageScores(info, cache);
   const preferred = ({ node }: NodeInfo) =>
     preferredTermsScore(pod.spec.affinity?.nodeAffinity, node!) + preferredTermsScore(profile.addedAffinity, node!);
-  const balance = info.bestEffort && !profile.balanced ? () => 0 : balanceScore(profile.balanced ?? ["cpu", "memory"], info, columns);
+  const balance =
+    info.bestEffort && !profile.balancedResources ? () => 0 : balanceScore(profile.balancedResources ?? ["cpu", "memory"], info, columns);
   const taints = normalized(
     nodes.map(({ node }) => countIntolerablePreferNoSchedule(node!.spec?.taints ?? [], pod.spec.tolerations ?? [])),
   );
-  if (attempt && nodes.length > 0) for (const { plugin } of profile.plugins.preScore) plugin.preScore!(attempt, nodes.map(stateOf));
+  if (attempt && nodes.length > 0) for (const { plugin } of profile.plugins.preScore) plugin.preScore!(attempt, nodes.map(toNodeState));
   return [
     { plugin: "TaintToleration", scores: taints.map((part) => 100 - part) },
     { plugin: "NodeAffinity", scores: normalized(nodes.map(preferred)) },
-    { plugin: "NodeResourcesFit", scores: scoreNodes(fitScore(profile.fit ?? defaultFit, info, columns)) },
-    ...(needs && storageShape
-      ? [{ plugin: "VolumeBinding", scores: nodes.map(({ node }) => capacityScore(needs.utilization(node!), storageShape)) }]
+    { plugin: "NodeResourcesFit", scores: scoreNodes(fitScore(profile.fitScoring ?? defaultFit, info, columns)) },
+    ...(podVolumes && storageShape
+      ? [{ plugin: "VolumeBinding", scores: nodes.map(({ node }) => capacityScore(podVolumes.utilization(node!), storageShape)) }]
       : []),
-    ...(topology?.scoresOf(Int32Array.from(nodes, ({ row }) => row)) ?? []),
+    ...(topology?.scoresByPlugin(Int32Array.from(nodes, ({ row }) => row)) ?? []),
     { plugin: "NodeResourcesBalancedAllocation", scores: scoreNodes(balance) },
     { plugin: "ImageLocality", scores: scoreNodes((row) => images?.[row] ?? 0) },
     ...(attempt ? profile.plugins.score.map((custom) => ({ plugin: custom.name, scores: runScorePlugin(custom, attempt, nodes) })) : []),
@@ -103,21 +104,24 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
   const info = podInfo({ ...pod, spec }, cache.columns, profile);
   new Cycle(cache, () => 0, volumes, topology).run([info], false);
   const rules = topology.rules(info);
-  const needs = info.hasClaims ? volumes.needs(info.pod, profile.on.filter) : undefined;
-  const limits = info.hasClaims ? volumes.limits(info.pod, profile) : undefined;
+  const podVolumes = info.hasPvcs ? volumes.podVolumes(info.pod, profile.enabledPlugins.filter) : undefined;
+  const limits = info.hasPvcs ? volumes.volumeLimitFilter(info.pod, profile) : undefined;
   const nodes = [...cache.nodes()].filter((nodeInfo) => nodeInfo.node);
   const attempt = newAttempt(info);
   let preFilterReason: string | undefined;
   for (const { plugin } of profile.plugins.preFilter) preFilterReason ??= await plugin.preFilter!(attempt);
-  const refused = new Map<NodeInfo, Rejection[]>();
+  const rejectionsByNode = new Map<NodeInfo, Rejection[]>();
   for (const nodeInfo of nodes) {
     const custom = preFilterReason === undefined ? await prepareAndFilter(info, attempt, nodeInfo) : undefined;
-    refused.set(nodeInfo, [...rejections(info, nodeInfo, cache, { volumes: needs, limits, topology: rules }), ...(custom ? [custom] : [])]);
+    rejectionsByNode.set(nodeInfo, [
+      ...rejections(info, nodeInfo, cache, { volumes: podVolumes, limits, topology: rules }),
+      ...(custom ? [custom] : []),
+    ]);
   }
-  const feasible = nodes.filter((nodeInfo) => refused.get(nodeInfo)!.length === 0).sort((a, b) => a.row - b.row);
+  const feasible = nodes.filter((nodeInfo) => rejectionsByNode.get(nodeInfo)!.length === 0).sort((a, b) => a.row - b.row);
   const pluginScores = scoreByPlugin(info, feasible, {
     cache,
-    needs,
+    podVolumes,
     topology: rules,
     attempt: preFilterReason === undefined ? attempt : undefined,
   });
@@ -128,7 +132,7 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
     return {
       name: nodeInfo.name,
       current: nodeInfo.name === currentNode,
-      refused: refused.get(nodeInfo)!.flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
+      refused: rejectionsByNode.get(nodeInfo)!.flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
       scores: Object.fromEntries(scores),
       total: index < 0 ? undefined : scores.reduce((sum, [plugin, score]) => sum + score * profile.weight(plugin), 0),
     };
@@ -136,8 +140,8 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
   return {
     pod: podKey(pod),
     schedulerName: profile.schedulerName,
-    nowhere: needs?.preFilterReason ?? preFilterReason,
-    filters: [...profile.on.filter],
+    nowhere: podVolumes?.preFilterReason ?? preFilterReason,
+    filters: [...profile.enabledPlugins.filter],
     weights: Object.fromEntries(pluginScores.map(({ plugin }) => [plugin, profile.weight(plugin)])),
     nodes: explained.sort((a, b) => (b.total ?? -1) - (a.total ?? -1) || a.name.localeCompare(b.name)),
   };

@@ -1,15 +1,15 @@
 // Queueing hints (KEP-4247): which cluster events may make a rejected pod schedulable.
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
+import { featuresRequiredByPod, missingFeatures } from "../api/rules/declared-features.ts";
 import { disablesResizePreemption } from "../api/rules/deferred-resize.ts";
 import { hostPorts } from "../api/rules/host-ports.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
-import { matchesRequired } from "../api/rules/node-affinity.ts";
-import { claimsOf } from "../api/rules/pod-references.ts";
+import { matchesNodeSelectorAndAffinity } from "../api/rules/node-affinity.ts";
+import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { isTerminal } from "../api/rules/pods.ts";
-import { amount, effectiveRequests, podRequests } from "../api/rules/resources.ts";
-import { toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
+import { effectiveRequests, podRequests, resourceAmount } from "../api/rules/resources.ts";
+import { findUntoleratedTaint, toleratesUnschedulable } from "../api/rules/taints.ts";
 import { affinityTerms, termMayMatch } from "./affinity-terms.ts";
 import type { DeviceEvent } from "./devices/model.ts";
 import { type PodInfo, podKey } from "./pod-info.ts";
@@ -56,14 +56,14 @@ const onNode =
 /** Whether the pod would fit on this node if it were empty. */
 function couldFit(pod: coreV1.Pod, node: coreV1.Node): boolean {
   for (const [name, wanted] of podRequests(pod.spec))
-    if (wanted > 0 && amount(name, node.status?.allocatable?.[name] ?? "0") < wanted) return false;
+    if (wanted > 0 && resourceAmount(name, node.status?.allocatable?.[name] ?? "0") < wanted) return false;
   return true;
 }
 
 const anyNode = () => true;
 
 /** Whether the event changes the pods or nodes that count for one of the pod's spread constraints. */
-function helpsSpread(pod: coreV1.Pod, event: ClusterEvent): boolean {
+function topologySpreadHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const constraints = spreadConstraints(pod, "DoNotSchedule");
   // The profile's default constraints rejected the pod.
   if (constraints.length === 0) return event.resource === "node" || event.resource === "pod";
@@ -79,9 +79,9 @@ function helpsSpread(pod: coreV1.Pod, event: ClusterEvent): boolean {
 }
 
 /** Whether the event adds an affinity match, removes an anti-affinity match, or changes a node's domains. */
-function helpsAffinity(pod: coreV1.Pod, event: ClusterEvent): boolean {
+function interPodAffinityHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const { requiredAffinity = [], requiredAntiAffinity = [] } = affinityTerms(pod) ?? {};
-  if (event.resource === "namespace") return [...requiredAffinity, ...requiredAntiAffinity].some((t) => t.inNamespace);
+  if (event.resource === "namespace") return [...requiredAffinity, ...requiredAntiAffinity].some((t) => t.matchesNamespaceLabels);
   if (event.resource === "node") {
     if (event.change === "added") return true;
     // Any label may matter, because the terms of existing pods apply too.
@@ -107,11 +107,11 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     (pod, node) => !node.spec?.unschedulable || toleratesUnschedulable(pod.spec.tolerations ?? []),
   ),
   NodeName: onNode(["added"], (pod, node) => pod.spec.nodeName === node.metadata.name),
-  TaintToleration: onNode(["added", "taints"], (pod, node) => !untolerated(node.spec?.taints ?? [], pod.spec.tolerations ?? [])),
-  NodeAffinity: onNode(["added", "labels"], (pod, node) => matchesRequired(pod.spec, node)),
+  TaintToleration: onNode(["added", "taints"], (pod, node) => !findUntoleratedTaint(node.spec?.taints ?? [], pod.spec.tolerations ?? [])),
+  NodeAffinity: onNode(["added", "labels"], (pod, node) => matchesNodeSelectorAndAffinity(pod.spec, node)),
   NodeDeclaredFeatures: onNode(
     ["added", "features"],
-    (pod, node) => undeclared(featuresToRun(pod.spec), node.status?.declaredFeatures).length === 0,
+    (pod, node) => missingFeatures(featuresRequiredByPod(pod.spec), node.status?.declaredFeatures).length === 0,
   ),
   NodePorts: (pod, event) =>
     onNode(["added"], anyNode)(pod, event) ||
@@ -125,7 +125,7 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     onNode(["added"], anyNode)(pod, event) ||
     event.resource === "volume" ||
     (event.resource === "claim" && usesClaim(pod, event.claim)) ||
-    (event.resource === "pod" && event.change === "removed" && claimsOf(event.pod).size > 0),
+    (event.resource === "pod" && event.change === "removed" && pvcNamesOf(event.pod).size > 0),
   NodeResourcesFit: (pod, event) =>
     onNode(["added", "allocatable"], couldFit)(pod, event) ||
     // A DeviceClass can provide an extended resource.
@@ -135,9 +135,9 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     event.resource === "pod" &&
     event.change === "removed" &&
     event.pod.metadata.namespace === pod.metadata.namespace &&
-    !claimsOf(pod).isDisjointFrom(claimsOf(event.pod)),
-  PodTopologySpread: helpsSpread,
-  InterPodAffinity: helpsAffinity,
+    !pvcNamesOf(pod).isDisjointFrom(pvcNamesOf(event.pod)),
+  PodTopologySpread: topologySpreadHint,
+  InterPodAffinity: interPodAffinityHint,
 };
 
 function isOnOtherNode(event: ClusterEvent, node: string): boolean {

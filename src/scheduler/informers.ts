@@ -25,17 +25,17 @@ import {
   volumeAttachments,
 } from "../client/resources.ts";
 import type { DeviceListers } from "./devices/inventory.ts";
-import type { GroupListers } from "./spread-constraints.ts";
+import type { DefaultSelectorListers } from "./spread-constraints.ts";
 import type { StorageListers } from "./volumes.ts";
 
 export class SchedulerInformers {
   readonly nodes;
   readonly pods;
-  readonly budgets;
+  readonly podDisruptionBudgets;
   readonly namespaces;
-  readonly claims;
+  readonly pvcs;
   readonly volumes;
-  readonly classes;
+  readonly storageClasses;
   readonly drivers;
   readonly capacities;
   readonly csiNodes;
@@ -45,17 +45,17 @@ export class SchedulerInformers {
   readonly resourceSlices;
   readonly taintRules;
   /** Informers for Services and workload controllers. Default topology spread constraints use the selectors of these objects. */
-  readonly #groups;
+  readonly #defaultSelectorInformers;
 
   constructor(informers: InformerFactory, gates: FeatureGates) {
     this.nodes = informers.for(nodes);
     this.pods = informers.for(pods);
-    this.budgets = informers.for(podDisruptionBudgets);
+    this.podDisruptionBudgets = informers.for(podDisruptionBudgets);
     this.namespaces = informers.for(namespaces);
-    this.claims = informers.for(persistentVolumeClaims);
+    this.pvcs = informers.for(persistentVolumeClaims);
     this.volumes = informers.for(persistentVolumes);
     for (const [name, values] of Object.entries(volumeIndexes)) this.volumes.addIndex(name, values);
-    this.classes = informers.for(storageClasses);
+    this.storageClasses = informers.for(storageClasses);
     this.drivers = informers.for(csiDrivers);
     this.capacities = informers.for(csiStorageCapacities);
     this.csiNodes = informers.for(csiNodes);
@@ -64,7 +64,7 @@ export class SchedulerInformers {
     this.deviceClasses = informers.for(deviceClasses);
     this.resourceSlices = informers.for(resourceSlices);
     this.taintRules = hasTaintRules(gates) ? informers.for(deviceTaintRules) : undefined;
-    this.#groups = {
+    this.#defaultSelectorInformers = {
       services: informers.for(services),
       replicationControllers: informers.for(replicationControllers),
       replicaSets: informers.for(replicaSets),
@@ -73,9 +73,9 @@ export class SchedulerInformers {
   }
 
   get storage(): StorageListers {
-    const { claims, volumes, classes, drivers, capacities, csiNodes, attachments } = this;
+    const { pvcs, volumes, storageClasses: classes, drivers, capacities, csiNodes, attachments } = this;
     return {
-      claims: claims.lister,
+      claims: pvcs.lister,
       volumes: volumes.lister,
       classes: classes.lister,
       drivers: drivers.lister,
@@ -94,8 +94,8 @@ export class SchedulerInformers {
     };
   }
 
-  get groups(): GroupListers {
-    const { services, replicationControllers, replicaSets, statefulSets } = this.#groups;
+  get defaultSelectorListers(): DefaultSelectorListers {
+    const { services, replicationControllers, replicaSets, statefulSets } = this.#defaultSelectorInformers;
     return {
       services: services.lister,
       replicationControllers: replicationControllers.lister,
@@ -105,8 +105,8 @@ export class SchedulerInformers {
   }
 
   async synced(): Promise<void> {
-    const general = [this.nodes, this.pods, this.budgets, this.namespaces, ...Object.values(this.#groups)];
-    const storage = [this.claims, this.volumes, this.classes, this.drivers, this.capacities, this.csiNodes, this.attachments];
+    const general = [this.nodes, this.pods, this.podDisruptionBudgets, this.namespaces, ...Object.values(this.#defaultSelectorInformers)];
+    const storage = [this.pvcs, this.volumes, this.storageClasses, this.drivers, this.capacities, this.csiNodes, this.attachments];
     const devices = [this.resourceClaims, this.deviceClasses, this.resourceSlices, ...(this.taintRules ? [this.taintRules] : [])];
     await Promise.all([...general, ...storage, ...devices].map((informer) => informer.synced));
   }

@@ -1,7 +1,7 @@
 // A TypeScript reference implementation of wasm/scheduler, with the same memory layout, for tests.
 import * as L from "../../wasm/scheduler/layout.ts";
 import type { Kernel } from "./kernel.ts";
-import { TopologyTwin } from "./topology-twin.ts";
+import { ReferenceTopology } from "./topology-twin.ts";
 
 function leastRequestedScore(capacity: number, requested: number): number {
   return capacity !== 0 && requested <= capacity ? Math.floor(((capacity - requested) * 100) / capacity) : 0;
@@ -18,7 +18,7 @@ function balanced(cpu: number, cpuUsed: number, memory: number, memoryUsed: numb
   return Math.floor((1 - deviation) * 100);
 }
 
-export function twin(memory: WebAssembly.Memory): Kernel {
+export function referenceKernel(memory: WebAssembly.Memory): Kernel {
   return (header, pods, count, commit) => {
     const f64 = new Float64Array(memory.buffer);
     const i32 = new Int32Array(memory.buffer);
@@ -70,7 +70,7 @@ export function twin(memory: WebAssembly.Memory): Kernel {
         return score + (field(L.POD_EXTRA) === 0 ? 0 : i32[field(L.POD_EXTRA) / 4 + row]!);
       };
 
-      const topology = field(L.POD_TOPOLOGY) === 0 ? undefined : new TopologyTwin(memory, field(L.POD_TOPOLOGY));
+      const topology = field(L.POD_TOPOLOGY) === 0 ? undefined : new ReferenceTopology(memory, field(L.POD_TOPOLOGY));
       const feasible: number[] = [];
       const pinnedRow = field(L.POD_ONLY) - 1;
       // The kernel processes four rows at a time.

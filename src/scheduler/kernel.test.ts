@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import * as L from "../../wasm/scheduler/layout.ts";
-import { firstSupported } from "../platform/wasm-kernel.ts";
+import { compileFirstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 import { loadKernel } from "./kernel.ts";
-import { twin } from "./kernel-twin.ts";
+import { referenceKernel } from "./kernel-twin.ts";
 
 interface Row {
   present: boolean;
@@ -206,12 +206,12 @@ describe.each([
   ["fastest", builds],
   ["scalar", builds.slice(-1)],
 ])("the %s build of the scheduler's kernel", (_, candidates) => {
-  const module = firstSupported(candidates);
+  const module = compileFirstSupported(candidates);
 
   test("leaves the same bytes as its twin in TypeScript, for any nodes and batch of pods", () => {
     // Reuse the memories, because almost every new one triggers a garbage collection.
     const [ours, theirs] = [newMemory(), newMemory()];
-    const [kernel, reference] = [loadKernel(ours, module), twin(theirs)];
+    const [kernel, reference] = [loadKernel(ours, module), referenceKernel(theirs)];
     fc.assert(
       fc.property(fc.array(row, { minLength: 0, maxLength: 40 }), batch, fc.boolean(), (rows, pods, commit) => {
         const a = writeInputs(rows, pods, ours);

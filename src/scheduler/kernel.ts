@@ -1,5 +1,5 @@
 // Instantiates the scheduler's WebAssembly kernel with a given memory.
-import { firstSupported } from "../platform/wasm-kernel.ts";
+import { compileFirstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
 /** Schedules `count` pods. `header` and `pods` are byte offsets into the WebAssembly memory (see wasm/scheduler/layout.ts). */
@@ -7,7 +7,7 @@ export type Kernel = (header: number, pods: number, count: number, commit: boole
 
 let compiled: WebAssembly.Module | undefined;
 
-const supportedModule = (): WebAssembly.Module => (compiled ??= firstSupported(builds));
+const supportedModule = (): WebAssembly.Module => (compiled ??= compileFirstSupported(builds));
 
 export function loadKernel(memory: WebAssembly.Memory, module = supportedModule()): Kernel {
   const instance = new WebAssembly.Instance(module, { env: { memory } });

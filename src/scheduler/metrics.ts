@@ -1,27 +1,27 @@
 // The scheduler's metrics, under upstream's names.
-import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
+import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
-import { RequestMeter } from "../client/request-metrics.ts";
-import { exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
+import { RestClientMetrics } from "../client/request-metrics.ts";
+import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 
 type Result = "scheduled" | "unschedulable" | "error";
 
 const resizeMetrics = (set: MetricSet) => ({
-  algorithm: set.histogram(
+  algorithmLatency: set.histogram(
     "scheduler_resize_scheduling_algorithm_duration_seconds",
     "Seconds taken to evaluate a deferred resize",
-    exponentialBounds(0.001, 2, 15),
+    exponentialBuckets(0.001, 2, 15),
   ),
   preemptions: set.counter("scheduler_resize_preemption_attempts_total", "Number of attempts to preempt pods for a deferred resize"),
   victims: set.histogram(
     "scheduler_resize_preemption_victims",
     "Number of victims selected for a deferred resize",
-    exponentialBounds(1, 2, 7),
+    exponentialBuckets(1, 2, 7),
   ),
 });
 
 export class Metrics {
-  readonly requests = new RequestMeter();
+  readonly requests = new RestClientMetrics();
   readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
@@ -29,23 +29,23 @@ export class Metrics {
   readonly #attemptDuration = this.#set.histogram(
     "scheduler_scheduling_attempt_duration_seconds",
     "Scheduling attempt latency in seconds (scheduling algorithm + binding)",
-    exponentialBounds(0.001, 2, 15),
+    exponentialBuckets(0.001, 2, 15),
   );
   readonly #algorithm = this.#set.histogram(
     "scheduler_scheduling_algorithm_duration_seconds",
     "Scheduling algorithm latency in seconds",
-    exponentialBounds(0.001, 2, 15),
+    exponentialBuckets(0.001, 2, 15),
   );
   readonly #podDuration = this.#set.histogram(
     "scheduler_pod_scheduling_sli_duration_seconds",
     "E2e latency for a pod being scheduled, from the time the pod enters the scheduling queue.",
-    exponentialBounds(0.01, 2, 20),
+    exponentialBuckets(0.01, 2, 20),
   );
   readonly #preemptions = this.#set.counter("scheduler_preemption_attempts_total", "Total preemption attempts in the cluster till now");
   readonly #victims = this.#set.histogram(
     "scheduler_preemption_victims",
     "Number of selected preemption victims",
-    exponentialBounds(1, 2, 7),
+    exponentialBuckets(1, 2, 7),
   );
   readonly #pending = this.#set.gauge("scheduler_pending_pods", "Number of pending pods, by the queue type.");
   readonly #resizes: ReturnType<typeof resizeMetrics> | undefined;
@@ -53,36 +53,36 @@ export class Metrics {
   constructor(gates: FeatureGates) {
     this.#gates = gates;
     this.#resizes = gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? resizeMetrics(this.#set) : undefined;
-    this.native = nativeHistograms(gates, this.#set, this.requests);
+    this.native = enableNativeHistograms(gates, this.#set, this.requests);
   }
 
   /** Records a scheduling attempt. `ms` is the time from the start of the scheduling cycle to its result. */
-  attempt(profile: string, result: Result, ms: number): void {
+  observeAttempt(profile: string, result: Result, ms: number): void {
     const labels = { profile, result };
     this.#attempts.inc(1, labels);
     this.#attemptDuration.observe(ms / 1000, labels);
   }
   /** Records the algorithm latency of a batch of `pods` pods, as one observation of `ms` per pod. */
-  algorithm(ms: number, pods: number): void {
+  observeAlgorithmLatency(ms: number, pods: number): void {
     this.#algorithm.observe(ms / 1000, {}, pods);
   }
   /** Records a scheduled pod. `ms` is the time since the pod first entered the queue. */
-  scheduled(ms: number, attempts: number): void {
+  observePodScheduled(ms: number, attempts: number): void {
     this.#podDuration.observe(ms / 1000, { attempts: String(Math.min(attempts, 16)) });
   }
-  preempted(victims: number): void {
+  observePreemption(victims: number): void {
     this.#preemptions.inc();
     this.#victims.observe(victims);
   }
-  resizeAlgorithm(ms: number): void {
-    this.#resizes?.algorithm.observe(ms / 1000);
+  observeResizeAlgorithmLatency(ms: number): void {
+    this.#resizes?.algorithmLatency.observe(ms / 1000);
   }
   /** `victims` is undefined for an attempt that found none. */
-  resizePreemption(victims: number | undefined): void {
+  observeResizePreemption(victims: number | undefined): void {
     this.#resizes?.preemptions.inc();
     if (victims !== undefined) this.#resizes?.victims.observe(victims);
   }
-  pending(counts: Record<"active" | "backoff" | "unschedulable" | "gated", number>): void {
+  setPendingPods(counts: Record<"active" | "backoff" | "unschedulable" | "gated", number>): void {
     for (const [queue, n] of Object.entries(counts)) this.#pending.set(n, { queue });
   }
   text(): string {

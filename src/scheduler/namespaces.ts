@@ -7,7 +7,7 @@ export class Namespaces implements NamespaceLabels {
   readonly #labels = new Map<string, Labels>();
   generation = 0;
 
-  of(namespace: string): Labels {
+  labelsOf(namespace: string): Labels {
     return this.#labels.get(namespace);
   }
 

@@ -22,19 +22,19 @@ export class Nominator {
    * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may come from a stale pod, so it clears
    * the nomination only if the field's previous value, `before`, was set. Returns whether a nomination was removed.
    */
-  observe(before: string | undefined, info: PodInfo): boolean {
+  syncFromPodStatus(before: string | undefined, info: PodInfo): boolean {
     const node = info.pod.status?.nominatedNodeName;
     if (!node && before) return this.remove(info.key);
-    const known = node ?? this.#pods.get(info.key)?.node;
-    if (known) this.add(info, known);
+    const nomination = node ?? this.#pods.get(info.key)?.node;
+    if (nomination) this.add(info, nomination);
     return false;
   }
 
   /** Removes a pod's nomination. Returns whether capacity was freed: false if `node`, where the pod is bound, is its nominated node. */
   remove(key: string, node?: string): boolean {
-    const known = this.#pods.get(key);
+    const nomination = this.#pods.get(key);
     this.#pods.delete(key);
-    return known !== undefined && known.node !== node;
+    return nomination !== undefined && nomination.node !== node;
   }
 
   /** Pods of lower priority that are nominated to the same node, and may no longer fit. */
@@ -45,14 +45,14 @@ export class Nominator {
   /** Runs `work` with the nominated pods of equal or higher priority added to their nodes. */
   withNominatedPods<R>(info: PodInfo, cache: Cache, work: () => R): R {
     const counted = [...this.#pods.values()].flatMap((n) => {
-      const at = cache.node(n.node);
-      return at && n.info.key !== info.key && n.info.priority >= info.priority ? [{ at, info: n.info }] : [];
+      const nodeInfo = cache.node(n.node);
+      return nodeInfo && n.info.key !== info.key && n.info.priority >= info.priority ? [{ at: nodeInfo, info: n.info }] : [];
     });
-    for (const { at, info } of counted) cache.simulate(info, at, 1, true);
+    for (const { at: nodeInfo, info } of counted) cache.simulatePod(info, nodeInfo, 1, true);
     try {
       return work();
     } finally {
-      for (const { at, info } of counted) cache.simulate(info, at, -1, true);
+      for (const { at: nodeInfo, info } of counted) cache.simulatePod(info, nodeInfo, -1, true);
     }
   }
 }

@@ -24,7 +24,7 @@ export interface PluginEvaluation {
   rejected: ReadonlyMap<NodeInfo, Rejection>;
 }
 
-export function stateOf(nodeInfo: NodeInfo): NodeState {
+export function toNodeState(nodeInfo: NodeInfo): NodeState {
   return {
     node: nodeInfo.node!,
     get pods() {
@@ -51,7 +51,7 @@ export function runPlugin<T>(what: string, call: () => T): T {
 /** Returns the first filter plugin's rejection of the node. */
 export function runFilterPlugins({ profile }: PodInfo, attempt: Attempt, nodeInfo: NodeInfo): Rejection | undefined {
   if (profile.plugins.filter.length === 0) return undefined;
-  const state = stateOf(nodeInfo);
+  const state = toNodeState(nodeInfo);
   for (const { name, plugin } of profile.plugins.filter) {
     const status = runPlugin(`${JSON.stringify(name)} filter plugin`, () => plugin.filter!(attempt, state));
     if (status === undefined) continue;
@@ -68,7 +68,8 @@ export function prepareAndFilter(
   nodeInfo: NodeInfo,
 ): Rejection | undefined | Promise<Rejection | undefined> {
   const waits = info.profile.plugins.filter.flatMap(
-    ({ name, plugin }) => runPlugin(`${JSON.stringify(name)} filter plugin`, () => plugin.beforeFilter?.(attempt, stateOf(nodeInfo))) ?? [],
+    ({ name, plugin }) =>
+      runPlugin(`${JSON.stringify(name)} filter plugin`, () => plugin.beforeFilter?.(attempt, toNodeState(nodeInfo))) ?? [],
   );
   return waits.length > 0
     ? Promise.all(waits).then(() => runFilterPlugins(info, attempt, nodeInfo))
@@ -77,7 +78,7 @@ export function prepareAndFilter(
 
 /** Returns each node's normalized score, from 0 to 100. */
 export function runScorePlugin({ name, plugin }: FrameworkPlugin, attempt: Attempt, passed: readonly NodeInfo[]): number[] {
-  const raw = passed.map((nodeInfo) => plugin.score!(attempt, stateOf(nodeInfo)));
+  const raw = passed.map((nodeInfo) => plugin.score!(attempt, toNodeState(nodeInfo)));
   const scores = plugin.normalize?.(attempt, raw) ?? raw;
   return passed.map((_, i) => {
     const score = scores[i];
@@ -132,7 +133,7 @@ export class PluginRunner {
     for (const nodeInfo of passed) results.feasible[nodeInfo.row] = 1;
     if (passed.length > 0) {
       for (const { name, plugin } of profile.plugins.preScore)
-        runPlugin(`PreScore plugin ${JSON.stringify(name)}`, () => plugin.preScore!(attempt, passed.map(stateOf)));
+        runPlugin(`PreScore plugin ${JSON.stringify(name)}`, () => plugin.preScore!(attempt, passed.map(toNodeState)));
       for (const entry of profile.plugins.score)
         for (const [i, score] of runPlugin("Score plugins", () => runScorePlugin(entry, attempt, passed)).entries())
           results.scores[passed[i]!.row]! += score * entry.weight;

@@ -19,7 +19,7 @@ test("a selector is evaluated only on its own pods, however many other applicati
   let evaluations = 0;
   const counts = apps.map((app) => {
     const kind = spreadMatcher("default", { matchLabels: labelsOf(app) });
-    return cache.counts.of({ ...kind, matches: (one) => ++evaluations > 0 && kind.matches(one) });
+    return cache.counts.countMatching({ ...kind, matches: (one) => ++evaluations > 0 && kind.matches(one) });
   });
   for (const app of apps) place(cache, `second-${app}`, app);
   expect(counts.map((count) => count.total)).toEqual(apps.map(() => 2));
@@ -28,8 +28,8 @@ test("a selector is evaluated only on its own pods, however many other applicati
 
 test("counts follow relabeled, removed and re-added pods, and exclude other namespaces", () => {
   const cache = new Cache();
-  const one = cache.counts.of(spreadMatcher("default", { matchLabels: labelsOf(1) }));
-  const either = cache.counts.of(
+  const one = cache.counts.countMatching(spreadMatcher("default", { matchLabels: labelsOf(1) }));
+  const either = cache.counts.countMatching(
     spreadMatcher("default", { matchExpressions: [{ key: "app", operator: "In", values: ["app-1", "app-2"] }] }),
   );
   const totals = () => [one.total, either.total];

@@ -11,12 +11,12 @@ import type { PodInfo } from "./pod-info.ts";
 const MAX_MATCHERS = 1024;
 
 /** A set of nodes, with each node's topology domain. */
-export interface Scope {
+export interface TopologyScope {
   /** Indexed by row. -1 for a node that lacks the label or is outside the scope. */
   readonly domainOf: Int32Array;
   readonly size: number;
   /** The domains that contain a node of the scope. */
-  readonly present: readonly number[];
+  readonly nonEmptyDomains: readonly number[];
 }
 
 export class PodCount {
@@ -25,7 +25,7 @@ export class PodCount {
   total = 0;
   /** Increases whenever a count changes. */
   version = 0;
-  readonly #perDomain = new Map<Scope, Int32Array>();
+  readonly #perDomain = new Map<TopologyScope, Int32Array>();
 
   add(row: number, pods: number): void {
     if (row >= this.perNode.length) {
@@ -39,8 +39,8 @@ export class PodCount {
     for (const [{ domainOf }, counts] of this.#perDomain) if (domainOf[row]! >= 0) counts[domainOf[row]!]! += pods;
   }
 
-  /** The count per domain on the scope's nodes. The array stays up to date until `forgetDomains`. */
-  in(scope: Scope): Int32Array {
+  /** The count per domain on the scope's nodes. The array stays up to date until `clearDomainCounts`. */
+  perDomain(scope: TopologyScope): Int32Array {
     let counts = this.#perDomain.get(scope);
     if (!counts) {
       counts = new Int32Array(scope.size);
@@ -52,7 +52,7 @@ export class PodCount {
   }
 
   /** Call this when nodes or their labels change. */
-  forgetDomains(): void {
+  clearDomainCounts(): void {
     this.#perDomain.clear();
   }
 }
@@ -111,7 +111,7 @@ export class PodCounts {
     this.#byLabel.add(info, nodeInfo, sign, update);
     this.#byNamespace.get(info.pod.metadata.namespace)?.forEach(update);
     this.#byNamespace.get(undefined)?.forEach(update);
-    for (const existing of info.terms?.asExistingPod ?? []) {
+    for (const existing of info.affinityTerms?.asExistingPod ?? []) {
       const known = this.#existingTerms.get(existing.key) ?? { existing, count: new PodCount() };
       this.#existingTerms.set(existing.key, known);
       known.count.add(nodeInfo.row, sign);
@@ -120,7 +120,7 @@ export class PodCounts {
   }
 
   /** Returns the matcher's count, which is maintained from the first call on. */
-  of(matcher: PodMatcher): PodCount {
+  countMatching(matcher: PodMatcher): PodCount {
     const known = this.#matchers.get(matcher.key);
     if (known) return known.count;
     const entry = { matcher, count: new PodCount() };
@@ -155,8 +155,8 @@ export class PodCounts {
     this.#byNamespace.clear();
   }
 
-  forgetDomains(): void {
-    for (const { count } of this.#matchers.values()) count.forgetDomains();
-    for (const { count } of this.#existingTerms.values()) count.forgetDomains();
+  clearDomainCounts(): void {
+    for (const { count } of this.#matchers.values()) count.clearDomainCounts();
+    for (const { count } of this.#existingTerms.values()) count.clearDomainCounts();
   }
 }

@@ -1,7 +1,7 @@
 // The scheduling data of a pod, computed once per pod update.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type HostPort, hostPorts } from "../api/rules/host-ports.ts";
-import { claimsOf } from "../api/rules/pod-references.ts";
+import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { effectiveRequests } from "../api/rules/resources.ts";
 import { type AffinityTerms, affinityTerms } from "./affinity-terms.ts";
 import type { Columns, Usage } from "./columns.ts";
@@ -17,11 +17,11 @@ export interface PodInfo {
   /** Whether the pod requests neither CPU nor memory. */
   readonly bestEffort: boolean;
   readonly ports: readonly HostPort[];
-  readonly hasClaims: boolean;
-  readonly terms: AffinityTerms | undefined;
+  readonly hasPvcs: boolean;
+  readonly affinityTerms: AffinityTerms | undefined;
   readonly profile: Profile;
   /** The kernel's verdict bits that the profile ignores. */
-  readonly ignored: number;
+  readonly ignoredVerdictBits: number;
 }
 
 /** The requests that scoring assumes for a container that has none. */
@@ -36,11 +36,11 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProf
   const requests = effectiveRequests(pod);
   requests.set("pods", 1);
   const slots: [number, number][] = [];
-  const others: [string, number][] = [];
+  const slotlessRequests: [string, number][] = [];
   for (const [name, amount] of requests) {
     if (amount === 0) continue;
     const slot = columns.slot(name);
-    if (slot === undefined) others.push([name, amount]);
+    if (slot === undefined) slotlessRequests.push([name, amount]);
     else slots.push([slot, amount]);
   }
   const nonzero = effectiveRequests(pod, defaultRequests);
@@ -48,12 +48,12 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProf
     pod,
     key: podKey(pod),
     priority: pod.spec.priority ?? 0,
-    usage: { slots, others, nonzeroCpu: nonzero.get("cpu") ?? 0, nonzeroMemory: nonzero.get("memory") ?? 0 },
+    usage: { slots, slotlessRequests, nonzeroCpu: nonzero.get("cpu") ?? 0, nonzeroMemory: nonzero.get("memory") ?? 0 },
     bestEffort: !requests.get("cpu") && !requests.get("memory"),
     ports: hostPorts(pod.spec),
-    hasClaims: claimsOf(pod).size > 0,
-    terms: affinityTerms(pod),
+    hasPvcs: pvcNamesOf(pod).size > 0,
+    affinityTerms: affinityTerms(pod),
     profile,
-    ignored: profile === defaultProfile ? 0 : ignoredVerdicts(profile, columns.resources),
+    ignoredVerdictBits: profile === defaultProfile ? 0 : ignoredVerdicts(profile, columns.resources),
   };
 }

@@ -1,6 +1,6 @@
 // The scheduler's writes to pods, other than bindings.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluatedCondition, evaluationOf } from "../api/rules/deferred-resize.ts";
+import { resizeEvaluatedCondition, resizeEvaluationOf } from "../api/rules/deferred-resize.ts";
 import { disruptionTarget } from "../api/rules/pods.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
@@ -59,9 +59,9 @@ export class PodWrites {
   }
 
   /** Records that the pod's deferred resize fits. Returns true if that was written, or if the pod is gone. */
-  evaluated(info: PodInfo): Promise<boolean> {
-    const lastTransitionTime = evaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
-    const condition = { ...evaluatedCondition, observedGeneration: info.pod.metadata.generation, lastTransitionTime };
+  markResizeEvaluated(info: PodInfo): Promise<boolean> {
+    const lastTransitionTime = resizeEvaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
+    const condition = { ...resizeEvaluatedCondition, observedGeneration: info.pod.metadata.generation, lastTransitionTime };
     return this.#patchStatus("mark the resize of a pod as evaluated", info, { conditions: [condition] });
   }
 

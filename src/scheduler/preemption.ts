@@ -32,7 +32,7 @@ export interface Candidate {
   /** The pods to preempt, the most important first. */
   victims: PodInfo[];
   /** The number of victims whose eviction violates a PodDisruptionBudget. */
-  violations: number;
+  numPdbViolations: number;
 }
 
 /** Runs the filters other than resources and ports on the node's current pods. Returns a reason if one rejects it. */
@@ -51,9 +51,9 @@ function fits(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: Oth
   return (
     info.usage.slots.every(
       ([slot, wanted]) =>
-        info.ignored & (1 << slot) || columns.allocatable(nodeInfo.row, slot) - columns.used(nodeInfo.row, slot) >= wanted,
+        info.ignoredVerdictBits & (1 << slot) || columns.allocatable(nodeInfo.row, slot) - columns.used(nodeInfo.row, slot) >= wanted,
     ) &&
-    (conflictMask(info, nodeInfo) & ~(info.ignored >>> VERDICT_MASK_SHIFT)) === 0 &&
+    (conflictMask(info, nodeInfo) & ~(info.ignoredVerdictBits >>> VERDICT_MASK_SHIFT)) === 0 &&
     !otherFilters(nodeInfo)
   );
 }
@@ -62,8 +62,8 @@ function fits(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: Oth
 function filterReasons(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: OtherFilters): string[] {
   if (conflictMask(info, nodeInfo) & MASK_PORTS) return [REASON_NODE_PORTS];
   const insufficient = insufficientResources(info, nodeInfo, cache).map((s) => s.reason);
-  const refused = insufficient.length > 0 ? undefined : otherFilters(nodeInfo);
-  return refused ? [refused] : insufficient;
+  const rejectionReason = insufficient.length > 0 ? undefined : otherFilters(nodeInfo);
+  return rejectionReason ? [rejectionReason] : insufficient;
 }
 
 /** Returns the fewest and least important victims, or the reasons why preempting all lower-priority pods would not help. */
@@ -78,11 +78,11 @@ function selectVictimsOnNode(
   if (potentialVictims.length === 0) return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
   const removed = new Set<PodInfo>();
   const removePod = (pod: PodInfo) => {
-    cache.simulate(pod, nodeInfo, -1);
+    cache.simulatePod(pod, nodeInfo, -1);
     removed.add(pod);
   };
   const addPod = (pod: PodInfo) => {
-    cache.simulate(pod, nodeInfo, 1);
+    cache.simulatePod(pod, nodeInfo, 1);
     removed.delete(pod);
   };
   try {
@@ -95,7 +95,7 @@ function selectVictimsOnNode(
       if (!fits(info, nodeInfo, cache, otherFilters)) removePod(pod);
     }
     const victims = potentialVictims.filter((p) => removed.has(p));
-    return { nodeInfo, victims, violations: victims.filter((p) => violating.has(p)).length };
+    return { nodeInfo, victims, numPdbViolations: victims.filter((p) => violating.has(p)).length };
   } finally {
     for (const pod of [...removed]) addPod(pod);
   }
@@ -111,7 +111,7 @@ const earliestStart = (c: Candidate) =>
     .sort()[0] ?? "";
 
 function isBetterCandidate(a: Candidate, b: Candidate): boolean {
-  if (a.violations !== b.violations) return a.violations < b.violations;
+  if (a.numPdbViolations !== b.numPdbViolations) return a.numPdbViolations < b.numPdbViolations;
   if (highestPriority(a) !== highestPriority(b)) return highestPriority(a) < highestPriority(b);
   if (sumPriorities(a) !== sumPriorities(b)) return sumPriorities(a) < sumPriorities(b);
   if (a.victims.length !== b.victims.length) return a.victims.length < b.victims.length;
@@ -147,7 +147,7 @@ export function findCandidates(
 ): Candidate[] | string {
   const reasons = new Map<string, number>();
   const found: Candidate[] = [];
-  const { percentage, absolute } = info.profile.candidates;
+  const { percentage, absolute } = info.profile.minCandidateNodes;
   const numCandidates = Math.max(absolute, Math.floor((nodes.length * percentage) / 100));
   const from = nodes.length > numCandidates ? Math.floor(random() * nodes.length) : 0;
   for (let i = 0; i < nodes.length && found.length < numCandidates; i++) {
@@ -156,9 +156,9 @@ export function findCandidates(
     else found.push(candidate);
   }
   if (found.length > 0) return found;
-  const [all, purpose] = isResize(info) ? [1, "pod resize"] : [cache.size, "scheduling"];
-  if (nodes.length < all) reasons.set(`Preemption is not helpful for ${purpose}`, all - nodes.length);
-  return `preemption: ${fitErrorMessage(all, reasons)}`;
+  const [nodeCount, purpose] = isResize(info) ? [1, "pod resize"] : [cache.size, "scheduling"];
+  if (nodes.length < nodeCount) reasons.set(`Preemption is not helpful for ${purpose}`, nodeCount - nodes.length);
+  return `preemption: ${fitErrorMessage(nodeCount, reasons)}`;
 }
 
 export const pickOneNodeForPreemption = (candidates: readonly Candidate[]): Candidate =>

@@ -71,7 +71,7 @@ describe("a configuration", () => {
     const profile = profilesOf({}, parts).get("default-scheduler")!;
     const scorers = ["TaintToleration", "NodeAffinity", "NodeResourcesFit", "PodTopologySpread", "InterPodAffinity", "ImageLocality"];
     expect(scorers.map((name) => profile.weight(name))).toEqual([3, 2, 1, 2, 2, 1]);
-    expect([profile.weight("NodePorts"), profile.kernelOnly, profile.on.filter.has("NodePorts")]).toEqual([0, true, true]);
+    expect([profile.weight("NodePorts"), profile.kernelOnly, profile.enabledPlugins.filter.has("NodePorts")]).toEqual([0, true, true]);
   });
 });
 

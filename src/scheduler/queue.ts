@@ -9,15 +9,15 @@ export interface QueuedPodInfo {
   info: PodInfo;
   readonly key: string;
   /** When the pod entered its queue. */
-  since: number;
+  enqueuedAt: number;
   readonly firstSeen: number;
   attempts: number;
   /** The plugins that rejected the pod in its last attempt. */
   unschedulablePlugins: ReadonlySet<string>;
   /** Whether the last attempt ended in an error. Such a pod always waits out its backoff. */
-  failed: boolean;
+  lastAttemptErrored: boolean;
   backoffUntil: number;
-  where: "active" | "backoff" | "unschedulable" | "gated" | "in flight";
+  queueName: "active" | "backoff" | "unschedulable" | "gated" | "in flight";
   /** The index of the first cluster event that arrived after the pod was popped. */
   firstInFlightEvent: number;
 }
@@ -30,18 +30,18 @@ export interface Backoff {
 
 interface QueueOptions extends Backoff {
   /** Milliseconds after which an unschedulable pod is retried even if no cluster event has requeued it. */
-  maxUnschedulable: number;
+  maxUnschedulableDuration: number;
   /** Whether `a` is scheduled before `b`. By default, pods are sorted by priority, then by age. */
-  before?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
+  less?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
 }
 
 /** Whether a scheduling gate or a PreEnqueue plugin holds the pod back. */
 const isGated = ({ pod, profile }: PodInfo) =>
-  ((pod.spec.schedulingGates?.length ?? 0) > 0 && profile.on.preEnqueue.has("SchedulingGates")) ||
+  ((pod.spec.schedulingGates?.length ?? 0) > 0 && profile.enabledPlugins.preEnqueue.has("SchedulingGates")) ||
   profile.plugins.preEnqueue.some(({ plugin }) => plugin.preEnqueue!(pod) !== undefined);
 
 const byPriority = (a: QueuedPodInfo, b: QueuedPodInfo) =>
-  a.info.priority !== b.info.priority ? a.info.priority > b.info.priority : a.since < b.since;
+  a.info.priority !== b.info.priority ? a.info.priority > b.info.priority : a.enqueuedAt < b.enqueuedAt;
 
 export class SchedulingQueue {
   readonly #initialBackoff: number;
@@ -61,8 +61,8 @@ export class SchedulingQueue {
   constructor(options: QueueOptions) {
     this.#initialBackoff = options.initialBackoff ?? 1000;
     this.#maxBackoff = options.maxBackoff ?? 10_000;
-    this.#maxUnschedulable = options.maxUnschedulable;
-    this.#activeQ = new Heap<QueuedPodInfo>(options.before ?? byPriority);
+    this.#maxUnschedulable = options.maxUnschedulableDuration;
+    this.#activeQ = new Heap<QueuedPodInfo>(options.less ?? byPriority);
   }
 
   /** The number of pending pods in each queue. */
@@ -73,7 +73,7 @@ export class SchedulingQueue {
       unschedulable: this.#unschedulablePods.size,
       gated: this.#gated.size,
     };
-    for (const { where } of this.#resizes) if (where !== "in flight") counts[where]--;
+    for (const { queueName } of this.#resizes) if (queueName !== "in flight") counts[queueName]--;
     return counts;
   }
 
@@ -89,13 +89,13 @@ export class SchedulingQueue {
     const queued: QueuedPodInfo = {
       info,
       key: info.key,
-      since: now,
+      enqueuedAt: now,
       firstSeen: now,
       attempts: 0,
       unschedulablePlugins: new Set(),
-      failed: false,
+      lastAttemptErrored: false,
       backoffUntil: 0,
-      where: "active",
+      queueName: "active",
       firstInFlightEvent: 0,
     };
     this.#pods.set(info.key, queued);
@@ -108,13 +108,13 @@ export class SchedulingQueue {
     const queued = this.#pods.get(info.key);
     if (!queued) return this.add(info, now);
     const before = queued.info;
-    const { where } = queued;
-    if (where === "active") this.#activeQ.delete(queued);
+    const { queueName } = queued;
+    if (queueName === "active") this.#activeQ.delete(queued);
     queued.info = info;
-    if (where === "active") this.#activeQ.push(queued);
-    else if (where === "gated") {
+    if (queueName === "active") this.#activeQ.push(queued);
+    else if (queueName === "gated") {
       if (!isGated(info)) this.#move(queued, "active", now);
-    } else if (where === "unschedulable" && specOrLabelsChanged(before.pod, info.pod)) this.#retry(queued, now);
+    } else if (queueName === "unschedulable" && specOrLabelsChanged(before.pod, info.pod)) this.#retry(queued, now);
   }
 
   remove(key: string): void {
@@ -131,7 +131,7 @@ export class SchedulingQueue {
     let queued = this.#activeQ.peek();
     if (!queued) {
       const early = this.#backoffQ.peek();
-      if (early && !early.failed) queued = early;
+      if (early && !early.lastAttemptErrored) queued = early;
     }
     if (!queued) return undefined;
     this.#move(queued, "in flight", now);
@@ -146,11 +146,11 @@ export class SchedulingQueue {
   }
 
   /** Requeues a popped pod that `plugins` rejected. The pod goes to backoffQ if a relevant cluster event arrived during the attempt. */
-  reject(key: string, plugins: ReadonlySet<string>, now: number): void {
+  requeueUnschedulable(key: string, plugins: ReadonlySet<string>, now: number): void {
     const queued = this.#pods.get(key);
-    if (queued?.where !== "in flight") return;
+    if (queued?.queueName !== "in flight") return;
     queued.unschedulablePlugins = plugins;
-    queued.failed = false;
+    queued.lastAttemptErrored = false;
     queued.backoffUntil = now + this.#backoffOf(queued);
     const missed = this.#inFlightEvents.slice(queued.firstInFlightEvent - this.#firstEvent);
     if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event))) this.#move(queued, "backoff", now);
@@ -158,17 +158,17 @@ export class SchedulingQueue {
   }
 
   /** Requeues a popped pod whose scheduling attempt ended in an error. The pod is retried after its backoff. */
-  fail(key: string, now: number): void {
+  requeueAfterError(key: string, now: number): void {
     const queued = this.#pods.get(key);
-    if (queued?.where !== "in flight") return;
+    if (queued?.queueName !== "in flight") return;
     queued.unschedulablePlugins = new Set();
-    queued.failed = true;
+    queued.lastAttemptErrored = true;
     queued.backoffUntil = now + this.#backoffOf(queued);
     this.#move(queued, "backoff", now);
   }
 
   /** Requeues the pods that the event may help, and returns whether there were any. */
-  event(event: ClusterEvent, now: number): boolean {
+  onClusterEvent(event: ClusterEvent, now: number): boolean {
     if (this.#inFlight.size > 0) this.#inFlightEvents.push(event);
     let moved = false;
     for (const queued of [...this.#unschedulablePods]) {
@@ -191,19 +191,19 @@ export class SchedulingQueue {
       this.#move(first, "active", now);
     for (const queued of this.#unschedulablePods) {
       // The set is in insertion order, so the remaining pods are newer.
-      if (queued.since + this.#maxUnschedulable > now) break;
+      if (queued.enqueuedAt + this.#maxUnschedulable > now) break;
       this.#retry(queued, now);
     }
   }
 
   /** When `pop` or `flush` next has work: 0 for now, or undefined if no pod is waiting. */
-  due(): number | undefined {
+  nextDeadline(): number | undefined {
     if (this.#activeQ.size > 0) return 0;
     const backoff = this.#backoffQ.peek();
-    if (backoff && !backoff.failed) return 0;
+    if (backoff && !backoff.lastAttemptErrored) return 0;
     let due = backoff?.backoffUntil;
     for (const queued of this.#unschedulablePods) {
-      due = Math.min(due ?? Number.POSITIVE_INFINITY, queued.since + this.#maxUnschedulable);
+      due = Math.min(due ?? Number.POSITIVE_INFINITY, queued.enqueuedAt + this.#maxUnschedulable);
       break;
     }
     return due;
@@ -218,11 +218,11 @@ export class SchedulingQueue {
   }
 
   #removeFromCurrentQueue(queued: QueuedPodInfo): void {
-    const { where } = queued;
-    if (where === "active") this.#activeQ.delete(queued);
-    else if (where === "backoff") this.#backoffQ.delete(queued);
-    else if (where === "unschedulable") this.#unschedulablePods.delete(queued);
-    else if (where === "gated") this.#gated.delete(queued);
+    const { queueName } = queued;
+    if (queueName === "active") this.#activeQ.delete(queued);
+    else if (queueName === "backoff") this.#backoffQ.delete(queued);
+    else if (queueName === "unschedulable") this.#unschedulablePods.delete(queued);
+    else if (queueName === "gated") this.#gated.delete(queued);
     else {
       this.#inFlight.delete(queued);
       // The set is in pop order, so its first entry is the oldest.
@@ -234,14 +234,14 @@ export class SchedulingQueue {
     }
   }
 
-  #move(queued: QueuedPodInfo, where: QueuedPodInfo["where"], now: number): void {
+  #move(queued: QueuedPodInfo, queueName: QueuedPodInfo["queueName"], now: number): void {
     this.#removeFromCurrentQueue(queued);
-    queued.where = where;
-    if (where !== "in flight") queued.since = now;
-    if (where === "active") this.#activeQ.push(queued);
-    else if (where === "backoff") this.#backoffQ.push(queued);
-    else if (where === "in flight") this.#inFlight.add(queued);
-    else if (where === "gated") this.#gated.add(queued);
+    queued.queueName = queueName;
+    if (queueName !== "in flight") queued.enqueuedAt = now;
+    if (queueName === "active") this.#activeQ.push(queued);
+    else if (queueName === "backoff") this.#backoffQ.push(queued);
+    else if (queueName === "in flight") this.#inFlight.add(queued);
+    else if (queueName === "gated") this.#gated.add(queued);
     else this.#unschedulablePods.add(queued);
   }
 }

@@ -21,7 +21,7 @@ function amountsOf(name: string, info: PodInfo, columns: Columns, useNonzero: bo
     const capacity = columns.allocatable(row, slot);
     return capacity === 0
       ? undefined
-      : { capacity, podRequest, requested: podRequest + (isNonzero ? columns.nonzero(row, slot) : columns.used(row, slot)) };
+      : { capacity, podRequest, requested: podRequest + (isNonzero ? columns.nonzeroRequested(row, slot) : columns.used(row, slot)) };
   };
 }
 

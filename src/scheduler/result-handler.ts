@@ -3,7 +3,7 @@ import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts
 import { type EventSink, referenceTo } from "../client/events.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
-import { Binder, Rejected } from "./binder.ts";
+import { Binder, PluginRejectedError } from "./binder.ts";
 import type { Cache } from "./cache.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import type { ClusterEvent } from "./hints.ts";
@@ -31,10 +31,10 @@ export interface ResultHandlerOptions {
   /** Milliseconds for which a bound pod stays assumed in the cache if the informer does not report the binding. */
   assumedTtl: number;
   /** Aborted when the scheduler stops. Errors caused by the shutdown are not reported on pods. */
-  end: AbortSignal;
+  signal: AbortSignal;
   recorderOf(info: PodInfo): EventSink;
   /** Reports a change that may make other pods schedulable. */
-  event(event: ClusterEvent): void;
+  emitClusterEvent(event: ClusterEvent): void;
   /** Wakes the scheduling loop. */
   wake(): void;
 }
@@ -50,12 +50,12 @@ export class ResultHandler {
   }
 
   /** The number of bindings in progress. */
-  get bindings(): number {
+  get inFlightBindings(): number {
     return this.#bindings;
   }
 
   /** Waits for the API writes in progress. */
-  async settled(): Promise<void> {
+  async waitForWrites(): Promise<void> {
     await Promise.all(this.#writes);
   }
 
@@ -65,18 +65,18 @@ export class ResultHandler {
       const cause = plugin.reserve!(attempt!, nodeInfo.name);
       if (cause === undefined) continue;
       this.#unreserveAndForget(queued, nodeInfo.name, attempt);
-      return this.reject(queued, startedAt, new Rejected(name, cause));
+      return this.handleRejection(queued, startedAt, new PluginRejectedError(name, cause));
     }
-    this.spawn(this.bindingCycle(queued, nodeInfo.name, startedAt, attempt));
+    this.trackWrite(this.bindingCycle(queued, nodeInfo.name, startedAt, attempt));
   }
 
   handleSchedulingFailure(queued: QueuedPodInfo, failure: SchedulingFailure, startedAt: number): void {
     const { info } = queued;
     const { postFilterMessage: cause } = failure;
-    const candidate = failure.found?.length ? pickOneNodeForPreemption(failure.found) : undefined;
-    if (failure.inProgress) {
+    const candidate = failure.candidatesWithVictims?.length ? pickOneNodeForPreemption(failure.candidatesWithVictims) : undefined;
+    if (failure.preemptionInProgress) {
       // The deletion of its victims will requeue the pod.
-      this.#options.queue.reject(info.key, failure.plugins, this.#options.clock.elapsed());
+      this.#options.queue.requeueUnschedulable(info.key, failure.unschedulablePlugins, this.#options.clock.elapsed());
       return;
     }
     let nominated: string | null | undefined;
@@ -86,17 +86,17 @@ export class ResultHandler {
       freed = this.#options.nominator.remove(info.key);
       if (freed || info.pod.status?.nominatedNodeName) nominated = null;
     }
-    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
-    this.#options.queue.reject(info.key, failure.plugins, this.#options.clock.elapsed());
+    this.#options.metrics.observeAttempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
+    this.#options.queue.requeueUnschedulable(info.key, failure.unschedulablePlugins, this.#options.clock.elapsed());
     if (candidate) this.#preempt(info, candidate);
     // Removing the nomination frees capacity for other pods.
-    if (freed) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+    if (freed) this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     this.#report(info, "Unschedulable", cause ? `${failure.message} ${cause}` : failure.message, nominated);
   }
 
   #preempt(info: PodInfo, candidate: Candidate): void {
     this.#options.nominator.add(info, candidate.nodeInfo.name);
-    this.#options.metrics.preempted(candidate.victims.length);
+    this.#options.metrics.observePreemption(candidate.victims.length);
     this.#evict(info, candidate);
   }
 
@@ -104,16 +104,19 @@ export class ResultHandler {
    * Handles a resize that does not fit. The pod keeps its PodScheduled condition, and needs no nomination, because the cache already counts
    * its desired requests.
    */
-  handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, postFilterMessage: cause, found, inProgress }: SchedulingFailure): void {
+  handleResizeFailure(
+    { info }: QueuedPodInfo,
+    { unschedulablePlugins, message, postFilterMessage: cause, candidatesWithVictims, preemptionInProgress }: SchedulingFailure,
+  ): void {
     const { queue, clock, metrics } = this.#options;
-    queue.reject(info.key, plugins, clock.elapsed());
-    if (inProgress) return;
-    const candidate = found?.[0];
+    queue.requeueUnschedulable(info.key, unschedulablePlugins, clock.elapsed());
+    if (preemptionInProgress) return;
+    const candidate = candidatesWithVictims?.[0];
     if (candidate) {
       this.#evict(info, candidate);
       cause = `preemption: found potential victims for pod resize on node ${candidate.nodeInfo.name}, preempting ${candidate.victims.length} victims`;
     }
-    if (cause) metrics.resizePreemption(candidate?.victims.length);
+    if (cause) metrics.observeResizePreemption(candidate?.victims.length);
     this.#warn(info, cause ? `${message} ${cause}` : message);
   }
 
@@ -121,11 +124,11 @@ export class ResultHandler {
   async acceptResize(queued: QueuedPodInfo): Promise<void> {
     const { queue, podWrites, clock, wake } = this.#options;
     const { info } = queued;
-    const isWritten = await podWrites.evaluated(info);
+    const isWritten = await podWrites.markResizeEvaluated(info);
     if (this.#isReplaced(queued)) return;
     // The pod may have been resized again meanwhile.
     if (isWritten && queued.info.pod.metadata.generation === info.pod.metadata.generation) queue.done(info.key);
-    else queue.fail(info.key, clock.elapsed());
+    else queue.requeueAfterError(info.key, clock.elapsed());
     wake();
   }
 
@@ -133,7 +136,7 @@ export class ResultHandler {
     const { name } = candidate.nodeInfo;
     this.#options.preemptions.begin(info, candidate);
     for (const victim of candidate.victims)
-      this.spawn(
+      this.trackWrite(
         this.#options.podWrites.evict(victim, info, name).then((gone) => {
           if (!gone) this.#options.preemptions.end(info.key);
         }),
@@ -141,13 +144,13 @@ export class ResultHandler {
     // Nominated pods of lower priority may no longer fit.
     for (const other of this.#options.nominator.lowerPriorityNominatedPods(info, name)) {
       this.#options.nominator.remove(other.key);
-      this.spawn(this.#options.podWrites.clearNomination(other));
-      this.#options.event({ resource: "pod", change: "removed", pod: other.pod });
+      this.trackWrite(this.#options.podWrites.clearNomination(other));
+      this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: other.pod });
     }
   }
 
-  /** Tracks a background write, so that `settled` waits for it. */
-  spawn(write: Promise<void>): void {
+  /** Tracks a background write, so that `waitForWrites` waits for it. */
+  trackWrite(write: Promise<void>): void {
     this.#writes.add(write);
     void write.finally(() => this.#writes.delete(write));
   }
@@ -155,7 +158,8 @@ export class ResultHandler {
   async bindingCycle(queued: QueuedPodInfo, node: string, startedAt: number, attempt?: Attempt): Promise<void> {
     const { info } = queued;
     // The pod is assumed now, so it must not also count as nominated.
-    if (this.#options.nominator.remove(info.key, node)) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+    if (this.#options.nominator.remove(info.key, node))
+      this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     if (Binder.needsPrepare(info)) {
       // Preparation does not count toward the limit on concurrent bindings, because a provisioner may take minutes.
       const { binder, podWrites } = this.#options;
@@ -166,12 +170,12 @@ export class ResultHandler {
       try {
         await binder.prepare(info, nodeObject, node, attempt ?? newAttempt(info)).finally(() => nominating);
       } catch (error) {
-        if (nominating && !this.#options.end.aborted && !this.#isReplaced(queued)) await podWrites.clearNomination(info);
+        if (nominating && !this.#options.signal.aborted && !this.#isReplaced(queued)) await podWrites.clearNomination(info);
         this.#unreserveAndForget(queued, node, attempt);
-        if (this.#options.end.aborted || this.#isReplaced(queued)) return;
-        if (error instanceof Rejected) this.reject(queued, startedAt, error);
-        else this.failed(queued, startedAt, (error as Error).message);
-        this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+        if (this.#options.signal.aborted || this.#isReplaced(queued)) return;
+        if (error instanceof PluginRejectedError) this.handleRejection(queued, startedAt, error);
+        else this.handleError(queued, startedAt, (error as Error).message);
+        this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
         return;
       }
     }
@@ -179,33 +183,33 @@ export class ResultHandler {
     try {
       const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
       await this.#options.binder.bind(info, node, attempt, extender);
-      if (!this.#isReplaced(queued)) this.#bound(queued, node, startedAt);
+      if (!this.#isReplaced(queued)) this.#onBound(queued, node, startedAt);
       for (const { plugin } of attempt ? info.profile.plugins.postBind : []) plugin.postBind!(attempt!, node);
     } catch (error) {
       this.#unreserveAndForget(queued, node, attempt);
       if (this.#isReplaced(queued)) return;
       // The pod was deleted or is already bound. The informer will remove it from the queue.
       if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
-        this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - startedAt);
+        this.#options.metrics.observeAttempt(info.profile.schedulerName, "error", performance.now() - startedAt);
         this.#options.log.info("Did not bind pod: it was deleted or is already bound", { pod: info.key, err: (error as Error).message }, 2);
-        this.#options.queue.fail(info.key, this.#options.clock.elapsed());
+        this.#options.queue.requeueAfterError(info.key, this.#options.clock.elapsed());
       } else {
         this.#options.log.error("Failed to bind pod; will retry", error, { pod: info.key, node });
-        this.failed(queued, startedAt, `binding rejected: ${error instanceof Error ? error.message : String(error)}`);
+        this.handleError(queued, startedAt, `binding rejected: ${error instanceof Error ? error.message : String(error)}`);
       }
-      this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+      this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     } finally {
       this.#bindings--;
       this.#options.wake();
     }
   }
 
-  #bound({ info, firstSeen, attempts }: QueuedPodInfo, node: string, startedAt: number): void {
+  #onBound({ info, firstSeen, attempts }: QueuedPodInfo, node: string, startedAt: number): void {
     const { namespace, name } = info.pod.metadata;
     this.#options.cache.finishBinding(info.key, this.#options.clock.elapsed() + this.#options.assumedTtl);
     this.#options.queue.done(info.key);
-    this.#options.metrics.attempt(info.profile.schedulerName, "scheduled", performance.now() - startedAt);
-    this.#options.metrics.scheduled(this.#options.clock.elapsed() - firstSeen, attempts);
+    this.#options.metrics.observeAttempt(info.profile.schedulerName, "scheduled", performance.now() - startedAt);
+    this.#options.metrics.observePodScheduled(this.#options.clock.elapsed() - firstSeen, attempts);
     const message = `Successfully assigned ${namespace}/${name} to ${node}`;
     this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
   }
@@ -222,23 +226,23 @@ export class ResultHandler {
   }
 
   /** Handles a plugin's rejection of the pod. */
-  reject({ info }: QueuedPodInfo, startedAt: number, { plugin, message }: Rejected): void {
-    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
-    this.#options.queue.reject(info.key, new Set([plugin]), this.#options.clock.elapsed());
+  handleRejection({ info }: QueuedPodInfo, startedAt: number, { plugin, message }: PluginRejectedError): void {
+    this.#options.metrics.observeAttempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
+    this.#options.queue.requeueUnschedulable(info.key, new Set([plugin]), this.#options.clock.elapsed());
     this.#report(info, "Unschedulable", message);
   }
 
   /** Handles an error in the attempt. */
-  failed({ info }: QueuedPodInfo, startedAt: number, message: string): void {
-    this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - startedAt);
-    this.#options.queue.fail(info.key, this.#options.clock.elapsed());
+  handleError({ info }: QueuedPodInfo, startedAt: number, message: string): void {
+    this.#options.metrics.observeAttempt(info.profile.schedulerName, "error", performance.now() - startedAt);
+    this.#options.queue.requeueAfterError(info.key, this.#options.clock.elapsed());
     this.#report(info, "SchedulerError", message);
   }
 
   /** Records the failure in an event and in the PodScheduled condition. */
   #report(info: PodInfo, reason: "Unschedulable" | "SchedulerError", message: string, nominated?: string | null): void {
     this.#warn(info, message);
-    this.spawn(this.#options.podWrites.markUnscheduled(info, reason, message, nominated));
+    this.trackWrite(this.#options.podWrites.markUnscheduled(info, reason, message, nominated));
   }
 
   #warn(info: PodInfo, message: string): void {

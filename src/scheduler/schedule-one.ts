@@ -1,11 +1,11 @@
 // Finds a node for a single pod, or diagnoses the failure and finds candidates for preemption.
 import type * as policyV1 from "../api/gen/policy/v1.ts";
 import type { Lister } from "../client/store.ts";
-import { Rejected } from "./binder.ts";
+import { PluginRejectedError } from "./binder.ts";
 import type { Cache } from "./cache.ts";
 import type { Cycle } from "./cycle.ts";
-import { asKubeletSees, diagnoseResize } from "./deferred-resize.ts";
-import { NAME as DEVICES } from "./devices/profile.ts";
+import { diagnoseResize, withKubeletNodeView } from "./deferred-resize.ts";
+import { DYNAMIC_RESOURCES_PLUGIN } from "./devices/profile.ts";
 import { type Diagnosis, diagnose } from "./diagnosis.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -24,11 +24,11 @@ export interface PluginRun {
 
 /** A diagnosis, with the result of PostFilter. */
 export interface SchedulingFailure extends Diagnosis {
-  found?: Candidate[];
+  candidatesWithVictims?: Candidate[];
   postFilterMessage?: string;
   /** Whether the pod keeps its nominated node. */
   keepsNomination?: boolean;
-  inProgress?: boolean;
+  preemptionInProgress?: boolean;
 }
 
 export interface AlgorithmOptions {
@@ -50,35 +50,41 @@ export class SchedulingAlgorithm {
     this.#options = options;
   }
 
-  /** Runs the framework plugins and extenders. Throws `Rejected` if a PreFilter plugin rejects the pod. */
+  /** Runs the framework plugins and extenders. Throws `PluginRejectedError` if a PreFilter plugin rejects the pod. */
   async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
     const { cache, cycle, pluginRunner } = this.#options;
     for (const { name, plugin } of info.profile.plugins.preFilter) {
       const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
       if (reason === undefined) continue;
-      const { postFilterMessage: preemptionMessage } = this.#preempt(info, { nodes: cache.size, candidates: [] }, () => undefined);
-      throw new Rejected(
+      const { postFilterMessage: preemptionMessage } = this.#preempt(
+        info,
+        { nodeCount: cache.size, preemptionCandidates: [] },
+        () => undefined,
+      );
+      throw new PluginRejectedError(
         name,
         `0/${cache.size} nodes are available: ${reason}.${preemptionMessage ? ` ${withDraMessage(info, preemptionMessage)}` : ""}`,
       );
     }
-    this.find(info);
+    this.findNode(info);
     return pluginRunner.evaluate(info, attempt, cycle.feasible());
   }
 
   /** Finds a node for the pod. Nominated pods of equal or higher priority count as running on their nodes. */
-  find(info: PodInfo): NodeInfo | undefined {
+  findNode(info: PodInfo): NodeInfo | undefined {
     return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => this.#options.cycle.run([info], false)[0]);
   }
 
   /** Filters the preemption candidates and their victims through the extenders that support preemption. */
-  async callExtenders({ pod }: PodInfo, found: Candidate[]): Promise<Candidate[]> {
+  async callExtenders({ pod }: PodInfo, candidatesWithVictims: Candidate[]): Promise<Candidate[]> {
     for (const extender of this.#options.pluginRunner.extendersFor(pod)) {
-      if (!extender.supportsPreemption || found.length === 0) continue;
-      const victims = new Map(found.map((c) => [c.nodeInfo.name, { pods: c.victims.map((v) => v.pod), violations: c.violations }]));
+      if (!extender.supportsPreemption || candidatesWithVictims.length === 0) continue;
+      const victims = new Map(
+        candidatesWithVictims.map((c) => [c.nodeInfo.name, { pods: c.victims.map((v) => v.pod), violations: c.numPdbViolations }]),
+      );
       try {
         const victimsByNode = await extender.preempt(pod, victims);
-        found = found.flatMap((c) => {
+        candidatesWithVictims = candidatesWithVictims.flatMap((c) => {
           const uids = victimsByNode.get(c.nodeInfo.name);
           return uids ? [{ ...c, victims: c.victims.filter((v) => uids.includes(v.pod.metadata.uid!)) }] : [];
         });
@@ -86,7 +92,7 @@ export class SchedulingAlgorithm {
         if (!extender.ignorable) throw error;
       }
     }
-    return found;
+    return candidatesWithVictims;
   }
 
   /** Returns the best node, or why there is none. */
@@ -95,12 +101,12 @@ export class SchedulingAlgorithm {
       const [nodeInfo] = this.#options.cycle.run([info], false, run?.evaluation.results);
       if (nodeInfo) return nodeInfo;
       const topology = this.#options.topology.rules(info);
-      const volumes = info.hasClaims ? this.#options.volumes.needs(info.pod, info.profile.on.filter) : undefined;
+      const volumes = info.hasPvcs ? this.#options.volumes.podVolumes(info.pod, info.profile.enabledPlugins.filter) : undefined;
       const pluginRejections = run?.evaluation.rejected;
-      const limits = info.hasClaims ? this.#options.volumes.limits(info.pod, info.profile) : undefined;
+      const limits = info.hasPvcs ? this.#options.volumes.volumeLimitFilter(info.pod, info.profile) : undefined;
       const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections });
       // After a PreFilter failure, upstream's DynamicResources has no cycle state, and fails PostFilter with this error.
-      if (diagnosis.failedPreFilter && info.profile.on.postFilter.has(DEVICES))
+      if (diagnosis.failedPreFilter && info.profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN))
         return { ...diagnosis, postFilterMessage: "not found", keepsNomination: true };
       const otherFilters = (node: NodeInfo) =>
         limits?.(node) ??
@@ -109,7 +115,7 @@ export class SchedulingAlgorithm {
         (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
       // DynamicResources does not run for a pod without ResourceClaims, so add the message that upstream's plugin would return.
-      if (outcome.postFilterMessage && !info.profile.plugins.postFilter.some(({ name }) => name === DEVICES))
+      if (outcome.postFilterMessage && !info.profile.plugins.postFilter.some(({ name }) => name === DYNAMIC_RESOURCES_PLUGIN))
         outcome.postFilterMessage = withDraMessage(info, outcome.postFilterMessage);
       return outcome;
     });
@@ -120,8 +126,9 @@ export class SchedulingAlgorithm {
     const { cache, nominator } = this.#options;
     const name = info.pod.spec.nodeName!;
     const nodeInfo = cache.node(name);
-    if (!nodeInfo?.node) return { nodes: 0, plugins: new Set(["NodeName"]), message: `node "${name}" not found`, candidates: [] };
-    return asKubeletSees(info, nodeInfo, cache, () =>
+    if (!nodeInfo?.node)
+      return { nodeCount: 0, unschedulablePlugins: new Set(["NodeName"]), message: `node "${name}" not found`, preemptionCandidates: [] };
+    return withKubeletNodeView(info, nodeInfo, cache, () =>
       nominator.withNominatedPods(info, cache, () => {
         const diagnosis = diagnoseResize(info, nodeInfo, cache);
         return diagnosis && { ...diagnosis, ...this.#preempt(info, diagnosis, () => undefined) };
@@ -132,31 +139,40 @@ export class SchedulingAlgorithm {
   /** Runs the PostFilter plugins, and adds their messages to `outcome`. */
   async postFilter({ profile }: PodInfo, { attempt, evaluation }: PluginRun, outcome: SchedulingFailure): Promise<void> {
     if (outcome.failedPreFilter) return;
-    const refused = new Map([...evaluation.rejected].map(([node, r]) => [node.name, r.reasons.join(", ")]));
+    const rejectionReasons = new Map([...evaluation.rejected].map(([node, r]) => [node.name, r.reasons.join(", ")]));
     for (const { name, plugin } of profile.plugins.postFilter) {
-      const message = await plugin.postFilter!(attempt, refused);
+      const message = await plugin.postFilter!(attempt, rejectionReasons);
       if (message === undefined) continue;
       const { postFilterMessage: reason } = outcome;
       // DynamicResources comes before DefaultPreemption in upstream's order.
-      outcome.postFilterMessage = !reason ? message : name === DEVICES ? `${message}, ${reason}` : `${reason}, ${message}`;
+      outcome.postFilterMessage = !reason ? message : name === DYNAMIC_RESOURCES_PLUGIN ? `${message}, ${reason}` : `${reason}, ${message}`;
     }
   }
 
   /** Finds candidates for preemption, or the reason why there are none. */
   #preempt(
     info: PodInfo,
-    { nodes, candidates }: Pick<Diagnosis, "nodes" | "candidates">,
+    { nodeCount, preemptionCandidates }: Pick<Diagnosis, "nodeCount" | "preemptionCandidates">,
     otherFilters: (nodeInfo: NodeInfo) => string | undefined,
   ): Partial<SchedulingFailure> {
-    if (nodes === 0 || !info.profile.on.postFilter.has("DefaultPreemption")) return {};
-    if (this.#options.preemptions.isInProgress(info.key)) return { inProgress: true };
-    const reason = ineligibleToPreempt(info, candidates);
+    if (nodeCount === 0 || !info.profile.enabledPlugins.postFilter.has("DefaultPreemption")) return {};
+    if (this.#options.preemptions.isInProgress(info.key)) return { preemptionInProgress: true };
+    const reason = ineligibleToPreempt(info, preemptionCandidates);
     if (reason) return { postFilterMessage: reason, keepsNomination: true };
-    const found = findCandidates(info, candidates, this.#options.cache, this.#options.budgets.list(), otherFilters, this.#options.random);
-    return typeof found === "string" ? { postFilterMessage: found } : { found };
+    const candidatesWithVictims = findCandidates(
+      info,
+      preemptionCandidates,
+      this.#options.cache,
+      this.#options.budgets.list(),
+      otherFilters,
+      this.#options.random,
+    );
+    return typeof candidatesWithVictims === "string" ? { postFilterMessage: candidatesWithVictims } : { candidatesWithVictims };
   }
 }
 
 /** Before 1.37, upstream prefixes preemption's message with that of DynamicResources. */
 const withDraMessage = ({ profile }: PodInfo, reason: string) =>
-  profile.on.postFilter.has(DEVICES) && !profile.gates.has("NoDeallocationMessage") ? `no new claims to deallocate, ${reason}` : reason;
+  profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN) && !profile.gates.has("NoDeallocationMessage")
+    ? `no new claims to deallocate, ${reason}`
+    : reason;

@@ -156,7 +156,7 @@ describe("Scheduler", () => {
 
   test("counts extended resources, also more kinds than the kernel has columns", async () => {
     const names = Array.from({ length: 25 }, (_, i) => `example.com/r${i}`);
-    await using c = await cluster(node("a", { more: Object.fromEntries(names.map((n) => [n, "1"])) }));
+    await using c = await cluster(node("a", { extraAllocatable: Object.fromEntries(names.map((n) => [n, "1"])) }));
     const all = Object.fromEntries(names.map((n) => [n, "1"]));
     await c.create(pod("first", { requests: all }));
     await c.bound("first");

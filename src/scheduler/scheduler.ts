@@ -1,5 +1,5 @@
 // The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts their bindings.
-import { type ComponentInfo, describe } from "../api/features/z-pages.ts";
+import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
@@ -8,7 +8,7 @@ import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
-import { Binder, Rejected } from "./binder.ts";
+import { Binder, PluginRejectedError } from "./binder.ts";
 import { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
 import type { SchedulerConfiguration } from "./config/types.ts";
@@ -23,7 +23,7 @@ import { SchedulerInformers } from "./informers.ts";
 import { Metrics } from "./metrics.ts";
 import { Namespaces } from "./namespaces.ts";
 import { Nominator } from "./nominator.ts";
-import { newAttempt, PluginRunner, stateOf } from "./plugin-runner.ts";
+import { newAttempt, PluginRunner, toNodeState } from "./plugin-runner.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 import { PodWrites, podKind } from "./pod-writes.ts";
 import { Preemptions } from "./preemption.ts";
@@ -63,6 +63,7 @@ const TIME_SLICE = 5;
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
   readonly metrics: Metrics;
+  /** The component's description, including its effective feature gates. */
   readonly described: ComponentInfo;
   readonly #informers: InformerFactory;
   readonly #ownsInformers: boolean;
@@ -78,7 +79,7 @@ export class Scheduler implements Component {
   readonly #nominator = new Nominator();
   readonly #preemptions = new Preemptions();
   readonly #results: ResultHandler;
-  readonly #end = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #sources: SchedulerInformers;
   readonly #volumes: Volumes;
   readonly #namespaces = new Namespaces();
@@ -94,7 +95,7 @@ export class Scheduler implements Component {
   /** @throws {Error} if the configuration is invalid */
   constructor(options: SchedulerOptions) {
     const { configuration = {}, plugins = [] } = options;
-    this.described = describe("kube-scheduler", schedulerOptions, options, [...healthPaths, "/metrics"]);
+    this.described = componentInfo("kube-scheduler", schedulerOptions, options, [...healthPaths, "/metrics"]);
     const { gates } = this.described;
     this.metrics = new Metrics(gates);
     const transport = this.metrics.requests.wrap(options.transport);
@@ -105,7 +106,7 @@ export class Scheduler implements Component {
     const handle = {
       transport,
       *nodes() {
-        for (const nodeInfo of nodesOf()) if (nodeInfo.node) yield stateOf(nodeInfo);
+        for (const nodeInfo of nodesOf()) if (nodeInfo.node) yield toNodeState(nodeInfo);
       },
     };
     this.#profiles = profilesOf(configuration, { plugins, handle, gates });
@@ -115,29 +116,29 @@ export class Scheduler implements Component {
     this.#sources = new SchedulerInformers(this.#informers, gates);
     const { podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } = configuration;
     const sort = [...this.#profiles.values()][0]!.plugins.queueSort[0]?.plugin;
-    const toSortable = ({ info, since }: QueuedPodInfo) => ({ pod: info.pod, since });
+    const toSortable = ({ info, enqueuedAt }: QueuedPodInfo) => ({ pod: info.pod, since: enqueuedAt });
     this.#queue = new SchedulingQueue({
       initialBackoff: 1000 * initialBackoff,
       maxBackoff: 1000 * maxBackoff,
       ...options.backoff,
-      maxUnschedulable: withDefaults(schedulerOptions, options).podMaxInUnschedulablePodsDuration,
-      before: sort && ((a, b) => sort.queueSort!(toSortable(a), toSortable(b))),
+      maxUnschedulableDuration: withDefaults(schedulerOptions, options).podMaxInUnschedulablePodsDuration,
+      less: sort && ((a, b) => sort.queueSort!(toSortable(a), toSortable(b))),
     });
-    const { claims, groups, storage } = this.#sources;
+    const { pvcs, defaultSelectorListers, storage } = this.#sources;
     this.#volumes = new Volumes(storage);
-    const volumeBinding = new VolumeBinding(transport, claims, this.#clock, this.#end.signal);
+    const volumeBinding = new VolumeBinding(transport, pvcs, this.#clock, this.#stopController.signal);
     this.#devices = new Devices(this.#sources.devices, {
       transport,
       gates,
       clock: this.#clock,
-      end: this.#end.signal,
+      signal: this.#stopController.signal,
       recordEvent: (pod, reason, message) =>
         recorders
           .get(pod.spec.schedulerName || "default-scheduler")
           ?.event(referenceTo(pod, podKind), "Normal", reason, message, { action: "Scheduling" }),
       warn: (message, error) => this.#log.error(message, error),
     });
-    const topology = new Topology(this.#cache, { groups, namespaces: this.#namespaces, claims: claims.lister });
+    const topology = new Topology(this.#cache, { defaultSelectorListers, namespaces: this.#namespaces, claims: pvcs.lister });
     this.#cycle = new Cycle(this.#cache, random, this.#volumes, topology);
     this.#pluginRunner = new PluginRunner(this.#cache, extenders);
     this.#algorithm = new SchedulingAlgorithm({
@@ -148,7 +149,7 @@ export class Scheduler implements Component {
       pluginRunner: this.#pluginRunner,
       nominator: this.#nominator,
       preemptions: this.#preemptions,
-      budgets: this.#sources.budgets.lister,
+      budgets: this.#sources.podDisruptionBudgets.lister,
       random,
     });
     const { recorder } = options;
@@ -170,9 +171,9 @@ export class Scheduler implements Component {
       podWrites: new PodWrites({ transport, ...common, recorder: recorderOf }),
       metrics: this.metrics,
       assumedTtl: options.assumedTtl ?? 30_000,
-      end: this.#end.signal,
+      signal: this.#stopController.signal,
       recorderOf,
-      event: (event) => this.#event(event),
+      emitClusterEvent: (event) => this.#onClusterEvent(event),
       wake: () => this.#wake(),
     });
   }
@@ -187,7 +188,7 @@ export class Scheduler implements Component {
       profiles: this.#profiles,
       devices: this.#devices,
       clock: this.#clock,
-      event: (event) => this.#event(event),
+      emitClusterEvent: (event) => this.#onClusterEvent(event),
       wake: () => this.#wake(),
     });
     this.#removeHandlers.push(...handlers.addAllEventHandlers(this.#sources));
@@ -207,16 +208,16 @@ export class Scheduler implements Component {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
-    this.#end.abort();
+    this.#stopController.abort();
     for (const remove of this.#removeHandlers) remove();
     if (this.#ownsInformers) await this.#informers.stop();
-    await this.#results.settled();
+    await this.#results.waitForWrites();
     await Promise.all(this.#ownRecorders.map((recorder) => recorder.stop()));
   }
 
   /** Requeues the pods that the event may make schedulable. */
-  #event(event: ClusterEvent): void {
-    this.#queue.event(event, this.#clock.elapsed());
+  #onClusterEvent(event: ClusterEvent): void {
+    this.#queue.onClusterEvent(event, this.#clock.elapsed());
     this.#wake();
   }
 
@@ -234,7 +235,7 @@ export class Scheduler implements Component {
     for (const key of this.#cache.cleanupAssumedPods(now))
       this.#log.warn("Assumed pod expired before its binding was confirmed", { pod: key });
     const end = performance.now() + TIME_SLICE;
-    while (this.#results.bindings < MAX_BINDINGS && !this.#awaitingPlugins) {
+    while (this.#results.inFlightBindings < MAX_BINDINGS && !this.#awaitingPlugins) {
       const batches = this.#nextBatches(now);
       if (batches.length === 0) break;
       for (const batch of batches) this.#scheduleBatch(batch);
@@ -243,13 +244,13 @@ export class Scheduler implements Component {
       setImmediate(() => this.#run());
       return;
     }
-    this.metrics.pending(this.#queue.counts);
-    this.#sleep();
+    this.metrics.setPendingPods(this.#queue.counts);
+    this.#armWakeTimer();
   }
 
   /** Pops a batch of pods. If the last popped pod cannot be batched with the earlier pods, it is returned as a second batch. */
   #nextBatches(now: number): QueuedPodInfo[][] {
-    const limit = Math.min(MAX_BATCH, MAX_BINDINGS - this.#results.bindings);
+    const limit = Math.min(MAX_BATCH, MAX_BINDINGS - this.#results.inFlightBindings);
     const batch: QueuedPodInfo[] = [];
     let batchKey: string | undefined;
     while (batch.length < limit) {
@@ -267,35 +268,35 @@ export class Scheduler implements Component {
   }
 
   /** Sets the timer for the next deadline of the queue or the cache. */
-  #sleep(): void {
+  #armWakeTimer(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     // No timer is needed: the loop is woken when a binding completes or the plugins return.
-    if (this.#results.bindings >= MAX_BINDINGS || this.#awaitingPlugins) return;
-    const due = [this.#queue.due(), this.#cache.nextExpiry].filter((t) => t !== undefined);
+    if (this.#results.inFlightBindings >= MAX_BINDINGS || this.#awaitingPlugins) return;
+    const due = [this.#queue.nextDeadline(), this.#cache.nextExpiry].filter((t) => t !== undefined);
     if (due.length > 0) this.#timer = this.#clock.after(Math.max(0, Math.min(...due) - this.#clock.elapsed()), () => this.#wake());
   }
 
   #scheduleBatch(batch: QueuedPodInfo[]): void {
     if (isResize(batch[0]!.info)) return this.#scheduleResize(batch[0]!);
-    if (this.#pluginRunner.appliesTo(batch[0]!.info)) return this.#results.spawn(this.#scheduleOne(batch[0]!));
+    if (this.#pluginRunner.appliesTo(batch[0]!.info)) return this.#results.trackWrite(this.#scheduleOne(batch[0]!));
     const startedAt = performance.now();
-    const found =
+    const selectedNodes =
       batch.length > 1
         ? this.#cycle.run(
             batch.map((q) => q.info),
             true,
           )
-        : [this.#algorithm.find(batch[0]!.info)];
-    this.metrics.algorithm((performance.now() - startedAt) / batch.length, batch.length);
+        : [this.#algorithm.findNode(batch[0]!.info)];
+    this.metrics.observeAlgorithmLatency((performance.now() - startedAt) / batch.length, batch.length);
     // Assume all placed pods first, because the diagnoses below must see them.
     batch.forEach((queued, i) => {
-      const nodeInfo = found[i];
+      const nodeInfo = selectedNodes[i];
       if (nodeInfo) this.#cache.assumePod(queued.info, nodeInfo.name, batch.length > 1);
     });
     batch.forEach((queued, i) => {
-      const nodeInfo = found[i];
-      if (nodeInfo) return this.#results.spawn(this.#results.bindingCycle(queued, nodeInfo.name, startedAt));
+      const nodeInfo = selectedNodes[i];
+      if (nodeInfo) return this.#results.trackWrite(this.#results.bindingCycle(queued, nodeInfo.name, startedAt));
       // Evaluate the pod again: the kernel keeps only the last pod's verdicts, and capacity may have been freed.
       const outcome = this.#algorithm.schedulePod(queued.info);
       if ("row" in outcome) this.#results.assumeAndBind(queued, outcome, startedAt);
@@ -306,9 +307,9 @@ export class Scheduler implements Component {
   #scheduleResize(queued: QueuedPodInfo): void {
     const startedAt = performance.now();
     const outcome = this.#algorithm.evaluateResize(queued.info);
-    this.metrics.resizeAlgorithm(performance.now() - startedAt);
+    this.metrics.observeResizeAlgorithmLatency(performance.now() - startedAt);
     if (outcome) this.#results.handleResizeFailure(queued, outcome);
-    else this.#results.spawn(this.#results.acceptResize(queued));
+    else this.#results.trackWrite(this.#results.acceptResize(queued));
   }
 
   /** The asynchronous scheduling cycle, for a pod with framework plugins or extenders. */
@@ -325,12 +326,13 @@ export class Scheduler implements Component {
       const outcome = this.#algorithm.schedulePod(info, { attempt, evaluation });
       if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, startedAt, attempt);
       await this.#algorithm.postFilter(info, { attempt, evaluation }, outcome);
-      if (outcome.found) outcome.found = await this.#algorithm.callExtenders(info, outcome.found);
+      if (outcome.candidatesWithVictims)
+        outcome.candidatesWithVictims = await this.#algorithm.callExtenders(info, outcome.candidatesWithVictims);
       if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     } catch (error) {
       if (isObsolete()) return;
-      if (error instanceof Rejected) this.#results.reject(queued, startedAt, error);
-      else this.#results.failed(queued, startedAt, error instanceof Error ? error.message : String(error));
+      if (error instanceof PluginRejectedError) this.#results.handleRejection(queued, startedAt, error);
+      else this.#results.handleError(queued, startedAt, error instanceof Error ? error.message : String(error));
     } finally {
       this.#awaitingPlugins = false;
       // Plugins that resolve immediately would otherwise starve the event loop until the queue is empty.

@@ -1,9 +1,9 @@
 // The options of kube-scheduler, with upstream's names and defaults.
-import { controlPlaneGates, kubernetesVersion } from "../api/features/option.ts";
+import { controlPlaneGatesOption, kubernetesVersion } from "../api/features/option.ts";
 import { duration } from "../api/options/option.ts";
 
 export const schedulerOptions = {
   kubernetesVersion,
-  featureGates: controlPlaneGates,
+  featureGates: controlPlaneGatesOption,
   podMaxInUnschedulablePodsDuration: duration(300_000, "maximum time before an unschedulable pod is retried"),
 };

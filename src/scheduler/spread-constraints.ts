@@ -62,7 +62,7 @@ export const spreadConstraints = (pod: coreV1.Pod, when: WhenUnsatisfiable): Spr
     .map((c) => constraint(c, withMatchLabelKeys(c.labelSelector, c.matchLabelKeys ?? [], pod)));
 
 /** The objects from which the default constraints' selector is derived. */
-export interface GroupListers {
+export interface DefaultSelectorListers {
   services: Lister<coreV1.Service>;
   replicationControllers: Lister<coreV1.ReplicationController>;
   replicaSets: Lister<appsV1.ReplicaSet>;
@@ -70,7 +70,7 @@ export interface GroupListers {
 }
 
 /** Selects the pods of the same Services and controller. Returns undefined if the pod has neither. */
-export function defaultSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.LabelSelector | undefined {
+export function defaultSelector(pod: coreV1.Pod, listers: DefaultSelectorListers): metaV1.LabelSelector | undefined {
   const { namespace, labels, ownerReferences } = pod.metadata;
   const matchLabels: Record<string, string> = {};
   for (const { spec } of listers.services.list(namespace))
@@ -94,7 +94,7 @@ export function defaultSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.
 export function defaultConstraints(
   pod: coreV1.Pod,
   when: WhenUnsatisfiable,
-  listers: GroupListers,
+  listers: DefaultSelectorListers,
   profileDefaults: readonly coreV1.TopologySpreadConstraint[] = systemDefaults,
 ): SpreadConstraint[] {
   const applicable = profileDefaults.filter((c) => c.whenUnsatisfiable === when);

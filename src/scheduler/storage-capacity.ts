@@ -23,6 +23,6 @@ export function capacityCheckFor(claim: core.PersistentVolumeClaim, listers: Cap
   const sufficient = listers.capacities
     .list()
     .filter((c) => c.storageClassName === className && compareQuantity(c.maximumVolumeSize ?? c.capacity ?? "0", size) >= 0)
-    .map((capacity) => ({ capacity, reaches: labelMatcher(capacity.nodeTopology) }));
-  return (node) => sufficient.find(({ reaches }) => reaches(node.metadata.labels))?.capacity;
+    .map((capacity) => ({ capacity, matchesNodeTopology: labelMatcher(capacity.nodeTopology) }));
+  return (node) => sufficient.find(({ matchesNodeTopology }) => matchesNodeTopology(node.metadata.labels))?.capacity;
 }

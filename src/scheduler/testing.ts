@@ -17,7 +17,7 @@ export function node(
     labels?: Record<string, string>;
     taints?: coreV1.Taint[];
     unschedulable?: boolean;
-    more?: Record<string, string>;
+    extraAllocatable?: Record<string, string>;
     images?: coreV1.ContainerImage[];
   } = {},
 ): coreV1.Node {
@@ -27,7 +27,7 @@ export function node(
     metadata: { name, labels: { "kubernetes.io/hostname": name, ...options.labels } },
     spec: { ...(options.taints ? { taints: options.taints } : {}), ...(options.unschedulable ? { unschedulable: true } : {}) },
     status: {
-      allocatable: { cpu: options.cpu ?? "4", memory: options.memory ?? "8Gi", pods: options.pods ?? "110", ...options.more },
+      allocatable: { cpu: options.cpu ?? "4", memory: options.memory ?? "8Gi", pods: options.pods ?? "110", ...options.extraAllocatable },
       ...(options.images ? { images: options.images } : {}),
     },
   } as coreV1.Node;
@@ -87,7 +87,9 @@ export async function clusterWith(options: Partial<SchedulerOptions>, ...at: cor
     create: (p: coreV1.Pod) => api.create<coreV1.Pod>({ ...pods, namespace: "default" }, p),
     remove: (name: string) => api.delete({ ...pods, namespace: "default", name }, { gracePeriodSeconds: 0 }),
     updateNode: (n: coreV1.Node) => api.update({ ...nodes, name: n.metadata.name! }, n),
+    /** Waits until the pod is bound, and returns its node name. */
     bound: (name: string) => until(`${name} to be bound`, async () => (await get(name)).spec.nodeName),
+    /** Waits until the pod is unschedulable, and returns its PodScheduled condition. */
     refused: (name: string) =>
       until(`${name} to be refused`, async () =>
         (await get(name)).status?.conditions?.find((c) => c.type === "PodScheduled" && c.status === "False"),

@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
-import { matchesRequired } from "../api/rules/node-affinity.ts";
-import { untolerated } from "../api/rules/taints.ts";
+import { matchesNodeSelectorAndAffinity } from "../api/rules/node-affinity.ts";
+import { findUntoleratedTaint } from "../api/rules/taints.ts";
 import { nodes, replicaSets, services } from "../client/resources.ts";
 import { until } from "../testing/until.ts";
 import { Cache } from "./cache.ts";
@@ -51,8 +51,8 @@ class Oracle {
   #includes(c: Constraint, all: readonly Constraint[], at: coreV1.Node): boolean {
     return (
       all.every((o) => at.metadata.labels?.[o.topologyKey] !== undefined) &&
-      (c.nodeAffinityPolicy === "Ignore" || matchesRequired(this.#pod.spec, at)) &&
-      (c.nodeTaintsPolicy !== "Honor" || !untolerated(at.spec?.taints ?? [], this.#pod.spec.tolerations ?? []))
+      (c.nodeAffinityPolicy === "Ignore" || matchesNodeSelectorAndAffinity(this.#pod.spec, at)) &&
+      (c.nodeTaintsPolicy !== "Honor" || !findUntoleratedTaint(at.spec?.taints ?? [], this.#pod.spec.tolerations ?? []))
     );
   }
   #perDomain(c: Constraint, all: readonly Constraint[]): Map<string, number> {

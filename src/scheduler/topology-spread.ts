@@ -3,11 +3,11 @@
 import { TERM_SOFT_SPREAD, TERM_SOFT_SPREAD_ROWS, TERM_SPREAD } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
-import { matchesRequired, requiredKey } from "../api/rules/node-affinity.ts";
-import { untolerated } from "../api/rules/taints.ts";
-import { type BatchTerm, termOf } from "./batch-terms.ts";
+import { matchesNodeSelectorAndAffinity, requiredAffinityCacheKey } from "../api/rules/node-affinity.ts";
+import { findUntoleratedTaint } from "../api/rules/taints.ts";
+import { type BatchTerm, newBatchTerm } from "./batch-terms.ts";
 import type { Domains } from "./domains.ts";
-import type { PodCount, PodCounts, Scope } from "./pod-counts.ts";
+import type { PodCount, PodCounts, TopologyScope } from "./pod-counts.ts";
 import { type SpreadConstraint, spreadMatcher } from "./spread-constraints.ts";
 
 const HOST = "kubernetes.io/hostname";
@@ -16,32 +16,32 @@ export const REASON_CONSTRAINTS = "node(s) didn't match pod topology spread cons
 export const REASON_NODE_LABEL = `${REASON_CONSTRAINTS} (missing required label)`;
 
 /** Returns the nodes that are eligible for a constraint's skew calculation. A node must have every label in `keys`. */
-function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], domains: Domains): Scope {
-  const affinity = c.honorsAffinity ? requiredKey(pod.spec) : undefined;
+function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], domains: Domains): TopologyScope {
+  const affinity = c.honorsAffinity ? requiredAffinityCacheKey(pod.spec) : undefined;
   const tolerations = c.honorsTaints ? (pod.spec.tolerations ?? []) : undefined;
-  return domains.filtered(
+  return domains.forMatchingNodes(
     c.topologyKey,
     JSON.stringify([keys, affinity, tolerations]),
     (node) =>
       keys.every((key) => node.metadata.labels?.[key] !== undefined) &&
-      (affinity === undefined || matchesRequired(pod.spec, node)) &&
-      (tolerations === undefined || !untolerated(node.spec?.taints ?? [], tolerations)),
+      (affinity === undefined || matchesNodeSelectorAndAffinity(pod.spec, node)) &&
+      (tolerations === undefined || !findUntoleratedTaint(node.spec?.taints ?? [], tolerations)),
   );
 }
 
 const keysOf = (constraints: readonly SpreadConstraint[]) => constraints.map((c) => c.topologyKey);
 
 /** The minimum count over the domains, cached until the counts change. */
-function minMatchNum(count: PodCount, scope: Scope, minDomains: number): () => number {
-  const counts = count.in(scope);
-  if (scope.present.length < minDomains) return () => 0;
+function minMatchNum(count: PodCount, scope: TopologyScope, minDomains: number): () => number {
+  const counts = count.perDomain(scope);
+  if (scope.nonEmptyDomains.length < minDomains) return () => 0;
   let version = -1;
   let min = 0;
   return () => {
     if (version === count.version) return min;
     version = count.version;
     min = Number.POSITIVE_INFINITY;
-    for (const domain of scope.present) if (counts[domain]! < min) min = counts[domain]!;
+    for (const domain of scope.nonEmptyDomains) if (counts[domain]! < min) min = counts[domain]!;
     return min;
   };
 }
@@ -56,11 +56,11 @@ export function spreadFilter(
   const keys = keysOf(constraints);
   const checks = constraints.map((c) => {
     const scope = scopeOf(c, pod, keys, domains);
-    const count = pods.of(spreadMatcher(pod.metadata.namespace!, c.selector));
+    const count = pods.countMatching(spreadMatcher(pod.metadata.namespace!, c.selector));
     const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
     return {
-      domainOf: domains.all(c.topologyKey).domainOf,
-      counts: count.in(scope),
+      domainOf: domains.forAllNodes(c.topologyKey).domainOf,
+      counts: count.perDomain(scope),
       min: minMatchNum(count, scope, c.minDomains),
       allowedSkew: c.maxSkew - selfMatch,
     };
@@ -76,7 +76,7 @@ export function spreadFilter(
 }
 
 /** Counts the distinct topology domains of the nodes in `rows`. All nodes without the topology label form one additional domain. */
-function countDomains(rows: Int32Array, { domainOf, size }: Scope): number {
+function countDomains(rows: Int32Array, { domainOf, size }: TopologyScope): number {
   const seen = new Uint8Array(size + 1);
   let found = 0;
   for (let i = 0; i < rows.length; i++) {
@@ -102,16 +102,16 @@ export function spreadScores(
   rows: Int32Array,
 ): Int32Array {
   const keys = requireAllTopologies ? keysOf(constraints) : [];
-  const all = constraints.map((c) => domains.all(c.topologyKey));
+  const all = constraints.map((c) => domains.forAllNodes(c.topologyKey));
   const hasAllTopologyKeys = (row: number) => all.every(({ domainOf }) => domainOf[row]! >= 0);
   const scoredRows = requireAllTopologies ? rows.filter(hasAllTopologyKeys) : rows;
   const raw = new Float64Array(scoredRows.length);
   for (const [i, c] of constraints.entries()) {
     const scope = all[i]!;
     const { domainOf } = scope;
-    const count = pods.of(spreadMatcher(pod.metadata.namespace!, c.selector));
+    const count = pods.countMatching(spreadMatcher(pod.metadata.namespace!, c.selector));
     const perHost = c.topologyKey === HOST;
-    const counts = perHost ? count.perNode : count.in(scopeOf(c, pod, keys, domains));
+    const counts = perHost ? count.perNode : count.perDomain(scopeOf(c, pod, keys, domains));
     // A topology with many domains has few pods in each, so it gets a larger weight.
     const weight = Math.log((perHost ? scoredRows.length : countDomains(scoredRows, scope)) + 2);
     const floor = c.maxSkew - 1;
@@ -150,10 +150,10 @@ export function spreadTerms(
   const stateFor = (c: SpreadConstraint, keys: readonly string[]) => {
     const matcher = spreadMatcher(pod.metadata.namespace!, c.selector);
     return {
-      count: pods.of(matcher),
+      count: pods.countMatching(matcher),
       scope: scopeOf(c, pod, keys, domains),
       matchesSelf: matcher.matches(pod),
-      all: domains.all(c.topologyKey),
+      all: domains.forAllNodes(c.topologyKey),
     };
   };
   const hardKeys = keysOf(hard);
@@ -162,19 +162,26 @@ export function spreadTerms(
     ...hard.map((c): BatchTerm => {
       const { count, scope, matchesSelf, all } = stateFor(c, hardKeys);
       const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
-      const list = scope.present.length < c.minDomains ? [] : scope.present;
-      const term = termOf(TERM_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - selfMatch);
-      return { ...term, adds: matchesSelf ? scope.domainOf : undefined, list };
+      const eligibleDomains = scope.nonEmptyDomains.length < c.minDomains ? [] : scope.nonEmptyDomains;
+      const term = newBatchTerm(TERM_SPREAD, all, count.perDomain(scope), matchesSelf, c.maxSkew - selfMatch);
+      return { ...term, domainToIncrement: matchesSelf ? scope.domainOf : undefined, eligibleDomains };
     }),
     ...soft.map((c): BatchTerm => {
       const { count, scope, matchesSelf, all } = stateFor(c, softKeys);
-      const term = termOf(TERM_SOFT_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - 1);
-      if (c.topologyKey !== HOST) return { ...term, adds: matchesSelf ? scope.domainOf : undefined };
+      const term = newBatchTerm(TERM_SOFT_SPREAD, all, count.perDomain(scope), matchesSelf, c.maxSkew - 1);
+      if (c.topologyKey !== HOST) return { ...term, domainToIncrement: matchesSelf ? scope.domainOf : undefined };
       const rows = all.domainOf.length;
       const counts = new Int32Array(rows);
       counts.set(count.perNode.subarray(0, rows));
       const domainOf = all.domainOf.map((domain, row) => (domain < 0 ? -1 : row));
-      return { ...term, kind: TERM_SOFT_SPREAD_ROWS, domains: domainOf, counts, adds: matchesSelf ? domainOf : undefined, size: rows };
+      return {
+        ...term,
+        kind: TERM_SOFT_SPREAD_ROWS,
+        domains: domainOf,
+        counts,
+        domainToIncrement: matchesSelf ? domainOf : undefined,
+        domainCount: rows,
+      };
     }),
   ];
 }

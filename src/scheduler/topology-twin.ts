@@ -7,12 +7,12 @@ interface Term {
   domainOf(row: number): number;
   count(domain: number): number;
   /** The domains over which the minimum count is taken. */
-  list: number[];
+  eligibleDomains: number[];
   size: number;
   add(row: number): void;
 }
 
-export class TopologyTwin {
+export class ReferenceTopology {
   readonly #memory: WebAssembly.Memory;
   readonly #at: number;
   readonly #terms: Term[];
@@ -38,7 +38,7 @@ export class TopologyTwin {
       size: field(L.TERM_SIZE),
       domainOf: (row) => value(L.TERM_DOMAINS, row),
       count: (domain) => value(L.TERM_COUNTS, domain),
-      list: Array.from({ length: field(L.TERM_LIST_LENGTH) }, (_, i) => value(L.TERM_LIST, i)),
+      eligibleDomains: Array.from({ length: field(L.TERM_LIST_LENGTH) }, (_, i) => value(L.TERM_LIST, i)),
       add(row) {
         const domain = field(L.TERM_ADDS) === 0 ? -1 : value(L.TERM_ADDS, row);
         if (domain >= 0) i32[field(L.TERM_COUNTS) / 4 + domain]!++;
@@ -59,7 +59,7 @@ export class TopologyTwin {
       required.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
       this.#termsOfKind(L.TERM_ANTI_AFFINITY).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
       this.#termsOfKind(L.TERM_SPREAD).every((t) => {
-        const min = t.list.length === 0 ? 0 : Math.min(...t.list.map(t.count));
+        const min = t.eligibleDomains.length === 0 ? 0 : Math.min(...t.eligibleDomains.map(t.count));
         return t.domainOf(row) >= 0 && t.count(t.domainOf(row)) - min <= t.value;
       })
     );

@@ -15,9 +15,9 @@ import {
 } from "./inter-pod-affinity.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
-import { defaultConstraints, type GroupListers, spreadConstraints, type WhenUnsatisfiable } from "./spread-constraints.ts";
+import { type DefaultSelectorListers, defaultConstraints, spreadConstraints, type WhenUnsatisfiable } from "./spread-constraints.ts";
 import { REASON_NODE_LABEL, spreadFilter, spreadScores, spreadTerms } from "./topology-spread.ts";
-import { REASON_READ_WRITE_ONCE_POD, readWriteOncePodClaims, usersOf } from "./volume-restrictions.ts";
+import { podsUsingPvc, REASON_READ_WRITE_ONCE_POD, readWriteOncePodClaims } from "./volume-restrictions.ts";
 
 export interface TopologyRejection {
   plugin: Plugin;
@@ -30,13 +30,13 @@ export interface TopologyRejection {
 export interface TopologyRules {
   rejections(nodeInfo: NodeInfo): Generator<TopologyRejection>;
   /** Sets `bit` for each rejected row. Undefined if no filter applies. */
-  readonly mask: ((into: Uint8Array, bit: number) => void) | undefined;
+  readonly markRejectedRows: ((into: Uint8Array, bit: number) => void) | undefined;
   /** The weighted scores of the feasible rows. Undefined if no score applies. */
   readonly scores: ((rows: Int32Array) => Int32Array) | undefined;
   /** Encodes the rules for a batch of identical pods. Undefined if they cannot be batched. */
-  readonly batch: (() => BatchTopology) | undefined;
+  readonly encodeBatch: (() => BatchTopology) | undefined;
   /** Each plugin's scores, from 0 to 100. */
-  readonly scoresOf: (rows: Int32Array) => { plugin: Plugin; weight: number; scores: Int32Array }[];
+  readonly scoresByPlugin: (rows: Int32Array) => { plugin: Plugin; weight: number; scores: Int32Array }[];
 }
 
 /** Returns the first plugin's rejection. */
@@ -47,33 +47,33 @@ export function topologyRejection(rules: TopologyRules | undefined, nodeInfo: No
 
 export interface TopologySources {
   /** If omitted, default spread constraints do not apply. */
-  groups?: GroupListers;
+  defaultSelectorListers?: DefaultSelectorListers;
   namespaces?: NamespaceLabels;
   /** If omitted, ReadWriteOncePod is not checked. */
   claims?: Lister<coreV1.PersistentVolumeClaim>;
 }
 
-const unlabelled: NamespaceLabels = { of: () => undefined, generation: 0 };
+const unlabelled: NamespaceLabels = { labelsOf: () => undefined, generation: 0 };
 
 export class Topology {
   readonly #cache: Cache;
   readonly #domains: Domains;
-  readonly #groups: GroupListers | undefined;
+  readonly #defaultSelectorListers: DefaultSelectorListers | undefined;
   readonly #namespaces: NamespaceLabels;
   readonly #claims: Lister<coreV1.PersistentVolumeClaim> | undefined;
 
-  constructor(cache: Cache, { groups, namespaces = unlabelled, claims }: TopologySources = {}) {
+  constructor(cache: Cache, { defaultSelectorListers, namespaces = unlabelled, claims }: TopologySources = {}) {
     this.#claims = claims;
     this.#cache = cache;
     this.#domains = new Domains(cache);
-    this.#groups = groups;
+    this.#defaultSelectorListers = defaultSelectorListers;
     this.#namespaces = namespaces;
   }
 
   /** Returns undefined if other pods do not affect this pod. */
   rules(info: PodInfo, needsScores = true): TopologyRules | undefined {
     const { pod, profile } = info;
-    const { filter } = profile.on;
+    const { filter } = profile.enabledPlugins;
     const weight = (plugin: string) => (needsScores ? profile.weight(plugin) : 0);
     const weights = { spread: weight("PodTopologySpread"), affinity: weight("InterPodAffinity") };
     const domains = this.#domains;
@@ -82,27 +82,27 @@ export class Topology {
     domains.refresh();
     const hasConstraints = (pod.spec.topologySpreadConstraints?.length ?? 0) > 0;
     const constraintsFor = (when: WhenUnsatisfiable) =>
-      hasConstraints || !this.#groups
+      hasConstraints || !this.#defaultSelectorListers
         ? spreadConstraints(pod, when)
-        : defaultConstraints(pod, when, this.#groups, profile.defaultConstraints);
+        : defaultConstraints(pod, when, this.#defaultSelectorListers, profile.defaultConstraints);
     const hard = filter.has("PodTopologySpread") ? constraintsFor("DoNotSchedule") : [];
     const soft = weights.spread > 0 ? constraintsFor("ScheduleAnyway") : [];
     const context = { domains, pods, namespaces: this.#namespaces };
     const spread = hard.length > 0 ? spreadFilter(pod, hard, domains, pods) : undefined;
     const affinity = filter.has("InterPodAffinity") ? affinityFilter(info, context) : undefined;
     // Counts the existing pods that use each of this pod's ReadWriteOncePod PVCs.
-    const users = (this.#claims && filter.has("VolumeRestrictions") ? readWriteOncePodClaims(pod, this.#claims) : []).map((claim) =>
-      pods.of(usersOf(claim)),
+    const pvcUserCounts = (this.#claims && filter.has("VolumeRestrictions") ? readWriteOncePodClaims(pod, this.#claims) : []).map((claim) =>
+      pods.countMatching(podsUsingPvc(claim)),
     );
-    const isClaimInUse = () => users.some((count) => count.total > 0);
+    const isClaimInUse = () => pvcUserCounts.some((count) => count.total > 0);
     const hasScores = soft.length > 0 || (weights.affinity > 0 && hasPreferences(info, context));
-    if (!spread && !affinity && !hasScores && users.length === 0) return undefined;
+    if (!spread && !affinity && !hasScores && pvcUserCounts.length === 0) return undefined;
     const mask = (into: Uint8Array, bit: number) => {
       const rejectsAllNodes = isClaimInUse();
       for (let row = 0; row < into.length; row++)
         if (rejectsAllNodes || spread?.(row) !== undefined || affinity?.(row) !== undefined) into[row]! |= bit;
     };
-    const scoresOf: TopologyRules["scoresOf"] = (rows) => {
+    const scoresByPlugin: TopologyRules["scoresByPlugin"] = (rows) => {
       const spreads = soft.length > 0 && spreadScores(pod, soft, hasConstraints || !!profile.defaultConstraints, domains, pods, rows);
       const interPod = weights.affinity > 0 && affinityScores(info, context, rows);
       return [
@@ -112,7 +112,7 @@ export class Topology {
     };
     const scores = (rows: Int32Array) => {
       const sums = new Int32Array(rows.length);
-      for (const { weight, scores: part } of scoresOf(rows)) for (let i = 0; i < part.length; i++) sums[i]! += weight * part[i]!;
+      for (const { weight, scores: part } of scoresByPlugin(rows)) for (let i = 0; i < part.length; i++) sums[i]! += weight * part[i]!;
       return sums;
     };
     return {
@@ -125,9 +125,9 @@ export class Topology {
         if (affinityReason !== undefined)
           yield { plugin: "InterPodAffinity", reason: affinityReason, resolvable: affinityReason !== REASON_AFFINITY };
       },
-      scoresOf,
-      batch:
-        users.length > 0
+      scoresByPlugin,
+      encodeBatch:
+        pvcUserCounts.length > 0
           ? undefined
           : () => {
               const interPod = affinityTermsOfBatch(info, context, {
@@ -137,12 +137,12 @@ export class Topology {
               const requireAllTopologies = hasConstraints || !!profile.defaultConstraints;
               return {
                 terms: [...spreadTerms(pod, hard, soft, requireAllTopologies, domains, pods), ...interPod.terms],
-                mayBeFirst: interPod.mayBeFirst,
+                matchesOwnAffinity: interPod.matchesOwnAffinity,
                 requireAllTopologies,
                 weights,
               };
             },
-      mask: spread || affinity || users.length > 0 ? mask : undefined,
+      markRejectedRows: spread || affinity || pvcUserCounts.length > 0 ? mask : undefined,
       scores: hasScores ? scores : undefined,
     };
   }

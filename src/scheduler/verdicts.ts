@@ -28,9 +28,9 @@ const bitsByPlugin: Readonly<Record<string, number>> = {
 };
 
 /** The bits of the filters and resources that a profile disables. `resources` has the names by slot. */
-export function ignoredVerdicts({ on, ignores }: Profile, resources: readonly string[]): number {
+export function ignoredVerdicts({ enabledPlugins, ignoresResource }: Profile, resources: readonly string[]): number {
   let bits = 0;
-  for (const [plugin, verdicts] of Object.entries(bitsByPlugin)) if (!on.filter.has(plugin)) bits |= verdicts;
-  for (const [i, name] of resources.entries()) if (ignores(name)) bits |= 1 << i;
+  for (const [plugin, verdicts] of Object.entries(bitsByPlugin)) if (!enabledPlugins.filter.has(plugin)) bits |= verdicts;
+  for (const [i, name] of resources.entries()) if (ignoresResource(name)) bits |= 1 << i;
   return bits;
 }

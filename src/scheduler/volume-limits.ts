@@ -1,7 +1,7 @@
 // Checks a node's attach limit for each CSI driver (upstream's NodeVolumeLimits).
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
-import { claimOf } from "../api/rules/pod-references.ts";
+import { pvcNameOf } from "../api/rules/pod-references.ts";
 import { storageClassOf } from "../api/rules/volumes.ts";
 import type { Lister } from "../client/store.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -17,7 +17,7 @@ export interface LimitListers {
 }
 
 /** Why a node cannot attach a pod's volumes; undefined if it can. */
-export type Limits = (nodeInfo: NodeInfo) => string | undefined;
+export type VolumeLimitFilter = (nodeInfo: NodeInfo) => string | undefined;
 
 const REASON_MAX_VOLUME_COUNT = "node(s) exceed max volume count";
 
@@ -25,25 +25,25 @@ const uniqueVolumeName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSour
 
 /** Maps the unique names of the pod's CSI volumes to their drivers. An unprovisioned volume is named after its PVC. */
 function volumesOf(pod: core.Pod, { claims, volumes, classes }: LimitListers): Map<string, string> {
-  const found = new Map<string, string>();
+  const driverByVolume = new Map<string, string>();
   for (const volume of pod.spec.volumes ?? []) {
-    const name = claimOf(pod, volume);
+    const name = pvcNameOf(pod, volume);
     const claim = name === undefined ? undefined : claims.get(`${pod.metadata.namespace}/${name}`);
     if (!claim) continue;
     const bound = claim.spec.volumeName ? volumes.get(claim.spec.volumeName) : undefined;
-    if (bound?.spec.csi) found.set(uniqueVolumeName(bound.spec.csi), bound.spec.csi.driver);
+    if (bound?.spec.csi) driverByVolume.set(uniqueVolumeName(bound.spec.csi), bound.spec.csi.driver);
     if (bound) continue;
     const provisioner = classes.get(storageClassOf(claim))?.provisioner;
-    if (provisioner) found.set(`${provisioner}^claim ${pod.metadata.namespace}/${name}`, provisioner);
+    if (provisioner) driverByVolume.set(`${provisioner}^claim ${pod.metadata.namespace}/${name}`, provisioner);
   }
-  return found;
+  return driverByVolume;
 }
 
 /**
  * Returns a filter that rejects nodes on which a CSI driver of the pod is not installed. Only drivers that set
  * `preventPodSchedulingIfMissing` are checked. Returns undefined if the pod uses no such driver.
  */
-export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | undefined {
+export function missingDrivers(pod: core.Pod, listers: LimitListers): VolumeLimitFilter | undefined {
   const required = [...volumesOf(pod, listers).values()].filter((name) => listers.drivers.get(name)?.spec.preventPodSchedulingIfMissing);
   if (required.length === 0) return undefined;
   return (nodeInfo) => {
@@ -53,7 +53,7 @@ export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | u
 }
 
 /** Returns a filter for the attach limits, or undefined if no node limits the pod's drivers. */
-export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | undefined {
+export function volumeLimits(pod: core.Pod, listers: LimitListers): VolumeLimitFilter | undefined {
   if (listers.csiNodes.size === 0) return undefined;
   const podVolumes = volumesOf(pod, listers);
   if (podVolumes.size === 0) return undefined;
@@ -70,8 +70,8 @@ export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | und
     const nodeLimits = limits.get(nodeInfo.name);
     if (!nodeLimits) return undefined;
     const attached = new Map<string, string>();
-    for (const { hasClaims, pod: other } of nodeInfo.pods.values())
-      if (hasClaims) for (const [name, driver] of volumesOf(other, listers)) attached.set(name, driver);
+    for (const { hasPvcs, pod: other } of nodeInfo.pods.values())
+      if (hasPvcs) for (const [name, driver] of volumesOf(other, listers)) attached.set(name, driver);
     for (const { spec } of listers.attachments.list()) {
       const csi = spec.nodeName === nodeInfo.name ? listers.volumes.get(spec.source.persistentVolumeName ?? "")?.spec.csi : undefined;
       if (csi) attached.set(uniqueVolumeName(csi), csi.driver);

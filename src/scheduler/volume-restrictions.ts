@@ -1,6 +1,6 @@
 // The VolumeRestrictions plugin: only one pod at a time may use a ReadWriteOncePod PVC.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { claimsOf } from "../api/rules/pod-references.ts";
+import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import type { Lister } from "../client/store.ts";
 import type { PodMatcher } from "./pod-counts.ts";
 import { usesClaim } from "./volumes.ts";
@@ -11,12 +11,12 @@ export const REASON_READ_WRITE_ONCE_POD =
   "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod";
 
 export const readWriteOncePodClaims = (pod: coreV1.Pod, claims: Lister<Claim>): Claim[] =>
-  [...claimsOf(pod)].flatMap((name) => {
+  [...pvcNamesOf(pod)].flatMap((name) => {
     const claim = claims.get(`${pod.metadata.namespace}/${name}`);
     return claim?.spec.accessModes?.includes("ReadWriteOncePod") ? [claim] : [];
   });
 
-export const usersOf = (claim: Claim): PodMatcher => ({
+export const podsUsingPvc = (claim: Claim): PodMatcher => ({
   key: JSON.stringify(["claim", claim.metadata.namespace, claim.metadata.name]),
   namespace: claim.metadata.namespace,
   matches: (pod) => usesClaim(pod, claim),

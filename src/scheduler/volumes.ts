@@ -1,11 +1,18 @@
 // VolumeBinding's filter: checks the node affinity of bound PVs, and finds PVs or capacity for WaitForFirstConsumer PVCs.
 import type * as core from "../api/gen/core/v1.ts";
 import { toValue } from "../api/quantity.ts";
-import { claimOf } from "../api/rules/pod-references.ts";
-import { findVolume, isDelayBindingMode, storageClassOf, volumeAnnotations, volumeMatchesNode, volumesFor } from "../api/rules/volumes.ts";
+import { pvcNameOf } from "../api/rules/pod-references.ts";
+import {
+  candidateVolumes,
+  findVolume,
+  isDelayBindingMode,
+  storageClassOf,
+  volumeAnnotations,
+  volumeMatchesNode,
+} from "../api/rules/volumes.ts";
 import type { Profile } from "./framework/profile.ts";
 import { type CapacityCheck, type CapacityListers, capacityCheckFor } from "./storage-capacity.ts";
-import { type LimitListers, type Limits, missingDrivers, volumeLimits } from "./volume-limits.ts";
+import { type LimitListers, missingDrivers, type VolumeLimitFilter, volumeLimits } from "./volume-limits.ts";
 import { inZoneOf } from "./volume-zone.ts";
 
 type Claim = core.PersistentVolumeClaim;
@@ -29,7 +36,7 @@ export interface BindingInfo {
 }
 
 /** The requirements that a pod's PVCs place on nodes. */
-export interface VolumeNeeds {
+export interface PodVolumes {
   /** Set if the pod is unschedulable on every node. */
   readonly preFilterReason?: string;
   /** Returns the reason if the node is rejected. */
@@ -46,7 +53,7 @@ const REASON_NOT_ENOUGH_SPACE = "node(s) did not have enough free storage";
 const REASON_ZONE_CONFLICT = "node(s) had no available volume zone";
 const REASON_PV_NOT_EXIST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)";
 
-const unschedulable = (preFilterReason: string): VolumeNeeds => ({
+const unschedulable = (preFilterReason: string): PodVolumes => ({
   preFilterReason,
   rejection: () => preFilterReason,
   bindings: () => [],
@@ -63,7 +70,7 @@ export class Volumes {
   }
 
   /** Returns undefined if the pod has no PVCs, or if none of `filters` checks them. */
-  needs(pod: core.Pod, filters: ReadonlySet<string>): VolumeNeeds | undefined {
+  podVolumes(pod: core.Pod, filters: ReadonlySet<string>): PodVolumes | undefined {
     const checksZones = filters.has("VolumeZone");
     if (!checksZones && !filters.has("VolumeBinding")) return undefined;
     const checksAffinity = filters.has("VolumeBinding");
@@ -71,7 +78,7 @@ export class Volumes {
     const bound: Claim[] = [];
     const delayed: UnboundClaim[] = [];
     for (const volume of pod.spec.volumes ?? []) {
-      const name = claimOf(pod, volume);
+      const name = pvcNameOf(pod, volume);
       if (name === undefined) continue;
       const quoted = JSON.stringify(name);
       const claim = this.#listers.claims.get(`${namespace}/${name}`);
@@ -92,7 +99,7 @@ export class Volumes {
       else if (!claim.spec.volumeName && isDelayBindingMode(this.#listers.classes.get(storageClassOf(claim))))
         delayed.push({
           claim,
-          candidates: volumesFor(claim, this.#listers.volumes),
+          candidates: candidateVolumes(claim, this.#listers.volumes),
           checkCapacity: capacityCheckFor(claim, this.#listers),
         });
       else return unschedulable("pod has unbound immediate PersistentVolumeClaims");
@@ -121,14 +128,14 @@ export class Volumes {
   /** Finds a PV for each PVC, or checks that one can be provisioned. */
   #findMatchingVolumes(claims: readonly UnboundClaim[], node: core.Node): { chosen?: BindingInfo[]; rejection?: string } {
     const chosen: BindingInfo[] = [];
-    const taken = new Set(this.#reserved.keys());
+    const excludedVolumes = new Set(this.#reserved.keys());
     for (const { claim, candidates, checkCapacity } of claims) {
       const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
       // The volume is already being provisioned for another node.
       if (selected !== undefined && selected !== node.metadata.name) return { rejection: REASON_BIND_CONFLICT };
-      const volume = findVolume(claim, candidates, { node, taken });
+      const volume = findVolume(claim, candidates, { node, excludedVolumes });
       if (volume) {
-        taken.add(volume.metadata.name!);
+        excludedVolumes.add(volume.metadata.name!);
         chosen.push({ claim, volume });
         continue;
       }
@@ -154,8 +161,8 @@ export class Volumes {
   }
 
   /** Returns the NodeVolumeLimits filter, or undefined if no limit applies to the pod's volumes. */
-  limits(pod: core.Pod, { on, gates }: Profile): Limits | undefined {
-    if (!on.filter.has("NodeVolumeLimits")) return undefined;
+  volumeLimitFilter(pod: core.Pod, { enabledPlugins, gates }: Profile): VolumeLimitFilter | undefined {
+    if (!enabledPlugins.filter.has("NodeVolumeLimits")) return undefined;
     const missing = gates.enabled("VolumeLimitScaling") ? missingDrivers(pod, this.#listers) : undefined;
     const attachLimits = volumeLimits(pod, this.#listers);
     return missing || attachLimits ? (at) => missing?.(at) ?? attachLimits?.(at) : undefined;
@@ -174,7 +181,7 @@ export class Volumes {
 const sizeOf = (claim: Claim): number => toValue(claim.spec.resources?.requests?.storage ?? "0");
 
 /** Computes the utilization of the matched PVs or, if there are none, of the capacity for provisioning. */
-function utilizationOf(chosen: readonly BindingInfo[]): ReturnType<VolumeNeeds["utilization"]> {
+function utilizationOf(chosen: readonly BindingInfo[]): ReturnType<PodVolumes["utilization"]> {
   const existing = chosen.filter(({ volume }) => volume);
   const counted = existing.length > 0 ? existing : chosen.filter(({ capacity }) => capacity !== undefined);
   return [...Map.groupBy(counted, ({ claim }) => storageClassOf(claim)).values()].map((all) => ({
@@ -185,4 +192,4 @@ function utilizationOf(chosen: readonly BindingInfo[]): ReturnType<VolumeNeeds["
 
 export const usesClaim = (pod: core.Pod, claim: Claim): boolean =>
   pod.metadata.namespace === claim.metadata.namespace &&
-  (pod.spec.volumes ?? []).some((volume) => claimOf(pod, volume) === claim.metadata.name);
+  (pod.spec.volumes ?? []).some((volume) => pvcNameOf(pod, volume) === claim.metadata.name);

@@ -12,33 +12,42 @@ function logarithmsFor(rows: number): Float64Array {
 }
 
 /** Returns the byte offset of the topology. The memory may grow, which replaces the typed arrays of `columns`. */
-export function writeTopology({ terms, mayBeFirst, requireAllTopologies, weights }: BatchTopology, columns: Columns): number {
+export function writeTopology({ terms, matchesOwnAffinity, requireAllTopologies, weights }: BatchTopology, columns: Columns): number {
   const rows = Math.ceil(columns.rows / 4) * 4;
-  const shared = new Map<Int32Array, number>();
+  const offsetByTable = new Map<Int32Array, number>();
   /** Copies a per-node table of domain IDs into kernel memory once, and returns its byte offset. Padding rows get -1 (no domain). */
-  const byRow = (table: Int32Array) => {
-    let at = shared.get(table);
+  const writeRowTable = (table: Int32Array) => {
+    let at = offsetByTable.get(table);
     if (at === undefined) {
       at = columns.allocate(rows * 4);
       columns.i32.fill(-1, at / 4, at / 4 + rows);
       columns.i32.set(table.subarray(0, rows), at / 4);
-      shared.set(table, at);
+      offsetByTable.set(table, at);
     }
     return at;
   };
-  const put = (values: ArrayLike<number>, length = values.length) => {
+  const writeInt32s = (values: ArrayLike<number>, length = values.length) => {
     const at = columns.allocate(Math.max(1, length) * 4);
     columns.i32.set(values, at / 4);
     return at;
   };
   const words = terms.flatMap((t) => {
-    const list = t.kind === L.TERM_SOFT_SPREAD ? columns.allocate((t.size + 1) * 4) : put(t.list ?? []);
-    return [t.kind, byRow(t.domains), put(t.counts), t.adds ? byRow(t.adds) : 0, t.value, list, t.list?.length ?? 0, t.size];
+    const list = t.kind === L.TERM_SOFT_SPREAD ? columns.allocate((t.domainCount + 1) * 4) : writeInt32s(t.eligibleDomains ?? []);
+    return [
+      t.kind,
+      writeRowTable(t.domains),
+      writeInt32s(t.counts),
+      t.domainToIncrement ? writeRowTable(t.domainToIncrement) : 0,
+      t.value,
+      list,
+      t.eligibleDomains?.length ?? 0,
+      t.domainCount,
+    ];
   });
   const logs = logarithmsFor(rows);
   const logsAt = columns.allocate(logs.byteLength);
   columns.f64.set(logs, logsAt / 8);
   const [base, sums] = [columns.allocate(rows * 4), columns.allocate(rows * 8)];
-  const flags = [mayBeFirst ? 1 : 0, requireAllTopologies ? 1 : 0, weights.spread, weights.affinity];
-  return put([terms.length, base, sums, logsAt, ...flags, ...words]);
+  const flags = [matchesOwnAffinity ? 1 : 0, requireAllTopologies ? 1 : 0, weights.spread, weights.affinity];
+  return writeInt32s([terms.length, base, sums, logsAt, ...flags, ...words]);
 }

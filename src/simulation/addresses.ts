@@ -3,7 +3,7 @@ import { SIMULATED_NODE_NETWORK } from "../api/rules/simulated.ts";
 
 const formatIPv4 = (n: number): string => [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
 
-export class Addresses {
+export class SimulatedIpAllocator {
   readonly #first: number;
   readonly #count: number;
   #next = 0;
@@ -13,12 +13,12 @@ export class Addresses {
     this.#count = 2 ** (32 - prefixLength) - 2;
   }
 
-  static ofPods(): Addresses {
-    return new Addresses(240, 5);
+  static forPods(): SimulatedIpAllocator {
+    return new SimulatedIpAllocator(240, 5);
   }
 
-  static ofNodes(): Addresses {
-    return new Addresses(SIMULATED_NODE_NETWORK, 8);
+  static forNodes(): SimulatedIpAllocator {
+    return new SimulatedIpAllocator(SIMULATED_NODE_NETWORK, 8);
   }
 
   /** Advances the allocator past an address that is already in use, for example after a restart. */

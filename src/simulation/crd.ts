@@ -14,7 +14,7 @@ export const crds = collection<KubeObject>(
   "Cluster",
 );
 
-const anything = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
+const anyObjectSchema = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
 
 const kinds = [
   ["Stage", "Cluster"],
@@ -30,7 +30,7 @@ export async function installKwokCrds(api: ApiTransport): Promise<void> {
     served: true,
     storage: true,
     subresources: { status: {} },
-    schema: { openAPIV3Schema: { type: "object", required: ["spec"], properties: { spec: anything, status: anything } } },
+    schema: { openAPIV3Schema: { type: "object", required: ["spec"], properties: { spec: anyObjectSchema, status: anyObjectSchema } } },
   };
   await inParallel(kinds, async ([kind, scope]) => {
     const singular = kind.toLowerCase();

@@ -21,9 +21,9 @@ export class NodeLeases {
   readonly #log: Logger;
   readonly #duration: number;
   /** Maps each node name to the node's UID and the time of its next Lease renewal. */
-  readonly #nodes = new Map<string, { uid: string; due: number }>();
+  readonly #nodes = new Map<string, { uid: string; renewAt: number }>();
   #timer: Timer | undefined;
-  #woken = false;
+  #renewalScheduled = false;
   #renewing: Promise<void> = Promise.resolve();
   #started = false;
   #stopped = false;
@@ -40,8 +40,8 @@ export class NodeLeases {
   add({ metadata }: core.Node): boolean {
     const known = this.#nodes.get(metadata.name!);
     if (known?.uid === metadata.uid) return false;
-    this.#nodes.set(metadata.name!, { uid: metadata.uid!, due: 0 });
-    this.#wake();
+    this.#nodes.set(metadata.name!, { uid: metadata.uid!, renewAt: 0 });
+    this.#scheduleRenewal();
     return true;
   }
   remove(node: string): void {
@@ -50,22 +50,22 @@ export class NodeLeases {
 
   start(): void {
     this.#started = true;
-    this.#wake();
+    this.#scheduleRenewal();
   }
 
   /** Schedules one renewal pass for all nodes that are added together. */
-  #wake(): void {
-    if (!this.#started || this.#stopped || this.#woken) return;
-    this.#woken = true;
+  #scheduleRenewal(): void {
+    if (!this.#started || this.#stopped || this.#renewalScheduled) return;
+    this.#renewalScheduled = true;
     this.#timer?.cancel();
     this.#timer = this.#clock.after(0, () => {
       this.#renewing = this.#renewing
         .then(() => {
-          this.#woken = false;
+          this.#renewalScheduled = false;
           return this.#renew();
         })
         .then(() => {
-          if (!this.#woken && !this.#stopped) this.#timer = this.#clock.after(TICK, () => this.#wake());
+          if (!this.#renewalScheduled && !this.#stopped) this.#timer = this.#clock.after(TICK, () => this.#scheduleRenewal());
         });
     });
   }
@@ -78,13 +78,13 @@ export class NodeLeases {
 
   async #renew(): Promise<void> {
     const now = this.#clock.elapsed();
-    const due = [...this.#nodes].filter(([, node]) => node.due <= now);
+    const due = [...this.#nodes].filter(([, node]) => node.renewAt <= now);
     await inParallel(due, async ([name, node]) => {
       try {
         await this.#write(name, node.uid);
         // Jitter the second renewal, to spread out nodes that were created together.
         const wait = RENEW_FRACTION * this.#duration;
-        node.due = now + (node.due === 0 ? wait * (0.2 + 0.8 * Math.random()) : wait);
+        node.renewAt = now + (node.renewAt === 0 ? wait * (0.2 + 0.8 * Math.random()) : wait);
       } catch (error) {
         this.#log.warn("Failed to renew node lease", { node: name, err: (error as Error).message });
       }

@@ -1,7 +1,7 @@
 // Creates and deletes the nodes simulated-0, simulated-1, and so on.
 
 import type * as core from "../api/gen/core/v1.ts";
-import { annotationFor } from "../api/rules/simulated.ts";
+import { simulationAnnotationKey } from "../api/rules/simulated.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import type { KubernetesVersion } from "../api/version.ts";
@@ -14,7 +14,7 @@ const PREFIX = "simulated-";
 /** Pod CIDRs are /24s of the reserved 240.0.0.0/4, which leaves the cluster CIDR to real nodes. */
 const FIRST_NETWORK = 248 << 16;
 
-export interface NodeShape {
+export interface NodeTemplate {
   /** The version that the node's kubelet reports. */
   version?: KubernetesVersion;
   /** "cpu=32,memory=256Gi" */
@@ -36,8 +36,8 @@ function parseTaint(text: string): core.Taint {
   return { key, ...(value ? { value } : {}), effect: effect as core.Taint["effect"] };
 }
 
-function newNode(index: number, shape: NodeShape, now: string): core.Node {
-  const { capacity, zones, taints, version, isStrict } = shape;
+function newNode(index: number, template: NodeTemplate, now: string): core.Node {
+  const { capacity, zones, taints, version, isStrict } = template;
   const name = `${PREFIX}${index}`;
   const network = FIRST_NETWORK + index;
   const podCIDR = `${network >>> 16}.${(network >>> 8) & 255}.${network & 255}.0/24`;
@@ -54,7 +54,7 @@ function newNode(index: number, shape: NodeShape, now: string): core.Node {
   const annotations = {
     [FAKE_NODE_ANNOTATION]: "fake",
     "node.alpha.kubernetes.io/ttl": "0",
-    ...(isStrict && { [annotationFor("simulate")]: "strict" }),
+    ...(isStrict && { [simulationAnnotationKey("simulate")]: "strict" }),
   };
   const node: core.Node = {
     apiVersion: "v1",
@@ -63,29 +63,29 @@ function newNode(index: number, shape: NodeShape, now: string): core.Node {
     spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(parseTaint) } : {}) },
     status: { capacity: amounts, allocatable: amounts } as core.NodeStatus,
   };
-  return { ...node, status: nodeStatus(node, now, shape.nextAddress(), version) };
+  return { ...node, status: nodeStatus(node, now, template.nextAddress(), version) };
 }
 
 /** Creates and deletes simulated nodes until there are `count`. */
 export async function ensureNodes(
   api: ApiTransport,
-  present: Iterable<core.Node>,
+  existingNodes: Iterable<core.Node>,
   count: number,
-  shape: NodeShape,
+  template: NodeTemplate,
   now: string,
 ): Promise<void> {
-  const known = new Set<number>();
+  const existingIndexes = new Set<number>();
   const surplus: string[] = [];
-  for (const { metadata } of present) {
+  for (const { metadata } of existingNodes) {
     const name = metadata.name!;
     if (metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined || !/^simulated-\d+$/.test(name)) continue;
     const index = Number(name.slice(PREFIX.length));
-    if (index < count) known.add(index);
+    if (index < count) existingIndexes.add(index);
     else surplus.push(name);
   }
-  const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !known.has(i));
+  const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !existingIndexes.has(i));
   await inParallel(missing, async (i) => {
-    await api.create(nodes, newNode(i, shape, now)).catch((error: unknown) => {
+    await api.create(nodes, newNode(i, template, now)).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
     });
   });

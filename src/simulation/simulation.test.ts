@@ -146,7 +146,7 @@ test("stages choose by weight, and by CEL", async () => {
 });
 
 test("Stage objects apply from their creation until their deletion", async () => {
-  await using s = await simulated({ definesStages: true });
+  await using s = await simulated({ installCrds: true });
   const [definition] = (await s.api.list<KubeObject>(crds)).items;
   const established = { conditions: [{ type: "Established", status: "True" }] };
   await s.api.update({ ...crds, name: definition!.metadata.name!, subresource: "status" }, { ...definition, status: established });

@@ -15,7 +15,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
-import { Addresses } from "./addresses.ts";
+import { SimulatedIpAllocator } from "./addresses.ts";
 import { crds, installKwokCrds } from "./crd.ts";
 import { type IngressFilter, SimulatedIngresses } from "./ingresses.ts";
 import { collectionOf } from "./kinds.ts";
@@ -27,7 +27,7 @@ import { MAX_REQUESTS } from "./parallel.ts";
 import { simulationOptions } from "./settings.ts";
 import { compileStage } from "./stage/compile.ts";
 import { nodeStages } from "./stage/node-defaults.ts";
-import type { Rule, StageContext } from "./stage/rule.ts";
+import type { StageContext, StageRule } from "./stage/rule.ts";
 import type { Stage } from "./stage/types.ts";
 import { StageController } from "./stage-controller.ts";
 import { SimulatedVolumes } from "./volumes.ts";
@@ -41,7 +41,7 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
   /** Custom stages. They replace the default stages of their kind. */
   stages?: readonly Stage[];
   /** Installs KWOK's CRDs if they are missing. */
-  definesStages?: boolean;
+  installCrds?: boolean;
   /** Simulates every node, not only those with the annotation kwok.x-k8s.io/node. */
   allNodes?: boolean;
   /** Returns numbers in [0, 1). */
@@ -74,13 +74,13 @@ export class Simulation implements Component {
   readonly #pods: Informer<core.Pod>;
   readonly #recorder: EventRecorder;
   readonly #leases: NodeLeases;
-  readonly #podAddresses = Addresses.ofPods();
-  readonly #nodeAddresses = Addresses.ofNodes();
+  readonly #podAddresses = SimulatedIpAllocator.forPods();
+  readonly #nodeAddresses = SimulatedIpAllocator.forNodes();
   /** IPs allocated to nodes that have no InternalIP in their status, by node name. Pods use them as their hostIP. */
   readonly #unpublishedIps = new Map<string, string>();
   /** The names of the nodes that have a kubelet. */
   readonly #realNodes = new Set<string>();
-  readonly #configuredRules: readonly Rule[];
+  readonly #configuredRules: readonly StageRule[];
   readonly #settings: Settings<typeof simulationOptions>;
   #controllers: Controller[] = [];
   #podController: Pick<SimulatedKubelet, "enqueue"> | undefined;
@@ -131,11 +131,11 @@ export class Simulation implements Component {
           await this.#informers.drop(stageObjects);
         }),
     });
-    if (this.#options.definesStages) await installKwokCrds(this.#api);
+    if (this.#options.installCrds) await installKwokCrds(this.#api);
     this.#informers.start();
     await Promise.all([this.#nodes.synced, this.#pods.synced, crdInformer.synced]);
     const { simulatedNodes, nodeCapacity, nodeZones, nodeTaints } = this.#settings;
-    const shape = {
+    const nodeTemplate = {
       capacity: nodeCapacity,
       zones: nodeZones,
       taints: nodeTaints,
@@ -143,7 +143,7 @@ export class Simulation implements Component {
       isStrict: this.#options.strict ?? false,
       nextAddress: () => (this.#hasNoRealNodes ? this.#nodeAddresses.allocate() : undefined),
     };
-    await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, shape, timestamp(this.#clock.now()));
+    await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, nodeTemplate, timestamp(this.#clock.now()));
     this.#leases.start();
     this.#queueReload();
     await this.#reloading;
@@ -209,17 +209,21 @@ export class Simulation implements Component {
 
   async #reload(): Promise<void> {
     const rules = Map.groupBy([...this.#configuredRules, ...this.#compileClusterStages()], (rule) => rule.kind);
-    const key = JSON.stringify([...rules].map(([kind, all]) => [kind, all.map((r) => r.name)]));
+    const key = JSON.stringify([...rules].map(([kind, kindRules]) => [kind, kindRules.map((r) => r.name)]));
     const versions = (this.#stages?.lister.list() ?? []).map((s) => s.metadata.resourceVersion).join();
     // An earlier reload may already have covered this change.
     if (this.#fingerprint === key + versions) return;
     this.#fingerprint = key + versions;
     await Promise.all(this.#controllers.map((controller) => controller.stop()));
     this.#controllers = this.#defaultControllers(rules);
-    for (const [kind, all] of rules) {
+    for (const [kind, kindRules] of rules) {
       const resource = kind === "v1/Node" ? nodes : kind === "v1/Pod" ? pods : await collectionOf(this.#api, kind).catch(() => undefined);
-      if (resource) this.#controllers.push(this.#stageController(resource as Collection<KubeObject>, all));
-      else this.#log.warn("Ignoring stages for a kind that the API server does not serve", { kind, stages: all.map((r) => r.name).join() });
+      if (resource) this.#controllers.push(this.#stageController(resource as Collection<KubeObject>, kindRules));
+      else
+        this.#log.warn("Ignoring stages for a kind that the API server does not serve", {
+          kind,
+          stages: kindRules.map((r) => r.name).join(),
+        });
     }
     for (const controller of this.#controllers) controller.start();
   }
@@ -228,7 +232,7 @@ export class Simulation implements Component {
   #defaultControllers(rulesByKind: ReadonlyMap<string, unknown>): Controller[] {
     const { ingressFilter: filter, kubernetesVersion } = this.#options;
     const common = { informers: this.#informers, recorder: this.#recorder, clock: this.#clock, log: this.#log };
-    const candidates = () => (this.#hasNoRealNodes ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
+    const candidateNodes = () => (this.#hasNoRealNodes ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
     const publishedIp = ({ metadata }: core.Node) => (this.#hasNoRealNodes ? this.#nodeIp(metadata.name!) : undefined);
     const controllers: Controller[] = [];
     if (!rulesByKind.has("v1/Node")) controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
@@ -246,13 +250,13 @@ export class Simulation implements Component {
       controllers.push(kubelet);
     }
     if (!rulesByKind.has("v1/PersistentVolumeClaim"))
-      controllers.push(new SimulatedVolumes({ ...common, node: (name) => this.#fakeNode(name), candidates }));
+      controllers.push(new SimulatedVolumes({ ...common, getNode: (name) => this.#fakeNode(name), candidateNodes }));
     if (filter && !rulesByKind.has("networking.k8s.io/v1/Ingress"))
-      controllers.push(new SimulatedIngresses({ ...common, filter, address: () => candidates().slice(0, 1).map(publishedIp)[0] }));
+      controllers.push(new SimulatedIngresses({ ...common, filter, address: () => candidateNodes().slice(0, 1).map(publishedIp)[0] }));
     return controllers;
   }
 
-  #compileClusterStages(): Rule[] {
+  #compileClusterStages(): StageRule[] {
     return (this.#stages?.lister.list() ?? []).flatMap((stage) => {
       try {
         return compileStage(stage) ?? [];
@@ -264,9 +268,9 @@ export class Simulation implements Component {
     });
   }
 
-  #stageController(resource: Collection<KubeObject>, rules: readonly Rule[]): StageController {
+  #stageController(resource: Collection<KubeObject>, rules: readonly StageRule[]): StageController {
     const controller = new StageController({
-      of: resource,
+      collection: resource,
       rules,
       informer: this.#informers.for(resource),
       isManaged: (object) => this.#isManaged(resource, object),

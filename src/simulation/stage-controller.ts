@@ -11,15 +11,15 @@ import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
 import { collectionOf } from "./kinds.ts";
 import { MAX_REQUESTS } from "./parallel.ts";
-import { matchStage, type Rule, type StageContext, type Step } from "./stage/rule.ts";
+import { matchStage, type StageContext, type StageRule, type Step } from "./stage/rule.ts";
 
 /** The maximum number of stages that one sync applies in a row through immediateNextStage. */
 const MAX_IMMEDIATE = 100;
 
 export interface StageControllerOptions {
-  of: Collection<KubeObject>;
+  collection: Collection<KubeObject>;
   informer: Informer<KubeObject>;
-  rules: readonly Rule[];
+  rules: readonly StageRule[];
   /** Whether the object is simulated at all. */
   isManaged(object: KubeObject): boolean;
   context: Omit<StageContext, "now">;
@@ -30,24 +30,24 @@ export interface StageControllerOptions {
   log: Logger;
 }
 
-interface Planned {
+interface PlannedStage {
   /** The resourceVersion for which the stage was planned. */
-  version: string | undefined;
+  resourceVersion: string | undefined;
   /** Undefined once the stage has been applied. */
-  rule: Rule | undefined;
-  due: number;
+  rule: StageRule | undefined;
+  dueAt: number;
 }
 
 export class StageController {
   readonly #options: StageControllerOptions;
-  readonly #planned = new Map<string, Planned>();
+  readonly #planned = new Map<string, PlannedStage>();
   readonly #queue: WorkQueue;
   readonly #removeHandlers: () => void;
 
   constructor(options: StageControllerOptions) {
     this.#options = options;
-    const { of, informer, clock, log } = options;
-    this.#queue = new WorkQueue(`stages of ${of.resource}`, (key) => this.#sync(key), { workers: MAX_REQUESTS, clock, log });
+    const { collection, informer, clock, log } = options;
+    this.#queue = new WorkQueue(`stages of ${collection.resource}`, (key) => this.#sync(key), { workers: MAX_REQUESTS, clock, log });
     const enqueue = (object: KubeObject) => this.enqueue(object);
     this.#removeHandlers = informer.on({
       add: enqueue,
@@ -68,13 +68,13 @@ export class StageController {
     if (this.#options.isManaged(object)) this.#queue.add(keyOf(object));
   }
 
-  #plan(key: string, object: KubeObject, now: number): Planned {
+  #plan(key: string, object: KubeObject, now: number): PlannedStage {
     const { rules, random } = this.#options;
     const version = object.metadata.resourceVersion;
     const known = this.#planned.get(key);
-    if (known && known.version === version) return known;
+    if (known && known.resourceVersion === version) return known;
     const rule = matchStage(rules, object, random);
-    const planned = { version, rule, due: now + (rule?.delay(object, now, random) ?? 0) };
+    const planned = { resourceVersion: version, rule, dueAt: now + (rule?.delay(object, now, random) ?? 0) };
     this.#planned.set(key, planned);
     return planned;
   }
@@ -87,12 +87,12 @@ export class StageController {
     const planned = this.#plan(key, object, now);
     // The stage's writes are not in the cache yet, or changed nothing.
     if (!planned.rule) return;
-    if (planned.due > now) return { requeueAfter: planned.due - now };
-    let { rule } = planned as { rule: Rule | undefined };
+    if (planned.dueAt > now) return { requeueAfter: planned.dueAt - now };
+    let { rule } = planned as { rule: StageRule | undefined };
     for (let i = 0; rule && object && i < MAX_IMMEDIATE; i++) {
       const next: KubeObject | undefined = await this.#playStage(rule, object);
       object = next;
-      rule = rule.immediate && next ? matchStage(rules, next, random) : undefined;
+      rule = rule.immediateNextStage && next ? matchStage(rules, next, random) : undefined;
       // If the next stage has a delay, stop here. The sync triggered by the object's watch event will schedule that stage.
       if (rule && next && rule.delay(next, clock.now(), random) > 0) rule = undefined;
     }
@@ -100,7 +100,7 @@ export class StageController {
   }
 
   /** Returns the updated object, or undefined if it was deleted. */
-  async #playStage(rule: Rule, object: KubeObject): Promise<KubeObject | undefined> {
+  async #playStage(rule: StageRule, object: KubeObject): Promise<KubeObject | undefined> {
     const { context, clock } = this.#options;
     let current: KubeObject | undefined = object;
     for (const step of rule.steps(object, { ...context, now: timestamp(clock.now()) })) {
@@ -115,17 +115,22 @@ export class StageController {
   }
 
   async #step(step: Step, object: KubeObject, current: KubeObject | undefined): Promise<KubeObject | undefined> {
-    const { api, of, recorder } = this.#options;
+    const { api, collection, recorder } = this.#options;
     const { name, namespace, uid } = object.metadata;
-    const target = { ...of, name: name!, ...(namespace ? { namespace } : {}) };
+    const target = { ...collection, name: name!, ...(namespace ? { namespace } : {}) };
     if (step.type === "event") {
       const { type = "Normal", reason = "", message = "" } = step.event;
-      recorder.event(referenceTo(object, { group: of.group, version: of.version, kind: of.kind }), type as EventType, reason, message);
+      recorder.event(
+        referenceTo(object, { group: collection.group, version: collection.version, kind: collection.kind }),
+        type as EventType,
+        reason,
+        message,
+      );
       return current;
     }
     if (step.type === "finalizers") {
       const { finalizers = [], resourceVersion } = (current ?? object).metadata;
-      const next = step.next(finalizers);
+      const next = step.updateFinalizers(finalizers);
       if (next.join() === finalizers.join()) return current;
       // The precondition protects finalizers that other controllers have just added.
       return api.patch(target, "merge", { metadata: { finalizers: next, resourceVersion } });
@@ -142,10 +147,14 @@ export class StageController {
       return api.patch({ ...target, ...subresource }, step.patchType, body);
     }
     const kind = `${step.object.apiVersion}/${step.object.kind}`;
-    const found = await collectionOf(api, kind);
-    if (!found) throw new Error(`the cluster has no ${kind}`);
+    const targetCollection = await collectionOf(api, kind);
+    if (!targetCollection) throw new Error(`the cluster has no ${kind}`);
     const { metadata } = step.object;
-    const applyTarget = { ...found, name: metadata.name!, ...(found.namespaced ? { namespace: metadata.namespace ?? namespace } : {}) };
+    const applyTarget = {
+      ...targetCollection,
+      name: metadata.name!,
+      ...(targetCollection.namespaced ? { namespace: metadata.namespace ?? namespace } : {}),
+    };
     await api.patch(
       { ...applyTarget, ...subresource },
       step.patchType,

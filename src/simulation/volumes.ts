@@ -43,9 +43,9 @@ function volumeFor(claim: core.PersistentVolumeClaim, storageClass: storage.Stor
 export interface VolumesOptions {
   informers: InformerFactory;
   /** The simulated node of that name. */
-  node(name: string): core.Node | undefined;
+  getNode(name: string): core.Node | undefined;
   /** Candidate nodes for a PVC with Immediate binding. Empty if the cluster has real nodes, because a real pod might use the PVC. */
-  candidates(): core.Node[];
+  candidateNodes(): core.Node[];
   recorder: EventSink;
   clock: Clock;
   log: Logger;
@@ -87,14 +87,14 @@ export class SimulatedVolumes {
   }
 
   async #syncClaim(key: string): Promise<{ requeueAfter: number } | void> {
-    const { informers, node: nodeNamed, candidates, recorder } = this.#options;
+    const { informers, getNode: nodeNamed, candidateNodes, recorder } = this.#options;
     const api = informers.transport;
     const claim = informers.for(persistentVolumeClaims).lister.get(key);
     if (claim?.status?.phase === "Bound") return this.#expand(claim);
     if (!claim || !isWaitingForVolume(claim)) return;
     const storageClass = await api.get<storage.StorageClass>({ ...storageClasses, name: storageClassOf(claim) });
     const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
-    const allowed = selected ? [nodeNamed(selected)] : candidates().filter((node) => isAllowed(storageClass, node));
+    const allowed = selected ? [nodeNamed(selected)] : candidateNodes().filter((node) => isAllowed(storageClass, node));
     const node = allowed[this.#nextNodeIndex++ % allowed.length];
     if (!node) return { requeueAfter: RETRY_PERIOD };
     try {

@@ -27,7 +27,7 @@ test.skipIf(lacks("root", "mount"))(
       await Promise.all(["a", "b", "c"].map((name) => members.start(name)));
       const leader = await members.leader();
       const a = members.get("a");
-      if (leader !== a) await leader.member.consensus.transfer(members.id("a"));
+      if (leader !== a) await leader.member.consensus.transferLeadership(members.id("a"));
       await until("a leads", () => a.member.consensus.isLeader);
       let written = 0;
       // Other members may have the entries that this member cannot write, so their outcome is unknown.
@@ -75,9 +75,9 @@ test("in a multi-member cluster, a disk failure is also reported to a handler th
   const reported = async (names: string[]) => {
     await using members = await Members.start(names);
     const { member } = members.get("a");
-    member.failed(new WalError("it broke", true, undefined));
+    member.onWriteFailed(new WalError("it broke", true, undefined));
     let error: Error | undefined;
-    member.onBroken = (reason) => {
+    member.onFatalError = (reason) => {
       error = reason;
     };
     return error?.message;

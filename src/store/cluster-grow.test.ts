@@ -35,7 +35,7 @@ test("a cluster grows from one member to three and back, and keeps its data", as
     const gone = members.get(name);
     const id = members.id(name);
     const others = members.stores.size - 1;
-    await until("all are there", async () => (await members.leader()).member.transport.connected.length === others);
+    await until("all are there", async () => (await members.leader()).member.transport.connectedPeers.length === others);
     await members.get("a").member.changeMembership({ kind: "remove", id, peerUrls: [] });
     await until(`${name} has stopped`, () => !gone.member.running);
     members.stores.delete(name);

@@ -36,7 +36,7 @@ for (const [what, lose] of Object.entries(losses)) {
     lose(members.dataDir(name), copy);
     const lost = await members.start(name, { initialClusterState: "existing" });
     const reported = await new Promise<Error>((resolve) => {
-      lost.member.onBroken = resolve;
+      lost.member.onFatalError = resolve;
     });
     expect(reported.message).toMatch(
       /^tocommit\(\d+\) is out of range \[lastIndex\(\d+\)\]: this member acknowledged entries that are no longer in its log/,

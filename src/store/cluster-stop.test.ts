@@ -30,10 +30,10 @@ test("a leader does not transfer leadership to a member that announced its shutd
     const stops = stays === first ? second! : first!;
     // The member has announced its shutdown, but is still running.
     leader.member.onPeerStopping(stops.member.identity.memberId);
-    await leader.member.consensus.handOver();
+    await leader.member.consensus.transferLeadershipBeforeStop();
     expect(stays.member.consensus.isLeader).toBe(true);
-    await stays.member.consensus.transfer(leader.member.identity.memberId);
+    await stays.member.consensus.transferLeadership(leader.member.identity.memberId);
     await until("it leads again", () => leader.member.consensus.isLeader);
-    leader.member.transport.links.get(stops.member.identity.memberId)!.stopping = false;
+    leader.member.transport.links.get(stops.member.identity.memberId)!.isPeerStopping = false;
   }
 }, 60_000);

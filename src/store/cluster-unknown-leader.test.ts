@@ -15,7 +15,7 @@ async function addLeader(members: Members, name: string): Promise<void> {
   const { id } = await leader.member.changeMembership({ kind: "add", id: 0n, peerUrls: [members.peerUrl(name)] });
   await members.start(name, { initialClusterState: "existing" });
   await until("it leads", async () => {
-    await (await members.leader()).member.consensus.transfer(id).catch(() => {});
+    await (await members.leader()).member.consensus.transferLeadership(id).catch(() => {});
     return members.get(name).member.consensus.isLeader;
   });
 }

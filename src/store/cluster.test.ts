@@ -111,7 +111,7 @@ test("a learner only serves serializable reads, and can be promoted, updated and
   for (let i = 0; i < 200; i++) await put(leader.client(), `k${i % 20}`, String(i));
   await leader.member.snapshot();
   // The 200 writes needed only one follower, so the other may not be connected yet.
-  await until("all to be within reach", () => leader.member.transport.connected.length === 2);
+  await until("all to be within reach", () => leader.member.transport.connectedPeers.length === 2);
   const follower = await members.follower();
   using f = api(follower);
   const url = members.peerUrl("d");
@@ -268,7 +268,7 @@ test("a lease is kept alive through any member, outlives its leader, and expires
   await members.stop([...members.stores].find(([, s]) => s === leader)![0]);
   await members.leader();
   expect(await follower.client().leaseKeepAlive(id)).toEqual({ ttl: 5 });
-  const { ttl, grantedTtl, keys } = await follower.member.keeper.timeToLive(id);
+  const { ttl, grantedTtl, keys } = await follower.member.leaseKeeper.timeToLive(id);
   expect([ttl > 0, grantedTtl, keys.map(text)]).toEqual([true, 5, ["leased"]]);
   await until("the lease has expired", async () => (await get(follower.client(), "leased")) === undefined);
   expect((await failure(follower.client().leaseKeepAlive(id))).message).toBe("etcdserver: requested lease not found");

@@ -4,9 +4,9 @@ import { storeError as overGrpc } from "../client/etcd-errors.ts";
 import { isUnavailable } from "../client/external-etcd.ts";
 import { storeError } from "./direct.ts";
 import { rpcError } from "./model/rpc-errors.ts";
-import { type Refusal, Refused } from "./mvcc/errors.ts";
+import { type ErrorReason, Refused } from "./mvcc/errors.ts";
 
-const withoutLeader: Refusal[] = [
+const withoutLeader: ErrorReason[] = [
   "timeout",
   "timeout-leader-failure",
   "timeout-connection-lost",

@@ -37,7 +37,7 @@ export interface DirectHost {
   readonly state: StateMachine;
   readonly watches: Watches;
   readonly consensus: { readBarrier(): Promise<void> | undefined };
-  readonly keeper: { renew(id: bigint): Promise<number> };
+  readonly leaseKeeper: { renew(id: bigint): Promise<number> };
   readonly alarms: readonly Alarm[];
   readonly failure: string | undefined;
   /** Absent for an in-memory store. */
@@ -91,7 +91,7 @@ export class DirectClient implements StoreClient {
 
   leaseKeepAlive(id: bigint): Promise<{ ttl: number }> {
     return this.#run(async () => {
-      const ttl = await this.#member.keeper.renew(id);
+      const ttl = await this.#member.leaseKeeper.renew(id);
       if (ttl === 0) throw new Refused("lease-not-found");
       return { ttl };
     });
@@ -161,12 +161,12 @@ class DirectWatch implements Watch {
     this.#onEnd = onEnd;
   }
 
-  start(refused: Error | undefined): void {
+  start(startError: Error | undefined): void {
     const startRevision = this.#options.startRevision || this.#member.state.mvcc.revision + 1;
     // Handlers must not be called before watch() has returned.
     queueMicrotask(() => {
       if (this.#ended) return;
-      if (refused) return this.#end({ error: refused });
+      if (startError) return this.#end({ error: startError });
       this.#call(() => this.#handler.created?.(this.#member.state.mvcc.revision));
       if (this.#ended) return;
       this.#watcher = this.#member.watches.add(

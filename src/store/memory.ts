@@ -1,8 +1,8 @@
 // An in-memory store for clusters that end with their process. It uses the same state machine, without Raft or a WAL.
 import type { StoreClient } from "../client/etcd.ts";
 import { DirectClient, type DirectHost } from "./direct.ts";
-import { backgroundTime, LeaseClock, type LeaseTime } from "./lease/clock.ts";
-import { freeLeaseId } from "./lease/id.ts";
+import { LeaseExpirer, type LeaseTimeSource, unrefClock } from "./lease/clock.ts";
+import { generateLeaseId } from "./lease/id.ts";
 import { Watches } from "./member/watches.ts";
 import type { Alarm, Command, ResultOf } from "./model/command.ts";
 import { Refused } from "./mvcc/errors.ts";
@@ -16,17 +16,17 @@ class MemoryHost implements DirectHost {
   readonly alarms: readonly Alarm[] = [];
   readonly failure = undefined;
   readonly consensus = { readBarrier: () => undefined };
-  readonly keeper = { renew: async (id: bigint) => this.#leases.renew(id)?.ttl ?? 0 };
-  readonly #time: LeaseTime;
-  readonly #leases: LeaseClock;
+  readonly leaseKeeper = { renew: async (id: bigint) => this.#leases.renew(id)?.ttl ?? 0 };
+  readonly #time: LeaseTimeSource;
+  readonly #leases: LeaseExpirer;
   #running = true;
   #publishing = false;
 
-  constructor(time: LeaseTime, state: StateMachine) {
+  constructor(time: LeaseTimeSource, state: StateMachine) {
     this.state = state;
     this.watches = new Watches(state.mvcc, REVISIONS_PER_YIELD);
     this.#time = time;
-    this.#leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), time);
+    this.#leases = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), time);
     this.#leases.start();
   }
 
@@ -38,13 +38,13 @@ class MemoryHost implements DirectHost {
   async propose<C extends Command>(command: C): Promise<ResultOf<C>> {
     if (!this.#running) throw new Refused("unavailable");
     const answer = this.state.apply(this.state.index + 1, 1, command, this.#time.elapsed());
-    this.#leases.wake();
+    this.#leases.reschedule();
     this.#publish();
     return answer;
   }
 
   grantLease(ttl: number, id: bigint): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
-    return this.propose({ type: "leaseGrant", id: id || freeLeaseId(this.state.lessor), ttl: Math.ceil(ttl) });
+    return this.propose({ type: "leaseGrant", id: id || generateLeaseId(this.state.lessor), ttl: Math.ceil(ttl) });
   }
 
   async compact(revision: number): Promise<void> {
@@ -75,7 +75,7 @@ export class MemoryStore extends DirectClient {
   readonly #host: MemoryHost;
 
   /** @param time the clock for lease expiry */
-  constructor(time: LeaseTime = backgroundTime, state: StateMachine = new StateMachine()) {
+  constructor(time: LeaseTimeSource = unrefClock, state: StateMachine = new StateMachine()) {
     const host = new MemoryHost(time, state);
     super(host);
     this.#host = host;

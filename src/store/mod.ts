@@ -14,7 +14,7 @@ import { AutoMaintenance } from "./member/auto-maintenance.ts";
 import { type AutoCompaction, startAutoCompaction } from "./member/autocompact.ts";
 import { Member } from "./member/member.ts";
 import type { MemberOptions } from "./member/options.ts";
-import { publish } from "./member/publish.ts";
+import { publishMember } from "./member/publish.ts";
 import { type StoreSettings, storeOptions } from "./member/settings.ts";
 import type { EtcdServerOptions } from "./server/server.ts";
 
@@ -24,7 +24,7 @@ export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOpti
   /** Periodic compaction, which is off by default. */
   autoCompaction?: AutoCompaction;
   /** Compact before the quota is reached, and clear the NOSPACE alarm once there is space. */
-  unattended?: boolean;
+  autoMaintenance?: boolean;
 }
 
 /** How clients and other members reach a member. */
@@ -80,7 +80,7 @@ export class Store implements Component {
     }
     const { autoCompaction } = this.#options;
     if (autoCompaction) this.#stopCompaction = startAutoCompaction(this.member, autoCompaction);
-    if (this.#options.unattended) this.#maintenance = new AutoMaintenance(this.member);
+    if (this.#options.autoMaintenance) this.#maintenance = new AutoMaintenance(this.member);
     await this.#maintenance?.start();
     this.#started = true;
   }
@@ -111,7 +111,7 @@ export class Store implements Component {
       this.methods = server.methods;
       this.#urls = this.#listeners.map((l) => urlOf(l.address, tls !== undefined));
     }
-    this.#published = publish(this.member, name, advertiseClientUrls?.length ? advertiseClientUrls : this.#urls);
+    this.#published = publishMember(this.member, name, advertiseClientUrls?.length ? advertiseClientUrls : this.#urls);
   }
 
   /** Resolves with true once the member is published, which needs a leader, or with false if it stops first. */
@@ -120,14 +120,14 @@ export class Store implements Component {
   }
 
   async #checkCorruption(atStart: boolean, interval: number): Promise<void> {
-    const { checkAtStart, watchCorruption } = await import("./member/corrupt.ts");
+    const { checkCorruptionAtStartup, startPeriodicCorruptionCheck } = await import("./member/corrupt.ts");
     try {
-      if (atStart) await checkAtStart(this.member);
+      if (atStart) await checkCorruptionAtStartup(this.member);
     } catch (error) {
       await this.member.stop();
       throw error;
     }
-    if (interval > 0) this.#stopChecks = watchCorruption(this.member, interval);
+    if (interval > 0) this.#stopChecks = startPeriodicCorruptionCheck(this.member, interval);
   }
 
   notReady(): string | undefined {

@@ -4,11 +4,11 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as autoscaling from "../api/gen/autoscaling/v2.ts";
 import type { Incoming } from "../apiserver/http/incoming.ts";
 import { Listener } from "../apiserver/http/listener.ts";
-import { json } from "../apiserver/http/reply.ts";
+import { jsonReply } from "../apiserver/http/reply.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { until } from "./until.ts";
 
@@ -40,7 +40,9 @@ const handle = async ({ target }: Incoming): Promise<Response> => {
   const [path = ""] = decodeURIComponent(target).split("?");
   const items = responses[path];
   if (items) requests.push(decodeURIComponent(target));
-  return items ? json(200, { kind: "MetricValueList", metadata: {}, items }) : json(200, { kind: "APIResourceList", resources: [] });
+  return items
+    ? jsonReply(200, { kind: "MetricValueList", metadata: {}, items })
+    : jsonReply(200, { kind: "APIResourceList", resources: [] });
 };
 
 async function register(group: string, port: number, ca: KeyPair): Promise<void> {
@@ -57,8 +59,8 @@ async function register(group: string, port: number, ca: KeyPair): Promise<void>
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = await issue({ commonName: "ca", isCa: true, ...times });
-  const serving = await issue({ commonName: "adapter", hosts: ["adapter.default.svc"], usages: ["serverAuth"], ...times }, ca);
+  const ca = await issueCertificate({ commonName: "ca", isCa: true, ...times });
+  const serving = await issueCertificate({ commonName: "adapter", hosts: ["adapter.default.svc"], usages: ["serverAuth"], ...times }, ca);
   server = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   const tls = { ...serving, clientCa: ca.cert };
   adapter = new Listener({

@@ -1,5 +1,5 @@
 // An in-memory CA and certificates for TLS tests, valid for an hour.
-import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 
 export interface TestPki {
   /** The CA certificate, in PEM. */
@@ -10,11 +10,11 @@ export interface TestPki {
 
 export function testPki(): TestPki {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "test-ca", isCa: true, ...times });
+  const ca = issueCertificate({ commonName: "test-ca", isCa: true, ...times });
   return {
     ca: ca.cert,
     issue: (commonName, organization) =>
-      issue(
+      issueCertificate(
         {
           commonName,
           organizations: organization ? [organization] : [],

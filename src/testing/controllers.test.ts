@@ -12,7 +12,7 @@ import { ApiServer } from "../apiserver/mod.ts";
 import { HttpTransport } from "../client/http.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { deployments, endpointSlices, endpoints, jobs, namespaces, nodes, pods, replicaSets, resource } from "../client/resources.ts";
-import { AccountTransports } from "../client/service-account.ts";
+import { ServiceAccountTransports } from "../client/service-account.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
@@ -50,13 +50,13 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   const server = `https://127.0.0.1:${new URL(api.address ?? "https://127.0.0.1:1").port}`;
   const config = { server, ca: pki.ca, ...client };
   const http = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0" });
-  const accounts = new AccountTransports(config, http);
+  const accounts = new ServiceAccountTransports(config, http);
   const direct = api.transport({ name: "admin", groups: ["system:masters", "system:authenticated"] });
   // Each controller has only its upstream RBAC permissions.
   const as = (name: string) => api.transport({ name, groups: ["system:authenticated"] });
   const manager = new ControllerManager({
     ...(over === "http"
-      ? { transport: http, transportAs: (account) => accounts.of(account) }
+      ? { transport: http, transportAs: (account) => accounts.forServiceAccount(account) }
       : { transport: as("system:kube-controller-manager"), transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`) }),
     rootCaPem: pki.ca,
     clusterCidr: "10.244.0.0/16",

@@ -4,11 +4,16 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as certificates from "../api/gen/certificates/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
-import { ACCOUNT_NAME, ACCOUNT_TOKEN, INVALID_SINCE, LAST_USED } from "../api/rules/account-secrets.ts";
+import {
+  INVALID_SINCE_LABEL,
+  LAST_USED_LABEL,
+  SERVICE_ACCOUNT_NAME_KEY,
+  SERVICE_ACCOUNT_TOKEN_TYPE,
+} from "../api/rules/account-secrets.ts";
 import { isNotFound } from "../api/status.ts";
 import { certificateSigningRequests, type Resource, resource, secrets, serviceAccounts } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { newKeys, privatePem } from "../platform/crypto/certificate.ts";
+import { generateEcKeys, privatePem } from "../platform/crypto/certificate.ts";
 import { signerOf } from "../platform/crypto/x509/algorithms.ts";
 import { signedPem, spkiOf } from "../platform/crypto/x509/certificate.ts";
 import { constructedTag, der, oid, sequence, Tag } from "../platform/crypto/x509/der.ts";
@@ -64,8 +69,8 @@ async function whoIs(token: string): Promise<string | number> {
 
 async function tokenOf(account: string, name: string): Promise<string> {
   await accounts.create({ metadata: { name: account } });
-  const metadata = { name, annotations: { [ACCOUNT_NAME]: account } };
-  await tokens.create({ metadata, type: ACCOUNT_TOKEN });
+  const metadata = { name, annotations: { [SERVICE_ACCOUNT_NAME_KEY]: account } };
+  await tokens.create({ metadata, type: SERVICE_ACCOUNT_TOKEN_TYPE });
   const { data } = await until("the token", async () => {
     const secret = await tokens.get(name);
     return secret.data?.token ? secret : undefined;
@@ -78,12 +83,12 @@ async function tokenOf(account: string, name: string): Promise<string> {
 test("a service account token Secret gets a token that is valid until the Secret is deleted", async () => {
   const token = await tokenOf("robot", "robot-token");
   expect(await whoIs(token)).toBe("system:serviceaccount:default:robot");
-  expect(await until("the day of use", async () => (await tokens.get("robot-token")).metadata.labels?.[LAST_USED])).toMatch(
+  expect(await until("the day of use", async () => (await tokens.get("robot-token")).metadata.labels?.[LAST_USED_LABEL])).toMatch(
     /^\d{4}-\d\d-\d\d$/,
   );
-  await tokens.patch("robot-token", "merge", { metadata: { labels: { [INVALID_SINCE]: "2020-01-01" } } });
+  await tokens.patch("robot-token", "merge", { metadata: { labels: { [INVALID_SINCE_LABEL]: "2020-01-01" } } });
   expect(await whoIs(token)).toBe(401);
-  await tokens.patch("robot-token", "merge", { metadata: { labels: { [INVALID_SINCE]: null } } });
+  await tokens.patch("robot-token", "merge", { metadata: { labels: { [INVALID_SINCE_LABEL]: null } } });
   expect(await whoIs(token)).toBe("system:serviceaccount:default:robot");
   await tokens.delete("robot-token");
   expect(await whoIs(token)).toBe(401);
@@ -94,7 +99,10 @@ test("deleting a service account deletes its tokens, and a missing one gets none
   await accounts.delete("brief");
   await until("the end of the Secret", () => gone(tokens, "brief-token"));
   expect(await whoIs(token)).toBe(401);
-  await tokens.create({ metadata: { name: "nobody", annotations: { [ACCOUNT_NAME]: "nobody" } }, type: ACCOUNT_TOKEN });
+  await tokens.create({
+    metadata: { name: "nobody", annotations: { [SERVICE_ACCOUNT_NAME_KEY]: "nobody" } },
+    type: SERVICE_ACCOUNT_TOKEN_TYPE,
+  });
   await until("the end of the Secret", () => gone(tokens, "nobody"));
 });
 
@@ -160,7 +168,7 @@ test.skipIf(lacks("kubectl"))("a new kubelet's CSR is approved only if its user 
 });
 
 test("the user that was approved is the user that is authenticated, however many CNs the request has", async () => {
-  const { publicKey, privateKey } = newKeys();
+  const { publicKey, privateKey } = generateEcKeys();
   const rdn = (type: string, value: string) => der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
   const subject = sequence(rdn("2.5.4.10", "system:nodes"), rdn("2.5.4.3", "alice"), rdn("2.5.4.3", "system:node:three"));
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), subject, spkiOf(publicKey), der(constructedTag(0)));

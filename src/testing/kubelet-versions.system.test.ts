@@ -4,7 +4,7 @@ import type * as certificatesV1 from "../api/gen/certificates/v1.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { clusterTrustBundles, podCertificateRequests, pods, serviceAccounts } from "../client/resources.ts";
 import { container, eventually, IMAGE, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
-import { issue } from "../platform/crypto/certificate.ts";
+import { issueCertificate } from "../platform/crypto/certificate.ts";
 import { cgroups } from "../platform/linux/cgroup.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
@@ -12,7 +12,7 @@ import { containers, lacks } from "./needs.ts";
 const NAMESPACE = "default";
 const DAY = 86_400_000;
 const certificate = (commonName: string) =>
-  issue({ commonName, isCa: true, notBefore: new Date(), notAfter: new Date(Date.now() + DAY) }).cert;
+  issueCertificate({ commonName, isCa: true, notBefore: new Date(), notAfter: new Date(Date.now() + DAY) }).cert;
 
 describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
   let runtime: TestRuntime;

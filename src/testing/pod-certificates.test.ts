@@ -10,8 +10,8 @@ import { ControllerManager } from "../controllers/mod.ts";
 import { ObjectCache } from "../kubelet/config/objects.ts";
 import { PodCertificates } from "../kubelet/config/pod-certificates.ts";
 import { trustAnchors } from "../kubelet/config/trust-anchors.ts";
-import { issue } from "../platform/crypto/certificate.ts";
-import { newStubRequest, signRequest } from "../platform/crypto/certificate-request.ts";
+import { issueCertificate } from "../platform/crypto/certificate.ts";
+import { generateStubCsr, signCsr } from "../platform/crypto/certificate-request.ts";
 import { encodePem } from "../platform/crypto/x509/pem.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
@@ -24,9 +24,9 @@ const SIGNER = "example.com/signer";
 const clusterRoleBindings = { ...clusterRoles, resource: "clusterrolebindings" };
 const NAMESPACE = "default";
 const validity = { notBefore: new Date(Date.now() - HOUR), notAfter: new Date(Date.now() + 100 * HOUR) };
-const [first, second] = ["first", "second"].map((commonName) => issue({ commonName, isCa: true, ...validity })) as [
-  ReturnType<typeof issue>,
-  ReturnType<typeof issue>,
+const [first, second] = ["first", "second"].map((commonName) => issueCertificate({ commonName, isCa: true, ...validity })) as [
+  ReturnType<typeof issueCertificate>,
+  ReturnType<typeof issueCertificate>,
 ];
 
 let server: TestApiServer;
@@ -88,7 +88,7 @@ describe("ClusterTrustBundles", () => {
   test.each([
     [bundle("empty", "text"), "at least one trust anchor must be provided"],
     [bundle("twice", first.cert + second.cert + first.cert), "duplicate trust anchor (indices [0 2])"],
-    [bundle("leaf", issue({ commonName: "leaf", ...validity }, first).cert), "entry 0 does not have the CA bit set"],
+    [bundle("leaf", issueCertificate({ commonName: "leaf", ...validity }, first).cert), "entry 0 does not have the CA bit set"],
     [bundle("key", first.cert + first.key), "entry 1 has bad block type: EC PRIVATE KEY"],
     [bundle("junk", encodePem("CERTIFICATE", Buffer.from("junk"))), "entry 0 does not parse as X.509"],
     [bundle("a:b", first.cert), 'without signer name must not have ":" in its name'],
@@ -136,7 +136,7 @@ describe("pod certificates", () => {
     const pem = encodePem("CERTIFICATE REQUEST", Buffer.from(stub, "base64"));
     return {
       conditions: [condition("Issued")],
-      certificateChain: signRequest(pem, { keyUsages: [], extendedUsages: [], notBefore, notAfter }, first),
+      certificateChain: signCsr(pem, { keyUsages: [], extendedUsages: [], notBefore, notAfter }, first),
       notBefore: timestamp(notBefore.getTime()),
       notAfter: timestamp(notAfter.getTime()),
       beginRefreshAt: timestamp(notBefore.getTime() + (hours * HOUR) / 2),
@@ -196,7 +196,7 @@ describe("pod certificates", () => {
   test("only a signer may issue, for the requested key and lifetime", async () => {
     const { request } = await requesting("signed");
     const stub = request.spec.stubPKCS10Request!;
-    const other = (await newStubRequest("ECDSAP256")).request.toString("base64");
+    const other = (await generateStubCsr("ECDSAP256")).request.toString("base64");
     expect(await refusalOf(setStatus(request, issued(other)))).toContain("was not issued to the requested public key");
     expect(await refusalOf(setStatus(request, issued(stub, 25)))).toContain("lifetime must be <= spec.maxExpirationSeconds (86400)");
     expect(await refusalOf(setStatus(request, issued(stub), await userWith("writer", "get")))).toContain('is not permitted to "sign"');

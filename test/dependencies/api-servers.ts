@@ -24,7 +24,7 @@ export const serveKubun: Serve = async (etcd, { encryption, authentication }) =>
   const server = await startApiServer({
     store: etcd.client(),
     encryption: encryption ? await Encryption.open({ path: encryption, reload: true, ...timing }) : undefined,
-    authentication: authentication ? await Authentication.open({ path: authentication, own: [], ...timing }) : undefined,
+    authentication: authentication ? await Authentication.open({ path: authentication, serviceAccountIssuers: [], ...timing }) : undefined,
   });
   return { ...server, send: (request) => send(server, request), skip: (ms) => timing.clock.advance(ms) };
 };

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { type RawRequest, send, types } from "../../src/apiserver/testing/raw-requests.ts";
 import { configureApiServer } from "../../src/cluster/components/apiserver/configure.ts";
-import { issue } from "../../src/platform/crypto/certificate.ts";
+import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import type { Fixture, Row } from "./cases.ts";
 import { Link } from "./link.ts";
@@ -30,12 +30,12 @@ const webhookStarter =
     /** Serves with a new CA, and a new token for clients that have a kubeconfig. */
     const serve = (): string => {
       const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-      const ca = issue({ commonName: "ca", isCa: true, ...times });
+      const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
       const token = crypto.randomUUID();
       const server = Bun.serve({
         hostname: "127.0.0.1",
         port: 0,
-        tls: issue({ commonName: "webhook", hosts: ["127.0.0.1", "webhook.default.svc"], usages: ["serverAuth"], ...times }, ca),
+        tls: issueCertificate({ commonName: "webhook", hosts: ["127.0.0.1", "webhook.default.svc"], usages: ["serverAuth"], ...times }, ca),
         async fetch(request) {
           if (webhook.flags && request.headers.get("authorization") !== `Bearer ${token}`) return new Response(null, { status: 401 });
           const review = JSON.parse((await request.text()) || "{}") as Review;

@@ -2,7 +2,7 @@
 // store, over Debian's etcd, and with a control plane that runs on Deno.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { issue } from "../../src/platform/crypto/certificate.ts";
+import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
 import { ok, until } from "./support/cluster.ts";
 import { answerOf } from "./support/component-process.ts";
@@ -152,8 +152,11 @@ for (const { title, needs, ...options } of runs) {
 
     test("the API server and the kubelet trust a CA while --client-ca-file has it", async () => {
       const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
-      const authority = issue({ commonName: "another authority", isCa: true, ...times });
-      const client = issue({ commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, authority);
+      const authority = issueCertificate({ commonName: "another authority", isCa: true, ...times });
+      const client = issueCertificate(
+        { commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times },
+        authority,
+      );
       const kubelet = cluster.process("kubelet").spec.probes.find((p) => p.url.startsWith("https:"))!;
       const urls = [`${cluster.server}/api`, new URL("/pods", kubelet.url)];
       const status = async (url: string | URL) =>

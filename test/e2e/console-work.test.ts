@@ -39,7 +39,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
       TIMEOUT,
     );
     pod = await cluster.kubectl(["get", "pods", "-l", "app=storefront", "-o", "jsonpath={.items[0].metadata.name}"]);
-    await user.loaded();
+    await user.waitForLoad();
   }, 400_000);
   afterAll(async () => {
     for (const one of [page, served, cluster]) await one?.[Symbol.asyncDispose]();
@@ -56,7 +56,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
   };
   /** Shows the pods that have this text, with the first one selected. */
   const find = async (text: string) => {
-    await user.go("#/pods?namespace=default");
+    await user.navigate("#/pods?namespace=default");
     await has(".rows", pod);
     await press("/");
     await page.type(text);
@@ -93,7 +93,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
 
   test("an Ingress's host links to this cluster's port", async () => {
     for (const hash of ["", "/default/site"]) {
-      await user.go(`#/ingresses.networking.k8s.io${hash}`);
+      await user.navigate(`#/ingresses.networking.k8s.io${hash}`);
       await holds(`document.querySelector('main a[href="http://site.localhost:8890/"]')`);
     }
     await until(
@@ -133,7 +133,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await holds("document.activeElement.closest('.shell')");
     await press(..."n=6", "Enter");
     await user.click("Logs");
-    await user.go("#/nodes");
+    await user.navigate("#/nodes");
     await user.click(`${pod}/web`);
     await holds("document.activeElement.closest('.shell')");
     await press(..."echo $((n*7)) left", "Enter");
@@ -142,7 +142,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
   });
 
   test("a debug container sees the processes of the pod's container", async () => {
-    await user.go(`#/pods/default/${pod}`);
+    await user.navigate(`#/pods/default/${pod}`);
     await user.click("Debug");
     await user.fill("dialog input", BOX);
     await user.click("Debug");
@@ -160,7 +160,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     await press("Enter");
     await has(".dock", `127.0.0.1:8080 → ${pod}:8080`);
     expect(await get("http://127.0.0.1:8080/")).toBe("hello from the storefront\n");
-    await user.go("#/services?namespace=default");
+    await user.navigate("#/services?namespace=default");
     await user.click("Actions for store");
     await has("dialog", "Port forward");
     await inspect("menu");
@@ -215,7 +215,7 @@ kind: Service
 metadata: {name: blog}
 spec: {ports: [{port: 80}]}
 `;
-    await user.go("#/deployments.apps?new=");
+    await user.navigate("#/deployments.apps?new=");
     await edit(manifest("replica"));
     await user.click("Create");
     await shows('Line 9: unknown field "spec.replica"');
@@ -232,7 +232,7 @@ spec: {ports: [{port: 80}]}
   });
 
   test("an edit survives navigation, and loses neither a field nor a document", async () => {
-    await user.go("#/services?namespace=default&filter=cart");
+    await user.navigate("#/services?namespace=default&filter=cart");
     await has(".rows", "cart");
     await press("e");
     await holds("document.activeElement.matches('.cm-content') && document.activeElement.innerText.includes('kind: Service')");
@@ -253,7 +253,7 @@ spec: {ports: [{port: 80}]}
   });
 
   test("the history shows people's changes first, and is filtered by user and kind", async () => {
-    await user.go("#/history");
+    await user.navigate("#/history");
     await has(".timeline", "by kubernetes-admin");
     expect(await page.evaluate<string>(textOf(".timeline"))).not.toContain("by system:");
     await inspect("history");

@@ -109,11 +109,11 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
   const go = async (hash: string) => {
     const [word] = Object.keys(queries).filter((one) => hash.includes(one));
     if (word && !names.has(word)) names.set(word, field(".items[0].metadata.name", ...queries[word]!));
-    await user.go(word ? hash.replace(word, await names.get(word)!) : hash);
+    await user.navigate(word ? hash.replace(word, await names.get(word)!) : hash);
   };
 
   test("a browser with a client certificate is signed in, and sees how each member of the store answers", async () => {
-    await user.loaded();
+    await user.waitForLoad();
     await page.until(`document.querySelector(".user").textContent === "kubernetes-admin"`);
     const rows = `[...document.querySelectorAll("tr")].map((row) => row.innerText).filter((text) => text.includes("control-plane-"))`;
     await page.until(`${rows}.length === 3`);
@@ -133,7 +133,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/console\/#code=/);
     await page.send("Page.navigate", { url });
     await page.until("location.protocol === 'http:'");
-    await user.loaded();
+    await user.waitForLoad();
     await page.shows("kubernetes-admin");
     expect(
       JSON.stringify(
@@ -191,7 +191,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
 
   test("a triggered CronJob runs a Job", async () => {
     await go("#/cronjobs.batch/shop/backup");
-    await user.act("Trigger");
+    await user.clickAndConfirm("Trigger");
     await page.until("location.hash.startsWith('#/jobs.batch/shop/backup-manual-')");
     await page.shows("1 succeeded", 60_000);
   });
@@ -252,10 +252,10 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       const template = () => field(".spec.template", kind, name);
       const before = await template();
       await go(`#/${kind}/shop/${name}`);
-      await user.act("Restart");
+      await user.clickAndConfirm("Restart");
       expect(await template()).toContain("kubectl.kubernetes.io/restartedAt");
       await page.shows("2 (current)", 60_000);
-      await user.act("Roll back");
+      await user.clickAndConfirm("Roll back");
       expect(await template()).toBe(before);
       await page.shows("3 (current)", 60_000);
     }
@@ -265,7 +265,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await rolledOut("deployment/web");
     const node = await field(".items[0].spec.nodeName", ...queries.WEB!);
     await go(`#/nodes/-/${node}`);
-    await user.act("Drain", 120_000);
+    await user.clickAndConfirm("Drain", 120_000);
     await page.shows("Cordoned");
     expect(await field(".items[*].metadata.labels.app", "pods", `--field-selector=spec.nodeName=${node}`)).toBe("log-agent");
   });

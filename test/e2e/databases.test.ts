@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { identify, signal } from "../../src/platform/process.ts";
+import { identifyProcess, signalProcess } from "../../src/platform/process.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { buildPostgres, POSTGRES, POSTGRES_USER, postgres } from "./support/postgres.ts";
@@ -120,10 +120,10 @@ test.skipIf(lacks(...postgres))("every acknowledged row is on all three servers"
 test.skipIf(lacks(...postgres))("so it is after kill -9 of kubun, and of the database's own programs", async () => {
   const { pid } = cluster.state;
   process.kill(pid, "SIGKILL");
-  await until("the process to end", () => !identify(pid));
+  await until("the process to end", () => !identifyProcess(pid));
   for (const name of readdirSync("/proc")) {
-    const server = /^\d+$/.test(name) && isPostgresOf(`/proc/${name}`) && identify(Number(name));
-    if (server) signal(server, "SIGKILL");
+    const server = /^\d+$/.test(name) && isPostgresOf(`/proc/${name}`) && identifyProcess(Number(name));
+    if (server) signalProcess(server, "SIGKILL");
   }
   await cluster.start();
   await expectAll();

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { addressIn } from "../../src/api/rules/ip.ts";
+import { nthAddressInCidr } from "../../src/api/rules/ip.ts";
 import { CRASH_LOOP } from "../../src/cluster/processes/back-off.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
@@ -58,7 +58,7 @@ function hang(part: Part): Disposable {
 /** Asks the kube-dns Service, as a pod does. */
 function resolve(service: string): Promise<string> {
   const resolver = new Resolver({ timeout: 1000, tries: 1 });
-  resolver.setServers([addressIn(cluster.state.serviceCidr, 10)]);
+  resolver.setServers([nthAddressInCidr(cluster.state.serviceCidr, 10)]);
   return until(`${service} to resolve`, async () => (await resolver.resolve4(`${service}.default.svc.cluster.local`))[0]);
 }
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { fakeClocks } from "../../scripts/debian.ts";
-import { issue } from "../../src/platform/crypto/certificate.ts";
+import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
@@ -100,8 +100,8 @@ test("behind NAT, the join names the overlay's and the kubelet's ports, and logs
 
 test("the API server calls a webhook behind NAT", async () => {
   const validity = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "hook-ca", isCa: true, ...validity });
-  const tls = issue({ commonName: "hook", hosts: ["hook.default.svc"], usages: ["serverAuth"], ...validity }, ca);
+  const ca = issueCertificate({ commonName: "hook-ca", isCa: true, ...validity });
+  const tls = issueCertificate({ commonName: "hook", hosts: ["hook.default.svc"], usages: ["serverAuth"], ...validity }, ca);
   const server = `Bun.serve({ port: 8443, tls: ${JSON.stringify(tls)}, async fetch(request) {
     const { request: { uid }, ...review } = await request.json();
     return Response.json({ ...review, response: { uid, allowed: false, status: { message: "refused on " + process.env.HOSTNAME } } });

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { identify } from "../../src/platform/process.ts";
+import { identifyProcess } from "../../src/platform/process.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { kubun, ok, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
@@ -287,7 +287,7 @@ describe("crashes", () => {
     const running = await containers();
     const { pid } = cluster.state;
     process.kill(pid, "SIGKILL");
-    await until("the process to end", () => !identify(pid));
+    await until("the process to end", () => !identifyProcess(pid));
     // Without --nodes it has as many as before.
     cluster.flags.splice(cluster.flags.indexOf("--nodes=3"), 1);
     await cluster.start();
@@ -341,7 +341,7 @@ describe("another number of nodes", () => {
     const last = all.at(-1)!;
     const kept = (await containers()).filter((c) => !c.includes(` ${last.name} `));
     process.kill(cluster.state.pid, "SIGTERM");
-    await until("the process to end", () => !identify(cluster.state.pid));
+    await until("the process to end", () => !identifyProcess(cluster.state.pid));
     const r = await kubun(["up", "--detach", ...cluster.flags, "--nodes=2"], { timeout: 60_000 });
     expect(r, r.stderr).toMatchObject({ code: 0 });
     expect((await nodes()).map((n) => n.name)).toEqual(all.slice(0, 2).map((n) => n.name));
@@ -358,7 +358,7 @@ describe("another number of nodes", () => {
   test("more: another node joins", async () => {
     const running = await containers();
     process.kill(cluster.state.pid, "SIGKILL");
-    await until("the process to end", () => !identify(cluster.state.pid));
+    await until("the process to end", () => !identifyProcess(cluster.state.pid));
     cluster.flags.push("--nodes=4");
     await cluster.start();
     expect((await nodes()).map((n) => n.ready)).toEqual([true, true, true, true]);

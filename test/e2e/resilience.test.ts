@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { identify } from "../../src/platform/process.ts";
+import { identifyProcess } from "../../src/platform/process.ts";
 import { kubun, TestCluster, until } from "./support/cluster.ts";
 import { machineState, settledMachine } from "./support/machine.ts";
 import { root } from "./support/tools.ts";
@@ -47,7 +47,7 @@ test("kill -9 of kubun and up again finds every object, and no container was res
   await cluster.kubectl(["create", "configmap", "last", "--from-literal=word=kept"]);
   const { pid } = cluster.state;
   process.kill(pid, "SIGKILL");
-  await until("the process to end", () => !identify(pid));
+  await until("the process to end", () => !identifyProcess(pid));
   await cluster.start();
   expect(cluster.state.pid).not.toBe(pid);
   expect(await cluster.kubectl(["get", "configmap", "last", "-o", "jsonpath={.data.word}"])).toBe("kept");
@@ -65,7 +65,7 @@ test("a container that ended while kubun was away is restarted, and its exit cod
   const pid = await containerPid(victim.container.split("//")[1]!);
   const main = cluster.state.pid;
   process.kill(main, "SIGTERM");
-  await until("the process to end", () => !identify(main));
+  await until("the process to end", () => !identifyProcess(main));
   process.kill(pid, "SIGKILL");
   await cluster.start();
   await until("the restart", async () => (await pods()).find((p) => p.name === victim.name)?.restarts === victim.restarts + 1);
@@ -78,7 +78,7 @@ test("SIGTERM leaves containers running too", async () => {
   const running = await pods();
   const { pid } = cluster.state;
   process.kill(pid, "SIGTERM");
-  await until("the process to end", () => !identify(pid));
+  await until("the process to end", () => !identifyProcess(pid));
   await cluster.start();
   expect(await pods()).toEqual(running);
 });

@@ -8,8 +8,8 @@ import { isReady } from "../../src/api/rules/conditions.ts";
 import { Client } from "../../src/client/client.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { builtin } from "../../src/client/resources.ts";
-import { newKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
-import { identify } from "../../src/platform/process.ts";
+import { generateEcKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
+import { identifyProcess } from "../../src/platform/process.ts";
 import { freePort } from "../../src/testing/ports.ts";
 import { kubun, program, until } from "./support/cluster.ts";
 
@@ -69,7 +69,7 @@ test("a command gets a cluster, its input, faults and the clock; its failure is 
 test("after kill -9, the command is terminated and the cluster deleted", async () => {
   const { child, pids } = await startWaiting();
   child.kill("SIGKILL");
-  await until("the cleanup", () => leftovers().length === 0 && pids.every((pid) => !identify(pid)));
+  await until("the cleanup", () => leftovers().length === 0 && pids.every((pid) => !identifyProcess(pid)));
   expect((await kubun(["list", "-o", "json"], { env })).stdout.trim()).toBe("[]");
 });
 
@@ -93,7 +93,7 @@ test("a command that does not exist and flags that do not work start nothing", a
 async function startEnvtest(mode: string, programs: AsyncDisposableStack): Promise<Client> {
   const assets = (await kubun(["envtest"], { env })).stdout.trim();
   const [etcd, port] = [`http://127.0.0.1:${freePort()}`, freePort()];
-  writeFileSync(join(dir, "sa.key"), privatePem(newKeys().privateKey));
+  writeFileSync(join(dir, "sa.key"), privatePem(generateEcKeys().privateKey));
   writeFileSync(join(dir, "tokens.csv"), "secret,admin,1,system:masters\n");
   const start = (name: string, ...args: string[]) =>
     programs.use(Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, KUBUN_ENVTEST: mode }, stderr: "ignore" }));

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { kubernetesVersions, releaseOf } from "../../src/api/version.ts";
-import { identify } from "../../src/platform/process.ts";
+import { identifyProcess } from "../../src/platform/process.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { ok, program, run, TestCluster, until } from "./support/cluster.ts";
 import { kubectl, problemsOf, SETTLE, untilHealthy } from "./support/control-plane-hosts.ts";
@@ -139,7 +139,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
 
     const { pid } = cluster.state;
     process.kill(pid, "SIGTERM");
-    await until("the released version to end", () => !identify(pid));
+    await until("the released version to end", () => !identifyProcess(pid));
     cluster.program = program;
     await cluster.start();
   }, 300_000);

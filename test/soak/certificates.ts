@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { issue } from "../../src/platform/crypto/certificate.ts";
+import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 
 const DAY = 86_400_000;
 const SERVER = "1.3.6.1.5.5.7.3.1";
@@ -22,7 +22,7 @@ export function expireCertificates(dir: string): number {
     const subjectValues = (attribute: string) =>
       old.subject.split("\n").flatMap((part) => (part.startsWith(`${attribute}=`) ? [part.slice(attribute.length + 1)] : []));
     const usages = old.keyUsage ?? [];
-    const pair = issue(
+    const pair = issueCertificate(
       {
         commonName: subjectValues("CN")[0]!,
         organizations: subjectValues("O"),

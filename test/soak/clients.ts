@@ -6,10 +6,10 @@ import type { StoreClient } from "../../src/client/etcd.ts";
 import type { RestConfig } from "../../src/client/http.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import type { Target } from "../../src/client/transport.ts";
-import { fetchWith } from "../../src/platform/runtime/direct-fetch.ts";
+import { portableFetch } from "../../src/platform/runtime/direct-fetch.ts";
 import { assertLinearizable, type Operation, type Value } from "../../src/store/testing/linearizability.ts";
 import {
-  assertNone,
+  assertNoViolations,
   type Change,
   checkRevisions,
   checkWatch,
@@ -51,7 +51,7 @@ const show = (values: ReadonlyMap<string, string>) =>
 
 /** Fetches without Retry-After, so that the client does not retry and hide the outcome of the first attempt. */
 async function fetchWithoutRetry(url: string, init: RequestInit): Promise<Response> {
-  const response = await fetchWith(url, init);
+  const response = await portableFetch(url, init);
   if (!response.headers.has("retry-after")) return response;
   const headers = new Headers(response.headers);
   headers.delete("retry-after");
@@ -118,8 +118,8 @@ export class Clients implements AsyncDisposable {
     const history = this.#history.changes;
     const { kind } = this.#registers;
     for (const [i, w] of this.#watches.entries())
-      for (const span of w.spans(last)) assertNone(`watch ${i} of ${kind}`, checkWatch(history, span));
-    assertNone(`what clients were told of ${kind}`, checkRevisions(history, this.#writes, this.#reads));
+      for (const span of w.spans(last)) assertNoViolations(`watch ${i} of ${kind}`, checkWatch(history, span));
+    assertNoViolations(`what clients were told of ${kind}`, checkRevisions(history, this.#writes, this.#reads));
     assertLinearizable(resolveUnknownWrites(this.#operations, history, this.#writes));
     const written = new Map<string, string>();
     for (const { key, value } of history) {

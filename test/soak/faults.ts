@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { alive, identify, type ProcessId, signal } from "../../src/platform/process.ts";
+import { identifyProcess, isProcessAlive, type ProcessId, signalProcess } from "../../src/platform/process.ts";
 import { executable } from "../../src/testing/executable.ts";
 import type { TestCluster } from "../e2e/support/cluster.ts";
 import { expireCertificates } from "./certificates.ts";
@@ -27,7 +27,7 @@ function commandLines(): { id: ProcessId; args: string[] }[] {
   return readdirSync("/proc").flatMap((pid) => {
     if (!/^\d+$/.test(pid)) return [];
     try {
-      const [args, id] = [readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"), identify(Number(pid))];
+      const [args, id] = [readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"), identifyProcess(Number(pid))];
       return id ? [{ id, args }] : [];
     } catch (error) {
       if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
@@ -80,24 +80,24 @@ const without = (hosts: readonly string[], one: string) => hosts.filter((h) => h
 export const faults: Record<string, Fault> = {
   async "kill -9"({ cluster, pick }) {
     const victim = pick(processesOf(cluster));
-    signal(victim, "SIGKILL");
+    signalProcess(victim, "SIGKILL");
     return { target: victim.name };
   },
   async "kill -9 of a runtime"({ cluster, pick }) {
     const victim: ClusterProcess | undefined = pick(runtimesOf(cluster));
-    if (victim) signal(victim, "SIGKILL");
+    if (victim) signalProcess(victim, "SIGKILL");
     return { target: victim?.name ?? "none runs" };
   },
   async freeze({ cluster, pick }) {
     const victim = pick(processesOf(cluster));
-    signal(victim, "SIGSTOP");
-    return { target: victim.name, undo: async () => alive(victim) && signal(victim, "SIGCONT") };
+    signalProcess(victim, "SIGSTOP");
+    return { target: victim.name, undo: async () => isProcessAlive(victim) && signalProcess(victim, "SIGCONT") };
   },
   /** Like a power cut, except that the page cache survives. */
   async "kill -9 at once"({ cluster }) {
     const victims = processesOf(cluster);
-    for (const victim of victims) signal(victim, "SIGSTOP");
-    for (const victim of victims) signal(victim, "SIGKILL");
+    for (const victim of victims) signalProcess(victim, "SIGSTOP");
+    for (const victim of victims) signalProcess(victim, "SIGKILL");
     return { target: `all ${victims.length}`, undo: () => cluster.start() };
   },
   async "down and up"(context) {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
-import { identify } from "../../src/platform/process.ts";
+import { identifyProcess } from "../../src/platform/process.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { freePort } from "../../src/testing/ports.ts";
 import { seeded } from "../../src/testing/seed.ts";
@@ -122,7 +122,7 @@ async function upgrade(cluster: TestCluster): Promise<void> {
   const { pid } = cluster.state;
   // Otherwise the old main process would restart the old version.
   process.kill(pid, "SIGTERM");
-  await until("the process of up to end", () => identify(pid) === undefined);
+  await until("the process of up to end", () => identifyProcess(pid) === undefined);
   cluster.program = program;
   await cluster.start();
 }

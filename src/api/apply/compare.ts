@@ -1,10 +1,10 @@
 // Finds the field paths in which two objects differ. Identical subtrees are skipped, so a small change to a shared object is cheap.
-import { valueOfJson } from "../codec/raw-json.ts";
+import { parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, isObject } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { fieldSetText } from "./fieldset-text.ts";
 import { emptySet, type FieldSet, insert } from "./sets.ts";
-import { keyOf } from "./types.ts";
+import { listElementKey } from "./types.ts";
 
 type Json = Record<string, unknown>;
 
@@ -57,7 +57,7 @@ class Walker implements Comparison {
   /** Records a new value with all its fields. */
   #add(type: MergeType, b: unknown): void {
     const text = fieldSetText(type, undefined, b);
-    insert(this.added, this.path, text === "{}" ? emptySet : (valueOfJson(text) as FieldSet));
+    insert(this.added, this.path, text === "{}" ? emptySet : (parseInternedJson(text) as FieldSet));
   }
 
   value(type: MergeType, a: unknown, b: unknown): void {
@@ -150,7 +150,7 @@ class Duplicates {
 function index(type: ListType | SetType, list: unknown[]): Map<string, unknown> {
   const out = new Map<string, unknown>();
   for (let i = 0; i < list.length; i++) {
-    const key = keyOf(type, list[i]) ?? `i:${i}`;
+    const key = listElementKey(type, list[i]) ?? `i:${i}`;
     const before = out.get(key);
     if (!out.has(key)) out.set(key, list[i]);
     else if (before instanceof Duplicates) before.elements.push(list[i]);

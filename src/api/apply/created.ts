@@ -1,7 +1,7 @@
 // A fast path for the field set of a new object. It gives the same result as compare() against an empty object.
 import { type MergeType, untyped } from "../merge-type.ts";
 import { unownedMetadata } from "./compare.ts";
-import { fieldSetText, quoted } from "./fieldset-text.ts";
+import { fieldKeyJson, fieldSetText } from "./fieldset-text.ts";
 
 type Json = Record<string, unknown>;
 
@@ -13,7 +13,7 @@ type Json = Record<string, unknown>;
 export function createdFields(type: MergeType, empty: Json, object: Json, ignored: readonly string[]): string {
   let parts = "";
   const add = (key: string, text: string) => {
-    if (text) parts += `${parts && ","}${quoted(key)}${text}`;
+    if (text) parts += `${parts && ","}${fieldKeyJson(key)}${text}`;
   };
   const typeOf = (of: MergeType, key: string) => (of.kind === "struct" ? (of.field(key) ?? untyped) : untyped);
   for (const key in object) {

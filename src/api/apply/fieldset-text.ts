@@ -4,13 +4,13 @@
 import { deepEqual, isObject } from "../equal.ts";
 import { memo } from "../memo.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
-import { jsonOf, keyOf } from "./types.ts";
+import { listElementKey, quoteJson } from "./types.ts";
 
 type Json = Record<string, unknown>;
 
 const MEMBER = '".":{}';
 /** Formats a field name as a FieldsV1 key, including the colon: `spec` becomes `"f:spec":`. */
-export const quoted = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
+export const fieldKeyJson = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
 
 const leaf: MergeType = { kind: "leaf" };
 
@@ -30,7 +30,7 @@ function membersText(type: MergeType, empty: unknown, value: unknown): string | 
       return undefined;
     case "list":
     case "set":
-      return Array.isArray(value) && value.length > 0 ? elements(type, value) : undefined;
+      return Array.isArray(value) && value.length > 0 ? elementsText(type, value) : undefined;
     default: {
       if (!isObject(value) || (empty && !isObject(empty))) return undefined;
       let hasMembers = false;
@@ -41,22 +41,22 @@ function membersText(type: MergeType, empty: unknown, value: unknown): string | 
         hasMembers = true;
         const memberType = type.kind === "struct" ? (type.field(key) ?? untyped) : type.element;
         const text = fieldSetText(memberType, (empty as Json | undefined)?.[key], member);
-        if (text) parts += `${parts && ","}${quoted(key)}${text}`;
+        if (text) parts += `${parts && ","}${fieldKeyJson(key)}${text}`;
       }
       return hasMembers || (isObject(empty) && Object.keys(empty).length > 0) ? parts : undefined;
     }
   }
 }
 
-function elements(type: ListType | SetType, list: readonly unknown[]): string {
+function elementsText(type: ListType | SetType, list: readonly unknown[]): string {
   const element = type.kind === "list" ? type.element : leaf;
   const texts = new Map<string, string>();
   for (let i = 0; i < list.length; i++) {
-    const key = keyOf(type, list[i]) ?? `i:${i}`;
+    const key = listElementKey(type, list[i]) ?? `i:${i}`;
     // Elements with duplicate keys have no individually owned fields.
     texts.set(key, texts.has(key) ? "{}" : fieldSetText(element, undefined, list[i]));
   }
   let parts = "";
-  for (const [key, text] of texts) parts += `${parts && ","}${jsonOf(key)}:${text}`;
+  for (const [key, text] of texts) parts += `${parts && ","}${quoteJson(key)}:${text}`;
   return parts;
 }

@@ -3,7 +3,7 @@
 import { isObject } from "../equal.ts";
 import type { ListType, MergeType, SetType } from "../merge-type.ts";
 import { emptySet, type FieldSet, insert, isEmpty } from "./sets.ts";
-import { keyOf } from "./types.ts";
+import { listElementKey } from "./types.ts";
 
 type Json = Record<string, unknown>;
 
@@ -50,7 +50,7 @@ class Walker {
   #elements(type: ListType | SetType, list: unknown[]): void {
     const depth = this.path.length;
     for (const [i, element] of list.entries()) {
-      this.path[depth] = keyOf(type, element) ?? `i:${i}`;
+      this.path[depth] = listElementKey(type, element) ?? `i:${i}`;
       if (type.kind === "list") this.value(type.element, element);
       insert(this.set, this.path);
       this.path.length = depth;
@@ -75,7 +75,7 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
     }
     hasChildren = true;
     const child = set[key]!;
-    const childType = step(type, key);
+    const childType = childTypeOf(type, key);
     const below = withNamedFields(childType, child);
     const isField = type?.kind === "struct" && key.startsWith("f:") && childType !== undefined;
     out[key] = isField && !("." in below) && Object.keys(below).length > 0 ? { ".": {}, ...below } : below;
@@ -84,12 +84,12 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
 }
 
 /** Adapts a set to a schema change: a manager of part of a value that is now atomic manages all of it. */
-export function reconciled(type: MergeType | undefined, set: FieldSet): FieldSet {
+export function reconcileWithSchema(type: MergeType | undefined, set: FieldSet): FieldSet {
   if (type === undefined || type.kind === "untyped" || isEmpty(set)) return set;
   if (type.kind === "leaf") return emptySet;
   let changed: Record<string, FieldSet> | undefined;
   for (const key in set) {
-    const child = reconciled(step(type, key), set[key]!);
+    const child = reconcileWithSchema(childTypeOf(type, key), set[key]!);
     if (child === set[key]) continue;
     changed ??= { ...set };
     changed[key] = child;
@@ -98,7 +98,7 @@ export function reconciled(type: MergeType | undefined, set: FieldSet): FieldSet
 }
 
 /** The type that a path element leads to. */
-export function step(type: MergeType | undefined, element: string): MergeType | undefined {
+export function childTypeOf(type: MergeType | undefined, element: string): MergeType | undefined {
   switch (type?.kind) {
     case "struct":
       return type.field(element.slice(2));

@@ -1,11 +1,11 @@
 // Switching between kubectl's client-side and server-side apply
 // (apimachinery's lastAppliedManager and lastAppliedUpdater).
 
-import { parseExact } from "../codec/exact.ts";
+import { parseJsonInt64 } from "../codec/exact.ts";
 import { goJson } from "../codec/go-json.ts";
 import { parseJsonStrict } from "../codec/strict.ts";
 import type { MergeType } from "../merge-type.ts";
-import { ANNOTATION_BYTES } from "../validation/meta.ts";
+import { MAX_ANNOTATIONS_BYTES } from "../validation/meta.ts";
 import { compare } from "./compare.ts";
 import { fieldSetOf } from "./fieldset.ts";
 import { difference, emptySet, type FieldSet, union } from "./sets.ts";
@@ -22,7 +22,7 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
   const text = annotationsOf(live.metadata)[LAST_APPLIED];
   if (typeof text !== "string") return emptySet;
   try {
-    const applied = parseJsonStrict(text, parseExact).value as Json | null;
+    const applied = parseJsonStrict(text, parseJsonInt64).value as Json | null;
     if (applied?.apiVersion !== apiVersion) return emptySet;
     // Throws if a list of the object has a key twice. Upstream then allows no takeover either.
     validateTyped(type, live);
@@ -64,5 +64,5 @@ export function syncLastApplied(config: Json, metadata: Json): void {
   const updated = { ...others, [LAST_APPLIED]: text };
   const bytes = Object.entries(updated).reduce((sum, [key, value]) => sum + Buffer.byteLength(`${key}${value}`), 0);
   // Objects that outgrow the annotation are the usual reason to switch to server-side apply.
-  metadata.annotations = bytes > ANNOTATION_BYTES ? others : updated;
+  metadata.annotations = bytes > MAX_ANNOTATIONS_BYTES ? others : updated;
 }

@@ -1,9 +1,9 @@
 // Encodes and decodes metadata.managedFields.
 
-import { sharedFields } from "../codec/raw-json.ts";
+import { internFieldSet } from "../codec/raw-json.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import { emptySet, type FieldSet, isEmpty, readFieldSet, union } from "./sets.ts";
-import { jsonOf } from "./types.ts";
+import { quoteJson } from "./types.ts";
 
 export interface Manager {
   readonly manager: string;
@@ -22,8 +22,8 @@ export type Managers = Map<string, Manager>;
 const MAX_UPDATE_MANAGERS = 10;
 const ANCIENT_CHANGES = "ancient-changes";
 
-export const identity = (m: Pick<Manager, "manager" | "operation" | "apiVersion" | "subresource">): string =>
-  `${jsonOf(m.manager)},${m.operation},${jsonOf(m.operation === "Apply" ? "" : m.apiVersion)},${jsonOf(m.subresource)}`;
+export const managerId = (m: Pick<Manager, "manager" | "operation" | "apiVersion" | "subresource">): string =>
+  `${quoteJson(m.manager)},${m.operation},${quoteJson(m.operation === "Apply" ? "" : m.apiVersion)},${quoteJson(m.subresource)}`;
 
 /** Reads managedFields; undefined when an entry is not understood. */
 export function decodeManagers(entries: readonly ManagedFieldsEntry[] | null | undefined): Managers | undefined {
@@ -41,7 +41,7 @@ export function decodeManagers(entries: readonly ManagedFieldsEntry[] | null | u
       time: e.time ?? undefined,
       set,
     };
-    managers.set(identity(m), m);
+    managers.set(managerId(m), m);
   }
   return managers;
 }
@@ -76,8 +76,8 @@ export function encodeManagers(managers: Managers): ManagedFieldsEntry[] {
 }
 
 /** Interns the entries' field sets, so that objects with equal sets share them. */
-export const withSharedFields = (entries: readonly ManagedFieldsEntry[]): ManagedFieldsEntry[] =>
-  entries.map((e) => (e.fieldsV1 ? { ...e, fieldsV1: sharedFields(e.fieldsV1) } : e));
+export const internFieldSets = (entries: readonly ManagedFieldsEntry[]): ManagedFieldsEntry[] =>
+  entries.map((e) => (e.fieldsV1 ? { ...e, fieldsV1: internFieldSet(e.fieldsV1) } : e));
 
 /** Merges the oldest Update entries of each version until at most ten are left. */
 export function capManagers(managers: Managers): void {
@@ -102,7 +102,7 @@ export function capManagers(managers: Managers): void {
       time: m.time,
       set: m.set,
     };
-    const bucketId = identity(bucket);
+    const bucketId = managerId(bucket);
     const kept = managers.get(bucketId) ?? managers.get(earlier)!;
     if (earlier !== bucketId) managers.delete(earlier);
     managers.delete(id);

@@ -2,7 +2,7 @@
 import { isObject, setKey } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { type FieldSet, lookUp } from "./sets.ts";
-import { keyOf } from "./types.ts";
+import { listElementKey } from "./types.ts";
 
 type Json = Record<string, unknown>;
 
@@ -14,20 +14,20 @@ export function merge(type: MergeType, live: unknown, config: unknown): unknown 
     case "leaf":
       return config;
     case "untyped":
-      return isObject(live) && isObject(config) ? members(live, config, () => type.element) : config;
+      return isObject(live) && isObject(config) ? mergeMembers(live, config, () => type.element) : config;
     case "struct":
       if (config === null) return live;
-      return isObject(live) && isObject(config) ? members(live, config, (key) => type.field(key) ?? untyped) : config;
+      return isObject(live) && isObject(config) ? mergeMembers(live, config, (key) => type.field(key) ?? untyped) : config;
     case "map":
       if (config === null) return live;
-      return isObject(live) && isObject(config) ? members(live, config, () => type.element) : config;
+      return isObject(live) && isObject(config) ? mergeMembers(live, config, () => type.element) : config;
     default:
       if (config === null) return live;
-      return Array.isArray(live) && Array.isArray(config) ? elements(type, live, config) : config;
+      return Array.isArray(live) && Array.isArray(config) ? mergeLists(type, live, config) : config;
   }
 }
 
-function members(live: Json, config: Json, typeOf: (key: string) => MergeType): Json {
+function mergeMembers(live: Json, config: Json, typeOf: (key: string) => MergeType): Json {
   const out: Json = { ...live };
   for (const key in config) {
     const merged = merge(typeOf(key), Object.hasOwn(out, key) ? out[key] : undefined, config[key]);
@@ -37,10 +37,10 @@ function members(live: Json, config: Json, typeOf: (key: string) => MergeType): 
 }
 
 /** Merges two lists. Applied elements take the configuration's order, and the others keep their relative positions. */
-function elements(type: ListType | SetType, live: unknown[], config: unknown[]): unknown[] {
+function mergeLists(type: ListType | SetType, live: unknown[], config: unknown[]): unknown[] {
   const element: MergeType = type.kind === "list" ? type.element : { kind: "leaf" };
-  const liveKeys = live.map((x, i) => keyOf(type, x) ?? `i:${i}`);
-  const configKeys = config.map((x, i) => keyOf(type, x) ?? `i:${i}`);
+  const liveKeys = live.map((x, i) => listElementKey(type, x) ?? `i:${i}`);
+  const configKeys = config.map((x, i) => listElementKey(type, x) ?? `i:${i}`);
   const liveByKey = new Map<string, unknown>();
   liveKeys.forEach((key, i) => {
     if (!liveByKey.has(key)) liveByKey.set(key, live[i]);
@@ -101,9 +101,9 @@ export function remove(type: MergeType | undefined, value: unknown, set: FieldSe
       if (!Array.isArray(value) || value.length === 0) return value;
       const out: unknown[] = [];
       value.forEach((x, i) => {
-        const { member, below } = lookUp(set, keyOf(type, x) ?? `i:${i}`);
-        if (member) return;
-        out.push(below && type.kind === "list" ? remove(type.element, x, below) : x);
+        const { isMember, children } = lookUp(set, listElementKey(type, x) ?? `i:${i}`);
+        if (isMember) return;
+        out.push(children && type.kind === "list" ? remove(type.element, x, children) : x);
       });
       return out.length > 0 ? out : null;
     }
@@ -116,10 +116,10 @@ function removeMembers(value: Json, set: FieldSet, typeOf: (key: string) => Merg
   const out: Json = {};
   let hasMembers = false;
   for (const key in value) {
-    const { member, below } = lookUp(set, `f:${key}`);
-    if (member) continue;
+    const { isMember, children } = lookUp(set, `f:${key}`);
+    if (isMember) continue;
     hasMembers = true;
-    setKey(out, key, below ? remove(typeOf(key), value[key], below) : value[key]);
+    setKey(out, key, children ? remove(typeOf(key), value[key], children) : value[key]);
   }
   return hasMembers ? out : null;
 }

@@ -1,26 +1,26 @@
 // Field management and server-side apply (sigs.k8s.io/structured-merge-diff and apimachinery's managedfields). Start at
 // `updateManagedFields` and `apply`.
 import { decodeJson } from "../codec/json.ts";
-import { valueOfJson } from "../codec/raw-json.ts";
+import { parseInternedJson } from "../codec/raw-json.ts";
 import { deepEqual, deepFreeze } from "../equal.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import type { MergeType } from "../merge-type.ts";
 import type { MessageSchema } from "../schema.ts";
-import { badRequest, StatusError, unknown } from "../status.ts";
+import { badRequest, StatusError, unknownError } from "../status.ts";
 import { type Comparison, compare, unownedMetadata } from "./compare.ts";
 import { applyConflict, type Conflict } from "./conflicts.ts";
 import { createdFields } from "./created.ts";
-import { fieldSetOf, reconciled } from "./fieldset.ts";
+import { fieldSetOf, reconcileWithSchema } from "./fieldset.ts";
 import { lastAppliedPaths, syncLastApplied } from "./last-applied.ts";
 import {
   capManagers,
   decodeManagers,
   encodeManager,
   encodeManagers,
-  identity,
+  internFieldSets,
   type Manager,
   type Managers,
-  withSharedFields,
+  managerId,
 } from "./managers.ts";
 import { merge } from "./merge.ts";
 import { prune } from "./prune.ts";
@@ -38,18 +38,18 @@ import {
 } from "./sets.ts";
 import { mergeTypeOf } from "./types.ts";
 import { TypedError, validateTyped } from "./validate.ts";
-import { ConversionError, type OtherVersions, type Version, Versioned, withErrorContext } from "./versions.ts";
+import { ConversionError, type VersionConverter, VersionedObject, type VersionSchema, withErrorContext } from "./versions.ts";
 
 type Json = Record<string, unknown>;
 
-export interface ManagerOptions extends Version {
+export interface ManagerOptions extends VersionSchema {
   /** The field manager, as in the request or guessed from its user agent. */
   manager: string;
   /** The time of the change, in RFC 3339. */
   time: string;
   /** As in the request's path; absent or "" for the object itself. */
   subresource?: string;
-  otherVersions?: OtherVersions;
+  versionConverter?: VersionConverter;
 }
 
 export interface ApplyOptions extends ManagerOptions {
@@ -57,7 +57,7 @@ export interface ApplyOptions extends ManagerOptions {
   force?: boolean;
 }
 
-export interface Applied {
+export interface ApplyResult {
   /** The object to admit, default and validate: live and configuration merged, managedFields set. Not yet canonical. */
   object: Json;
   /** False when neither the object nor the managers' fields differ from live. */
@@ -68,11 +68,11 @@ const unownedPaths: FieldSet = {};
 for (const path of [["f:apiVersion"], ["f:kind"], ["f:metadata"], ...[...unownedMetadata].map((name) => ["f:metadata", `f:${name}`])])
   insert(unownedPaths, path);
 
-const resets = new WeakMap<readonly string[], FieldSet>();
+const resetSets = new WeakMap<readonly string[], FieldSet>();
 
 function resetSet(paths: readonly string[] | undefined): FieldSet {
   if (!paths || paths.length === 0) return emptySet;
-  let set = resets.get(paths);
+  let set = resetSets.get(paths);
   if (!set) {
     set = {};
     for (const p of paths)
@@ -80,19 +80,19 @@ function resetSet(paths: readonly string[] | undefined): FieldSet {
         set,
         p.split(".").map((name) => `f:${name}`),
       );
-    resets.set(paths, set);
+    resetSets.set(paths, set);
   }
   return set;
 }
 
-const empties = new WeakMap<MessageSchema, Json>();
+const emptyObjects = new WeakMap<MessageSchema, Json>();
 
 /** The zero value of a message. */
 export function emptyObject(schema: MessageSchema): Json {
-  let object = empties.get(schema);
+  let object = emptyObjects.get(schema);
   if (!object) {
     object = deepFreeze(decodeJson(schema, {}).object);
-    empties.set(schema, object);
+    emptyObjects.set(schema, object);
   }
   return object;
 }
@@ -124,18 +124,19 @@ const exclude = (c: Comparison, ignored: FieldSet): Comparison =>
         removed: recursiveDifference(c.removed, ignored),
       };
 
-const versionOf = ({ apiVersion }: Manager, options: ManagerOptions): Version =>
-  (apiVersion !== options.apiVersion && options.otherVersions?.find(apiVersion)) || options;
+const versionOf = ({ apiVersion }: Manager, options: ManagerOptions): VersionSchema =>
+  (apiVersion !== options.apiVersion && options.versionConverter?.find(apiVersion)) || options;
 
-const versioned = (object: Json, options: ManagerOptions): Versioned => new Versioned(object, options, options.otherVersions);
+const versioned = (object: Json, options: ManagerOptions): VersionedObject =>
+  new VersionedObject(object, options, options.versionConverter);
 
 /** Updates each manager's field set to the current schema of its version. As upstream, throws if the live object violates the schema. */
-function reconcile(managers: Managers, live: Versioned | undefined, options: ManagerOptions): void {
-  if (!options.schema.own) return;
+function reconcile(managers: Managers, live: VersionedObject | undefined, options: ManagerOptions): void {
+  if (!options.schema.customShape) return;
   for (const [id, manager] of managers) {
     const version = versionOf(manager, options);
-    live?.in(version);
-    const set = reconciled(mergeTypeOf(version.schema), manager.set);
+    live?.convertTo(version);
+    const set = reconcileWithSchema(mergeTypeOf(version.schema), manager.set);
     if (set !== manager.set) managers.set(id, { ...manager, set });
   }
 }
@@ -149,20 +150,20 @@ interface Changes {
 
 type ChangesFor = (manager: Manager) => Changes;
 
-function changesIn({ resetFields }: Version, comparison: Comparison): Changes {
+function changesIn({ resetFields }: VersionSchema, comparison: Comparison): Changes {
   const { added, modified, removed } = exclude(comparison, resetSet(resetFields));
   const written = difference(union(added, modified), unownedPaths);
   return { written, all: union(written, removed) };
 }
 
 /** What a write changes in each manager's version, given the changes in the request's version. */
-function changesByVersion(live: Versioned | undefined, next: Json, requestChanges: Changes, options: ManagerOptions): ChangesFor {
+function changesByVersion(live: VersionedObject | undefined, next: Json, requestChanges: Changes, options: ManagerOptions): ChangesFor {
   const byVersion = new Map([[options.apiVersion, requestChanges]]);
   return (manager) => {
     const version = versionOf(manager, options);
     if (!byVersion.has(version.apiVersion)) {
-      const before = withErrorContext("failed to convert old object", () => live?.in(version).value ?? emptyObject(version.schema));
-      const after = withErrorContext("failed to convert new object", () => versioned(next, options).in(version).value);
+      const before = withErrorContext("failed to convert old object", () => live?.convertTo(version).value ?? emptyObject(version.schema));
+      const after = withErrorContext("failed to convert new object", () => versioned(next, options).convertTo(version).value);
       byVersion.set(version.apiVersion, changesIn(version, compare(mergeTypeOf(version.schema), before, after)));
     }
     return byVersion.get(version.apiVersion)!;
@@ -188,7 +189,7 @@ function removeChangedPaths(managers: Managers, changesFor: ChangesFor, except?:
 export function updateManagedFields(live: object | undefined, next: object, options: ManagerOptions): ManagedFieldsEntry[] | undefined {
   const { resetFields = [] } = options;
   if (live === undefined && !metadataOf(next as Json)?.managedFields?.length && resetFields.every((path) => !path.includes(".")))
-    return createdBy(next as Json, options, resetFields);
+    return initialManagedFields(next as Json, options, resetFields);
   const { managers, entries } = managersOf(live as Json | undefined, next as Json, options);
   // An object without managers stays untracked until its first apply.
   if (live !== undefined && managers.size === 0) return undefined;
@@ -201,18 +202,18 @@ export function updateManagedFields(live: object | undefined, next: object, opti
   }
   const result = encodeManagers(managers);
   if (sameEntries(entries, result)) return entries ?? undefined;
-  return result.length > 0 ? withSharedFields(result) : undefined;
+  return result.length > 0 ? internFieldSets(result) : undefined;
 }
 
 /** Returns the managedFields of a newly created object, or undefined if the object sets no field that a manager can own. */
-function createdBy(
+function initialManagedFields(
   next: Json,
   { schema, manager, apiVersion, time, subresource }: ManagerOptions,
   ignored: readonly string[],
 ): ManagedFieldsEntry[] | undefined {
   const text = createdFields(mergeTypeOf(schema), emptyObject(schema), next, ignored);
   if (!text) return undefined;
-  const set = valueOfJson(text) as FieldSet;
+  const set = parseInternedJson(text) as FieldSet;
   return [encodeManager({ manager, operation: "Update", apiVersion, time, subresource: subresource ?? "", set })];
 }
 
@@ -225,7 +226,7 @@ function sameEntries(a: readonly ManagedFieldsEntry[] | null | undefined, b: Man
   );
 }
 
-function update(managers: Managers, live: Versioned | undefined, next: Json, options: ManagerOptions): void {
+function update(managers: Managers, live: VersionedObject | undefined, next: Json, options: ManagerOptions): void {
   const { schema, resetFields } = options;
   reconcile(managers, live, options);
   const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? emptyObject(schema), next, resetFields));
@@ -240,7 +241,7 @@ function update(managers: Managers, live: Versioned | undefined, next: Json, opt
     time: options.time,
     set: written,
   };
-  const id = identity(updater);
+  const id = managerId(updater);
   const before = managers.get(id);
   managers.set(id, before ? { ...updater, set: union(before.set, written) } : updater);
   capManagers(managers);
@@ -253,15 +254,15 @@ function update(managers: Managers, live: Versioned | undefined, next: Json, opt
  * @throws StatusError 409 if the apply would change a field that another manager owns and `force` is not set; 500 if the object cannot
  * be converted to another manager's API version
  */
-export function apply(live: object | undefined, config: object, options: ApplyOptions): Applied {
+export function apply(live: object | undefined, config: object, options: ApplyOptions): ApplyResult {
   try {
     return applyConfiguration(live, config as Json, options);
   } catch (error) {
-    throw error instanceof ConversionError ? unknown(error.message) : error;
+    throw error instanceof ConversionError ? unknownError(error.message) : error;
   }
 }
 
-function applyConfiguration(live: object | undefined, patch: Json, options: ApplyOptions): Applied {
+function applyConfiguration(live: object | undefined, patch: Json, options: ApplyOptions): ApplyResult {
   checkConfiguration(patch, options);
   const type = mergeTypeOf(options.schema);
   const base = (live as Json | undefined) ?? emptyObject(options.schema);
@@ -282,15 +283,15 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
     subresource: options.subresource ?? "",
     set,
   };
-  const id = identity(applier);
+  const id = managerId(applier);
   const last = managers.get(id);
   managers.set(id, { ...applier, time: last?.time });
   const merged = merge(type, base, patch) as Json;
-  const object = last ? pruned(merged, managers, last, configured, options) : merged;
+  const object = last ? pruneUnapplied(merged, managers, last, configured, options) : merged;
 
   const comparison = compare(type, base, object);
   const changesFor = changesByVersion(current, object, changesIn(options, comparison), options);
-  if (!options.force) refuseConflicts(type, base, managers, id, changesFor, options);
+  if (!options.force) checkConflicts(type, base, managers, id, changesFor, options);
   removeChangedPaths(managers, changesFor, id);
   // The comparison does not see a list whose elements have only changed their order.
   const isSame = isEmpty(comparison.added) && isEmpty(comparison.modified) && isEmpty(comparison.removed) && deepEqual(base, object);
@@ -302,7 +303,7 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   // A write to /scale can leave two entries for one manager, of which decoding keeps the last.
   const hasRepeated = before.size < (metadataOf(base)?.managedFields?.length ?? 0);
   const changed = !isSame || hasRepeated || !sameManagers(before, managers);
-  if (changed) metadata.managedFields = withSharedFields(encodeManagers(managers));
+  if (changed) metadata.managedFields = internFieldSets(encodeManagers(managers));
   if (options.manager === "kubectl") syncLastApplied(patch, metadata);
   return { object: { ...object, metadata }, changed };
 }
@@ -328,7 +329,7 @@ function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): F
   }
 }
 
-function pruned(merged: Json, managers: Managers, last: Manager, configured: FieldSet, options: ApplyOptions): Json {
+function pruneUnapplied(merged: Json, managers: Managers, last: Manager, configured: FieldSet, options: ApplyOptions): Json {
   const version = versionOf(last, options);
   const set = recursiveDifference(last.set, resetSet(version.resetFields));
   if (version === options && isEmpty(difference(set, configured))) return merged;
@@ -336,10 +337,13 @@ function pruned(merged: Json, managers: Managers, last: Manager, configured: Fie
     { version: options, set: configured },
     ...managers.values().map((m) => ({ version: versionOf(m, options), set: m.set })),
   ];
-  return withErrorContext("failed to prune fields", () => prune(versioned(merged, options), { version, set }, managed).in(options).value);
+  return withErrorContext(
+    "failed to prune fields",
+    () => prune(versioned(merged, options), { version, set }, managed).convertTo(options).value,
+  );
 }
 
-function refuseConflicts(
+function checkConflicts(
   type: MergeType,
   live: Json,
   managers: Managers,

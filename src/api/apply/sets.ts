@@ -2,7 +2,7 @@
 // `v:"x"`, "i:0"). An element belongs to the set itself when its object is empty or holds ".". Sets are never changed once built;
 // operations share what stays the same.
 import { goEscaped } from "../codec/go-json.ts";
-import { isShared } from "../codec/raw-json.ts";
+import { isInterned } from "../codec/raw-json.ts";
 
 export interface FieldSet {
   readonly [element: string]: FieldSet;
@@ -39,7 +39,7 @@ export function readFieldSet(value: unknown): FieldSet | undefined {
     (set as Record<string, FieldSet>)[escaped] = child;
   }
   if (validatedSets.size >= MAX_CACHED_SETS) validatedSets.clear();
-  if (set === given && isShared(given)) validatedSets.add(given);
+  if (set === given && isInterned(given)) validatedSets.add(given);
   return set;
 }
 
@@ -58,7 +58,7 @@ function node(member: boolean, children: Record<string, FieldSet>): FieldSet | u
 
 /**
  * Adds a path to a set under construction.
- * @param below the subtree for a new path; nothing may be inserted into it later
+ * @param children the subtree for a new path; nothing may be inserted into it later
  */
 export function insert(set: FieldSet, path: readonly string[], below?: FieldSet): void {
   let at = set as Record<string, FieldSet>;
@@ -165,10 +165,10 @@ export function equalSets(a: FieldSet, b: FieldSet): boolean {
 }
 
 /** Looks up a path element: whether it is a member, and the paths below it. */
-export function lookUp(set: FieldSet, element: string): { member: boolean; below?: FieldSet } {
+export function lookUp(set: FieldSet, element: string): { isMember: boolean; children?: FieldSet } {
   const found = set[element];
-  if (found === undefined) return { member: false };
-  return { member: isMember(found), below: hasChildren(found) ? found : undefined };
+  if (found === undefined) return { isMember: false };
+  return { isMember: isMember(found), children: hasChildren(found) ? found : undefined };
 }
 
 /** Calls back with every path in upstream's order: at each level, the direct members come before the nested paths. */

@@ -54,7 +54,7 @@ function keyDefault(f: FieldSchema | undefined): unknown {
   return f.type === "string" ? "" : 0;
 }
 
-const atomicOf = (inside: MergeType): LeafType => ({ kind: "leaf", inside });
+const atomicOf = (underlying: MergeType): LeafType => ({ kind: "leaf", underlying });
 
 function fieldType(f: FieldSchema): MergeType {
   const element = valueType(f);
@@ -78,25 +78,25 @@ function fieldType(f: FieldSchema): MergeType {
 }
 
 /** The merge type of a message. */
-export const mergeTypeOf = (schema: MessageSchema): StructType => schema.own?.merge ?? structOf(schema);
+export const mergeTypeOf = (schema: MessageSchema): StructType => schema.customShape?.mergeType ?? structOf(schema);
 
 type Json = Record<string, unknown>;
 
 /** Memoized, because the names of containers, ports and variables repeat in every pod. */
-export const jsonOf = memo((text) => JSON.stringify(text));
+export const quoteJson = memo((text) => JSON.stringify(text));
 
 /** Path elements are compared as text, so they are spelled as upstream spells them. */
 const keyText = memo((text) => goJson(text));
 
 /** The path element that identifies a list element; undefined if it lacks all keys. */
-export function keyOf(type: ListType | SetType, element: unknown): string | undefined {
+export function listElementKey(type: ListType | SetType, element: unknown): string | undefined {
   if (type.kind === "set") return `v:${goJson(element)}`;
   if (typeof element !== "object" || element === null) return undefined;
   let text = "";
   for (const k of type.keys) {
     const value = (element as Json)[k] ?? type.defaults[k];
     if (value === undefined) continue;
-    text += `${text === "" ? "" : ","}${jsonOf(k)}:${typeof value === "string" ? keyText(value) : JSON.stringify(value)}`;
+    text += `${text === "" ? "" : ","}${quoteJson(k)}:${typeof value === "string" ? keyText(value) : JSON.stringify(value)}`;
   }
   return text === "" ? undefined : `k:{${text}}`;
 }

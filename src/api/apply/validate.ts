@@ -3,7 +3,7 @@ import { isObject } from "../equal.ts";
 import type { ListType, MergeType, Scalar, SetType } from "../merge-type.ts";
 import { goText } from "../patch/errors.ts";
 import { formatPath } from "./sets.ts";
-import { keyOf } from "./types.ts";
+import { listElementKey } from "./types.ts";
 
 /** A configuration that its type does not allow. */
 export class TypedError extends Error {
@@ -12,7 +12,7 @@ export class TypedError extends Error {
 
 const scalarOf = (value: unknown): string => (typeof value === "number" || typeof value === "bigint" ? "numeric" : typeof value);
 
-const fits = (scalar: Scalar, value: unknown): boolean =>
+const matchesScalar = (scalar: Scalar, value: unknown): boolean =>
   scalar === "any scalar" ? typeof value !== "object" : scalar === scalarOf(value);
 
 function goType(value: unknown): string {
@@ -46,16 +46,16 @@ class Validator {
     if (value === null || type.kind === "untyped") return;
     if (type.kind === "struct" || type.kind === "map") {
       if (!isObject(value)) this.#fail(mismatch("map", value));
-      for (const key in value) this.#below(`f:${key}`, type.kind === "map" ? type.element : type.field(key), value[key]);
+      for (const key in value) this.#validateChild(`f:${key}`, type.kind === "map" ? type.element : type.field(key), value[key]);
     } else if (type.kind !== "leaf" || type.element) {
       if (!Array.isArray(value)) this.#fail(mismatch("list", value));
       const keys = type.kind === "leaf" ? value.map((_, i) => `i:${i}`) : this.#keys(type, value);
-      if (type.element) for (const [i, key] of keys.entries()) this.#below(key, type.element, value[i]);
-    } else if (type.inside) this.value(type.inside, value);
-    else if (type.scalar && !fits(type.scalar, value)) this.#fail(mismatch(type.scalar, value));
+      if (type.element) for (const [i, key] of keys.entries()) this.#validateChild(key, type.element, value[i]);
+    } else if (type.underlying) this.value(type.underlying, value);
+    else if (type.scalar && !matchesScalar(type.scalar, value)) this.#fail(mismatch(type.scalar, value));
   }
 
-  #below(element: string, type: MergeType | undefined, value: unknown): void {
+  #validateChild(element: string, type: MergeType | undefined, value: unknown): void {
     if (value === undefined) return;
     this.#path.push(element);
     this.value(type, value);
@@ -65,7 +65,7 @@ class Validator {
   #keys(type: ListType | SetType, list: readonly unknown[]): string[] {
     const keys = new Set<string>();
     for (const [i, element] of list.entries()) {
-      const key = (type.kind === "set" ? typeof element !== "object" : isObject(element)) ? keyOf(type, element) : undefined;
+      const key = (type.kind === "set" ? typeof element !== "object" : isObject(element)) ? listElementKey(type, element) : undefined;
       if (key === undefined) this.#fail(`element ${i}: ${keyProblem(type, element)}`);
       if (keys.has(key)) this.#fail(`duplicate entries for key ${formatPath([key])}`);
       keys.add(key);

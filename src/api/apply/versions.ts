@@ -5,7 +5,7 @@ import { TypedError, validateTyped } from "./validate.ts";
 
 type Json = Record<string, unknown>;
 
-export interface Version {
+export interface VersionSchema {
   /** "apps/v1" */
   apiVersion: string;
   schema: MessageSchema;
@@ -14,10 +14,10 @@ export interface Version {
 }
 
 /** The versions of a kind besides the request's. Both methods can throw a {@link ConversionError}. */
-export interface OtherVersions {
+export interface VersionConverter {
   /** Looks up a version. Returns undefined if its field paths are the same as those of the request's version. */
-  find(apiVersion: string): Version | undefined;
-  convert(object: Json, from: Version, to: Version): Json;
+  find(apiVersion: string): VersionSchema | undefined;
+  convert(object: Json, from: VersionSchema, to: VersionSchema): Json;
 }
 
 export class ConversionError extends Error {
@@ -34,30 +34,30 @@ export function withErrorContext<T>(prefix: string, work: () => T): T {
 }
 
 /** An object that is converted at most once to each version. */
-export class Versioned {
+export class VersionedObject {
   readonly value: Json;
-  readonly #version: Version;
-  readonly #others: OtherVersions | undefined;
-  #converted: Map<string, Versioned> | undefined;
+  readonly #version: VersionSchema;
+  readonly #converter: VersionConverter | undefined;
+  #converted: Map<string, VersionedObject> | undefined;
 
-  constructor(value: Json, version: Version, others: OtherVersions | undefined) {
+  constructor(value: Json, version: VersionSchema, converter: VersionConverter | undefined) {
     this.value = value;
     this.#version = version;
-    this.#others = others;
+    this.#converter = converter;
   }
 
   /** Wraps another object of the same version. */
-  with(value: unknown): Versioned {
-    return new Versioned(value as Json, this.#version, this.#others);
+  withValue(value: unknown): VersionedObject {
+    return new VersionedObject(value as Json, this.#version, this.#converter);
   }
 
   /** @throws {ConversionError} also if the result has a field that the version lacks */
-  in(version: Version): Versioned {
+  convertTo(version: VersionSchema): VersionedObject {
     if (version.apiVersion === this.#version.apiVersion) return this;
     this.#converted ??= new Map();
     let converted = this.#converted.get(version.apiVersion);
     if (converted) return converted;
-    converted = new Versioned(this.#others!.convert(this.value, this.#version, version), version, this.#others);
+    converted = new VersionedObject(this.#converter!.convert(this.value, this.#version, version), version, this.#converter);
     try {
       validateTyped(mergeTypeOf(version.schema), converted.value);
     } catch (error) {

@@ -6,13 +6,13 @@ interface Node {
   /** Unique within a tree. */
   readonly id: number;
   /** The offset in the source of the operator, or of a call's parenthesis. */
-  readonly at: number;
+  readonly offset: number;
 }
 
 export type Literal = Node & { readonly kind: "literal"; readonly value: Value };
 export type Ident = Node & { readonly kind: "ident"; readonly name: string };
-/** A field selection, operand.field. If `test` is true, the node is the presence test has(operand.field). */
-export type Select = Node & { readonly kind: "select"; readonly operand: Expr; readonly field: string; readonly test: boolean };
+/** A field selection, operand.field. If `testOnly` is true, the node is the presence test has(operand.field). */
+export type Select = Node & { readonly kind: "select"; readonly operand: Expr; readonly field: string; readonly testOnly: boolean };
 export type Call = Node & { readonly kind: "call"; readonly name: string; readonly target?: Expr; readonly args: readonly Expr[] };
 export interface Element {
   readonly value: Expr;
@@ -24,33 +24,33 @@ export interface Entry extends Element {
 }
 export interface Field extends Element {
   readonly name: string;
-  readonly at: number;
+  readonly offset: number;
 }
 export type ListLiteral = Node & { readonly kind: "list"; readonly elements: readonly Element[] };
 export type MapLiteral = Node & { readonly kind: "map"; readonly entries: readonly Entry[] };
 export type Struct = Node & { readonly kind: "struct"; readonly type: string; readonly fields: readonly Field[] };
-export type Loop = Node & {
+export type Comprehension = Node & {
   readonly kind: "loop";
   readonly range: Expr;
   /** The loop variable, which holds a list's element or a map's key. In a two-variable loop, it holds the list index or map key. */
-  readonly variable: string;
+  readonly iterVar: string;
   /** The second variable, which holds a list's element or a map's value. */
-  readonly second?: string;
-  readonly result: string;
-  readonly init: Expr;
+  readonly iterVar2?: string;
+  readonly accuVar: string;
+  readonly accuInit: Expr;
   readonly condition: Expr;
   readonly step: Expr;
-  readonly last: Expr;
+  readonly resultExpr: Expr;
 };
 /** cel.bind(name, value, body). */
 export type Bind = Node & { readonly kind: "bind"; readonly name: string; readonly value: Expr; readonly body: Expr };
 
-export type Expr = Literal | Ident | Select | Call | ListLiteral | MapLiteral | Struct | Loop | Bind;
+export type Expr = Literal | Ident | Select | Call | ListLiteral | MapLiteral | Struct | Comprehension | Bind;
 
 /** Returns "a.b.c" for a chain of field selections on an identifier. Such a chain may be the qualified name of a variable or type. */
 export function qualifiedName(e: Expr): string | undefined {
   if (e.kind === "ident") return e.name;
-  if (e.kind !== "select" || e.test) return undefined;
+  if (e.kind !== "select" || e.testOnly) return undefined;
   const operand = qualifiedName(e.operand);
   return operand === undefined ? undefined : `${operand}.${e.field}`;
 }
@@ -60,15 +60,15 @@ export const ACCUMULATOR = "@result";
 
 /** A compilation error and its offset. */
 export interface Issue {
-  readonly at: number;
+  readonly offset: number;
   readonly message: string;
 }
 
 /** Formats issues as upstream does: each with its source line and a caret. */
 export function formatIssues(source: string, issues: readonly Issue[]): string {
   return issues
-    .map(({ at, message }) => {
-      const before = [...source.slice(0, at)].join("");
+    .map(({ offset, message }) => {
+      const before = [...source.slice(0, offset)].join("");
       const line = before.split("\n").length;
       const column = [...before.slice(before.lastIndexOf("\n") + 1)].length;
       const text = source.split("\n")[line - 1] ?? "";

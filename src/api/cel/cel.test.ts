@@ -1,5 +1,15 @@
 import { expect, test } from "bun:test";
-import { CALL_LIMIT, CelError, CostExceeded, compileExpression, fromJson, Meter, type Schema, typeOfSchema, types } from "./mod.ts";
+import {
+  CelError,
+  CostExceeded,
+  CostTracker,
+  compileExpression,
+  fromJson,
+  PER_CALL_COST_LIMIT,
+  type Schema,
+  typeOfSchema,
+  types,
+} from "./mod.ts";
 
 const schema: Schema = {
   type: "object",
@@ -41,9 +51,9 @@ const variables = { self: typeOfSchema(schema)! };
 function evaluate(source: string, limit?: number) {
   const compiled = compileExpression(source, { variables });
   if ("error" in compiled) throw new Error(compiled.error);
-  const meter = new Meter(limit);
+  const meter = new CostTracker(limit);
   const value = compiled.program((name) => (name === "self" ? fromJson(self, schema) : undefined), meter);
-  return { value, spent: meter.spent, most: compiled.maxCost };
+  return { value, spent: meter.actualCost, most: compiled.maxCost };
 }
 
 // The runtime and estimated costs that kube-apiserver reports for the same rules.
@@ -133,7 +143,7 @@ test.each([
 
 test("exceeding the cost limit aborts evaluation, even inside ||", () => {
   const many = "lists.range(1000)";
-  expect(() => evaluate(`${many}.all(x, ${many}.all(y, x + y >= 0)) || true`, CALL_LIMIT)).toThrow(CostExceeded);
+  expect(() => evaluate(`${many}.all(x, ${many}.all(y, x + y >= 0)) || true`, PER_CALL_COST_LIMIT)).toThrow(CostExceeded);
 });
 
 test("a pattern that makes other engines backtrack matches in linear time", () => {
@@ -146,7 +156,7 @@ test("variables have their declared types", () => {
   const compiled = compileExpression("request.user.name + x", { variables: { x: types.stringType, request: types.dynType } });
   if ("error" in compiled) throw new Error(compiled.error);
   expect(compiled.type.kind).toBe("string");
-  expect([...compiled.uses].sort()).toEqual(["request", "x"]);
+  expect([...compiled.usedVariables].sort()).toEqual(["request", "x"]);
 });
 
 test.each([
@@ -162,7 +172,7 @@ test.each(["namespace", "package", "if"])("a field named %s needs no escape", (w
   const schema: Schema = { type: "object", properties: { [word]: { type: "string" } } };
   const rule = `has(self.${word}) && self.${word} == 'x' && self.?${word}.value() == self.__${word}__`;
   const compiled = compileExpression(rule, { variables: { self: typeOfSchema(schema)! } });
-  expect("error" in compiled ? compiled.error : compiled.program(() => fromJson({ [word]: "x" }, schema), new Meter())).toBe(true);
+  expect("error" in compiled ? compiled.error : compiled.program(() => fromJson({ [word]: "x" }, schema), new CostTracker())).toBe(true);
 });
 
 test("a stored expression keeps the functions that only kubun had", () => {

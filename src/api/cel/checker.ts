@@ -1,8 +1,7 @@
 // The type checker: infers the type of each node and resolves overloads, with upstream's error messages.
-import { type Call, type Expr, type Issue, type Loop, qualifiedName, type Select, type Struct } from "./ast.ts";
+import { type Call, type Comprehension, type Expr, type Issue, qualifiedName, type Select, type Struct } from "./ast.ts";
 import type { Functions, Overload } from "./model/functions.ts";
 import {
-  Bindings,
   boolType,
   dynType,
   errorType,
@@ -14,10 +13,11 @@ import {
   map,
   moreGeneral,
   optional,
-  param,
   sameType,
   type Type,
+  TypeBindings,
   typeOf,
+  typeParam,
   unwrapOptional,
 } from "./model/types.ts";
 import { runtimeType } from "./model/values.ts";
@@ -29,7 +29,7 @@ export interface Declarations {
   readonly types: (name: string) => Type | undefined;
 }
 
-export interface Checked {
+export interface CheckedAst {
   readonly expr: Expr;
   typeOf(expr: Expr): Type;
   /** The overloads that match a call's argument types. */
@@ -43,7 +43,7 @@ interface Scope {
   readonly outer?: Scope;
 }
 
-export function check(expr: Expr, declarations: Declarations): { checked: Checked } | { issues: Issue[] } {
+export function check(expr: Expr, declarations: Declarations): { checked: CheckedAst } | { issues: Issue[] } {
   const checker = new Checker(declarations);
   checker.check(expr);
   return checker.issues.length > 0 ? { issues: checker.issues } : { checked: checker.result(expr) };
@@ -55,7 +55,7 @@ class Checker {
   readonly #types = new Map<number, Type>();
   readonly #overloads = new Map<number, readonly Overload[]>();
   readonly #names = new Map<number, string>();
-  readonly #bindings = new Bindings();
+  readonly #bindings = new TypeBindings();
   #scope: Scope | undefined;
   #nextTypeVariable = 0;
   /** True inside format(), whose argument list may mix types. */
@@ -65,7 +65,7 @@ class Checker {
     this.#declared = declarations;
   }
 
-  result(expr: Expr): Checked {
+  result(expr: Expr): CheckedAst {
     const types = new Map([...this.#types].map(([id, t]) => [id, this.#bindings.resolve(t, true)]));
     return {
       expr,
@@ -81,17 +81,17 @@ class Checker {
     return found;
   }
 
-  #issue(at: number, message: string): Type {
-    this.issues.push({ at, message });
+  #reportIssue(offset: number, message: string): Type {
+    this.issues.push({ offset, message });
     return errorType;
   }
 
-  #undeclared(at: number, name: string): Type {
-    return this.#issue(at, `undeclared reference to '${name}' (in container '')`);
+  #undeclared(offset: number, name: string): Type {
+    return this.#reportIssue(offset, `undeclared reference to '${name}' (in container '')`);
   }
 
   #newTypeVariable(): Type {
-    return param(`_var${this.#nextTypeVariable++}`);
+    return typeParam(`_var${this.#nextTypeVariable++}`);
   }
 
   #typeOf(e: Expr): Type {
@@ -99,7 +99,7 @@ class Checker {
       case "literal":
         return runtimeType(e.value);
       case "ident":
-        return this.#resolveName(e, e.name) ?? this.#undeclared(e.at, e.name);
+        return this.#resolveName(e, e.name) ?? this.#undeclared(e.offset, e.name);
       case "select":
         return this.#select(e);
       case "call":
@@ -147,31 +147,31 @@ class Checker {
     const path = qualifiedName(e);
     const variable = path === undefined ? undefined : this.#resolveName(e, path);
     if (variable) return variable;
-    const field = this.#field(e.at, this.check(e.operand), e.field, false);
-    return e.test ? boolType : field;
+    const field = this.#field(e.offset, this.check(e.operand), e.field, false);
+    return e.testOnly ? boolType : field;
   }
 
-  #field(at: number, operand: Type, name: string, isOptionalSyntax: boolean): Type {
+  #field(offset: number, operand: Type, name: string, isOptionalSyntax: boolean): Type {
     const resolved = this.#bindings.resolve(operand);
     const wrapped = isOptionalSyntax || isOptional(resolved);
-    const found = this.#fieldOf(at, unwrapOptional(resolved), name);
+    const found = this.#fieldOf(offset, unwrapOptional(resolved), name);
     return wrapped ? optional(found) : found;
   }
 
-  #fieldOf(at: number, target: Type, name: string): Type {
+  #fieldOf(offset: number, target: Type, name: string): Type {
     switch (target.kind) {
       case "map":
         return target.params[1]!;
       case "object":
-        return fieldType(target, name) ?? this.#issue(at, `undefined field '${name}'`);
+        return fieldType(target, name) ?? this.#reportIssue(offset, `undefined field '${name}'`);
       case "param":
-        this.#bindings.accept([dynType], [target]);
+        this.#bindings.unify([dynType], [target]);
         return dynType;
       case "dyn":
       case "error":
         return dynType;
       default:
-        this.#issue(at, `type '${formatType(target)}' does not support field selection`);
+        this.#reportIssue(offset, `type '${formatType(target)}' does not support field selection`);
         return dynType;
     }
   }
@@ -180,7 +180,7 @@ class Checker {
     if (e.name === "_?._") {
       const [operand, field] = e.args as [Expr, Expr & { kind: "literal" }];
       this.check(field);
-      return this.#field(e.at, this.check(operand), field.value as string, true);
+      return this.#field(e.offset, this.check(operand), field.value as string, true);
     }
     const wasInFormatCall = this.#isInFormatCall;
     this.#isInFormatCall ||= e.name === "format" && e.target !== undefined;
@@ -196,35 +196,35 @@ class Checker {
     const name = e.name.replace(/^\./, "");
     if (name === "_&&_" || name === "_||_") return this.#logic(e, args);
     if (name === "_?_:_") return this.#ternary(e, args);
-    if (!Object.hasOwn(this.#declared.functions, name)) return this.#undeclared(e.at, e.name);
+    if (!Object.hasOwn(this.#declared.functions, name)) return this.#undeclared(e.offset, e.name);
     return this.#resolve(e, name, all, e.target !== undefined);
   }
 
   #logic(e: Call, args: readonly Type[]): Type {
     args.forEach((arg, i) => {
-      if (!this.#bindings.accept([arg], [boolType])) this.#mismatch(e.args[i]!.at, boolType, arg);
+      if (!this.#bindings.unify([arg], [boolType])) this.#mismatch(e.args[i]!.offset, boolType, arg);
     });
     return boolType;
   }
 
   #ternary(e: Call, args: readonly Type[]): Type {
     const branch = this.#newTypeVariable();
-    if (this.#bindings.accept(args, [boolType, branch, branch])) return this.#bindings.resolve(branch);
-    return this.#noOverload(e.at, e.name, args, false);
+    if (this.#bindings.unify(args, [boolType, branch, branch])) return this.#bindings.resolve(branch);
+    return this.#noOverload(e.offset, e.name, args, false);
   }
 
-  #mismatch(at: number, expected: Type, found: Type): Type {
-    return this.#issue(at, `expected type '${this.#show(expected)}' but found '${this.#show(found)}'`);
+  #mismatch(offset: number, expected: Type, found: Type): Type {
+    return this.#reportIssue(offset, `expected type '${this.#formatType(expected)}' but found '${this.#formatType(found)}'`);
   }
 
-  #show(t: Type): string {
+  #formatType(t: Type): string {
     return formatType(this.#bindings.resolve(t, true));
   }
 
-  #noOverload(at: number, name: string, args: readonly Type[], member: boolean): Type {
-    const shown = args.map((arg) => this.#show(arg));
+  #noOverload(offset: number, name: string, args: readonly Type[], member: boolean): Type {
+    const shown = args.map((arg) => this.#formatType(arg));
     const signature = member ? `${shown[0]}.(${shown.slice(1).join(", ")})` : `(${shown.join(", ")})`;
-    return this.#issue(at, `found no matching overload for '${name}' applied to '${signature}'`);
+    return this.#reportIssue(offset, `found no matching overload for '${name}' applied to '${signature}'`);
   }
 
   #resolve(e: Call, name: string, args: readonly Type[], member: boolean): Type {
@@ -237,13 +237,13 @@ class Checker {
         if (t.kind === "param") return typeVariables.get(t.name) ?? typeVariables.set(t.name, this.#newTypeVariable()).get(t.name)!;
         return t.params.length === 0 ? t : { ...t, params: t.params.map(instantiate) };
       };
-      if (!this.#bindings.accept(args, overload.args.map(instantiate))) continue;
+      if (!this.#bindings.unify(args, overload.args.map(instantiate))) continue;
       matching.push(overload);
       const returned = this.#bindings.resolve(instantiate(overload.result));
       if (result === undefined) result = returned;
       else if (result.kind !== "dyn" && !sameType(result, returned)) result = dynType;
     }
-    if (!result) return this.#noOverload(e.at, name, args, member);
+    if (!result) return this.#noOverload(e.offset, name, args, member);
     this.#overloads.set(e.id, matching);
     return result;
   }
@@ -251,7 +251,7 @@ class Checker {
   #element(value: Expr, isOptionalSyntax: boolean): Type {
     const found = this.#bindings.resolve(this.check(value));
     if (!isOptionalSyntax) return found;
-    if (!isOptional(found) && found.kind !== "dyn") this.#mismatch(value.at, optional(found), found);
+    if (!isOptional(found) && found.kind !== "dyn") this.#mismatch(value.offset, optional(found), found);
     return unwrapOptional(found);
   }
 
@@ -260,8 +260,8 @@ class Checker {
     let joined: Type | undefined;
     for (const [e, t] of parts) {
       if (joined === undefined) joined = t;
-      else if (this.#bindings.accept([joined], [t])) joined = moreGeneral(joined, t);
-      else joined = this.#isInFormatCall ? dynType : this.#mismatch(e.at, joined, t);
+      else if (this.#bindings.unify([joined], [t])) joined = moreGeneral(joined, t);
+      else joined = this.#isInFormatCall ? dynType : this.#mismatch(e.offset, joined, t);
     }
     return joined ?? this.#newTypeVariable();
   }
@@ -270,55 +270,55 @@ class Checker {
     const type = this.#declared.types(e.type.replace(/^\./, ""));
     if (!type) {
       for (const { value } of e.fields) this.check(value);
-      return this.#undeclared(e.at, e.type);
+      return this.#undeclared(e.offset, e.type);
     }
-    if (type.kind !== "object") return this.#issue(e.at, `'${type.name}' is not a message type`);
+    if (type.kind !== "object") return this.#reportIssue(e.offset, `'${type.name}' is not a message type`);
     for (const field of e.fields) {
       const given = this.#element(field.value, field.optional);
       const wanted = fieldType(type, field.name);
-      if (!wanted) this.#issue(field.at, `undefined field '${field.name}'`);
-      else if (!this.#bindings.accept([wanted], [given]))
-        this.#issue(
-          field.at,
-          `expected type of field '${field.name}' is '${this.#show(wanted)}' but provided type is '${this.#show(given)}'`,
+      if (!wanted) this.#reportIssue(field.offset, `undefined field '${field.name}'`);
+      else if (!this.#bindings.unify([wanted], [given]))
+        this.#reportIssue(
+          field.offset,
+          `expected type of field '${field.name}' is '${this.#formatType(wanted)}' but provided type is '${this.#formatType(given)}'`,
         );
     }
     return type;
   }
 
-  #loop(e: Loop): Type {
+  #loop(e: Comprehension): Type {
     const range = this.#bindings.resolve(this.check(e.range));
-    const result = this.check(e.init);
-    return this.#withScope(new Map([[e.result, result]]), () => {
+    const result = this.check(e.accuInit);
+    return this.#withScope(new Map([[e.accuVar, result]]), () => {
       this.#withScope(this.#variables(e, range), () => {
         const condition = this.check(e.condition);
-        if (!this.#bindings.accept([boolType], [condition])) this.#mismatch(e.condition.at, boolType, condition);
+        if (!this.#bindings.unify([boolType], [condition])) this.#mismatch(e.condition.offset, boolType, condition);
         const step = this.check(e.step);
-        if (!this.#bindings.accept([result], [step])) this.#mismatch(e.step.at, result, step);
+        if (!this.#bindings.unify([result], [step])) this.#mismatch(e.step.offset, result, step);
       });
-      return this.#bindings.resolve(this.check(e.last));
+      return this.#bindings.resolve(this.check(e.resultExpr));
     });
   }
 
-  #variables({ range, variable, second }: Loop, t: Type): Map<string, Type> {
-    const types = this.#iterated(range, t);
+  #variables({ range, iterVar, iterVar2 }: Comprehension, t: Type): Map<string, Type> {
+    const types = this.#iterVarTypes(range, t);
     return new Map(
-      second === undefined
-        ? [[variable, types.single]]
+      iterVar2 === undefined
+        ? [[iterVar, types.single]]
         : [
-            [variable, types.key],
-            [second, types.value],
+            [iterVar, types.key],
+            [iterVar2, types.value],
           ],
     );
   }
 
-  #iterated(range: Expr, t: Type): { single: Type; key: Type; value: Type } {
+  #iterVarTypes(range: Expr, t: Type): { single: Type; key: Type; value: Type } {
     const of = (single: Type, key = single, value = single) => ({ single, key, value });
     if (t.kind === "list") return of(t.params[0]!, intType, t.params[0]!);
     if (t.kind === "map") return of(t.params[0]!, t.params[0]!, t.params[1]!);
-    if (t.kind === "param") this.#bindings.accept([dynType], [t]);
+    if (t.kind === "param") this.#bindings.unify([dynType], [t]);
     if (t.kind === "param" || t.kind === "dyn" || t.kind === "error") return of(dynType);
     const why = "cannot be range of a comprehension (must be list, map, or dynamic)";
-    return of(this.#issue(range.at, `expression of type '${formatType(t)}' ${why}`));
+    return of(this.#reportIssue(range.offset, `expression of type '${formatType(t)}' ${why}`));
   }
 }

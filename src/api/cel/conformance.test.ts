@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { tests as conformance } from "@bufbuild/cel-spec/testdata/conformance.js";
 import { CelError, compileExpression, types, type Value } from "./mod.ts";
-import { Entries, isMap, List, TypeValue, Uint } from "./model/values.ts";
+import { isMap, List, MutableMap, TypeValue, Uint } from "./model/values.ts";
 
 /** A cel.expr.Value, a cel.expr.Type and a SimpleTest, in protobuf's JSON form. */
 interface SpecValue {
@@ -74,7 +74,7 @@ function valueFrom(v: SpecValue): Value {
   if (v.bytesValue !== undefined) return new Uint8Array(Buffer.from(v.bytesValue, "base64"));
   if (v.typeValue !== undefined) return new TypeValue(types.opaque(v.typeValue));
   if (v.listValue) return new List((v.listValue.values ?? []).map(valueFrom));
-  if (v.mapValue) return (v.mapValue.entries ?? []).reduce((map, e) => map.add(valueFrom(e.key), valueFrom(e.value)), new Entries());
+  if (v.mapValue) return (v.mapValue.entries ?? []).reduce((map, e) => map.add(valueFrom(e.key), valueFrom(e.value)), new MutableMap());
   return v.boolValue ?? v.stringValue ?? null;
 }
 
@@ -82,7 +82,7 @@ function valueFrom(v: SpecValue): Value {
 function describe(v: Value): string {
   if (v instanceof List) return `[${v.items.map(describe)}]`;
   if (v instanceof Uint) return `${v.value}u`;
-  if (v instanceof TypeValue) return `type ${v.of.name}`;
+  if (v instanceof TypeValue) return `type ${v.type.name}`;
   if (v instanceof Uint8Array) return `bytes ${Buffer.from(v).toString("hex")}`;
   if (!isMap(v)) return `${typeof v} ${v}`;
   const entries = v.keys().map((key) => `${describe(key)}: ${describe(v.get(key)!)}`);

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { compileSelector, isTooCostly } from "./devices.ts";
+import { compileSelector, exceedsCostLimit } from "./devices.ts";
 
 const resultOf = (source: string): string => {
   const compiled = compileSelector(source);
-  return "error" in compiled ? compiled.error : isTooCostly(compiled) ? "too costly" : "fine";
+  return "error" in compiled ? compiled.error : exceedsCostLimit(compiled) ? "too costly" : "fine";
 };
 
 // The expected results are kube-apiserver's.

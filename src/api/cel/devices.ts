@@ -2,8 +2,17 @@
 // (k8s.io/dynamic-resource-allocation/cel).
 import type * as resource from "../gen/resource/v1.ts";
 import { toQuantity, toSemver } from "./library/kubernetes.ts";
-import { CALL_LIMIT, type Compiled, compileExpression, formatType, Meter, quantityType, types, type Value } from "./mod.ts";
-import { CelError, Entries, List, type MapValue, runtimeType } from "./model/values.ts";
+import {
+  type CompiledExpression,
+  CostTracker,
+  compileExpression,
+  formatType,
+  PER_CALL_COST_LIMIT,
+  quantityType,
+  types,
+  type Value,
+} from "./mod.ts";
+import { CelError, List, type MapValue, MutableMap, runtimeType } from "./model/values.ts";
 
 /** The size limits of a ResourceSlice, in characters or entries. */
 const MAX_DOMAIN_LENGTH = 63;
@@ -21,29 +30,32 @@ const fields: [name: string, type: types.Type][] = [
   ["attributes", byDomain({ ...types.dynType, maxElements: MAX_VALUE_LENGTH, isSizedAsField: true })],
   ["capacity", byDomain(quantityType)],
 ];
-const deviceType = (shared: boolean) =>
-  types.object("kubernetes.DRADevice", new Map([...fields, ...(shared ? [["allowMultipleAllocations", types.boolType] as const] : [])]));
+const deviceType = (hasConsumableCapacity: boolean) =>
+  types.object(
+    "kubernetes.DRADevice",
+    new Map([...fields, ...(hasConsumableCapacity ? [["allowMultipleAllocations", types.boolType] as const] : [])]),
+  );
 
 /**
  * Compiles a device selector, or returns the error.
- * @param shared whether devices have the field allowMultipleAllocations
+ * @param hasConsumableCapacity whether devices have the field allowMultipleAllocations
  */
-export function compileSelector(source: string, shared = false): Compiled | { error: string } {
-  const compiled = compileExpression(source, { variables: { device: deviceType(shared) }, hasBind: true });
+export function compileSelector(source: string, hasConsumableCapacity = false): CompiledExpression | { error: string } {
+  const compiled = compileExpression(source, { variables: { device: deviceType(hasConsumableCapacity) }, hasBind: true });
   if ("error" in compiled) return compiled;
   const { kind } = compiled.type;
   if (kind !== "bool" && kind !== "dyn") return { error: `must evaluate to bool or the unknown type, not ${formatType(compiled.type)}` };
   return compiled;
 }
 
-export const isTooCostly = ({ maxCost }: Compiled): boolean => maxCost > CALL_LIMIT;
+export const exceedsCostLimit = ({ maxCost }: CompiledExpression): boolean => maxCost > PER_CALL_COST_LIMIT;
 
-const none = new Entries();
+const emptyEntries = new MutableMap();
 
 /** Attributes or capacities by domain. An unknown domain gives an empty map instead of an error. */
-class Domains extends Entries {
+class Domains extends MutableMap {
   override get(domain: Value): Value {
-    return super.get(domain) ?? none;
+    return super.get(domain) ?? emptyEntries;
   }
   override has(domain: Value): boolean {
     return super.get(domain) !== undefined;
@@ -61,11 +73,11 @@ function attributeValue({ int, bool, string, version, ...lists }: resource.Devic
 
 /** An unqualified name belongs to the driver's domain. */
 function byDomainOf<T>(driver: string, properties: Readonly<Record<string, T>>, convert: (property: T) => Value): MapValue {
-  const domains = new Map<string, Entries>();
+  const domains = new Map<string, MutableMap>();
   for (const [name, property] of Object.entries(properties)) {
     const at = name.indexOf("/");
     const domain = at < 0 ? driver : name.slice(0, at);
-    const entries = domains.get(domain) ?? new Entries();
+    const entries = domains.get(domain) ?? new MutableMap();
     domains.set(domain, entries.add(name.slice(at + 1), convert(property)));
   }
   const all = new Domains();
@@ -78,7 +90,7 @@ export function deviceValue(
   driver: string,
   { attributes = {}, capacity = {}, allowMultipleAllocations = false }: resource.Device,
 ): MapValue {
-  return new Entries()
+  return new MutableMap()
     .add("driver", driver)
     .add("allowMultipleAllocations", allowMultipleAllocations)
     .add("attributes", byDomainOf(driver, attributes, attributeValue))
@@ -89,8 +101,8 @@ export function deviceValue(
 }
 
 /** Whether the selector matches the device. Throws on an evaluation error. */
-export function selects({ program }: Compiled, device: MapValue): boolean {
-  const result = program((name) => (name === "device" ? device : undefined), new Meter(CALL_LIMIT));
+export function deviceMatches({ program }: CompiledExpression, device: MapValue): boolean {
+  const result = program((name) => (name === "device" ? device : undefined), new CostTracker(PER_CALL_COST_LIMIT));
   if (typeof result !== "boolean")
     throw new CelError(`CEL result of type ${formatType(runtimeType(result))} could not be converted to bool`);
   return result;

@@ -1,19 +1,19 @@
 // Estimates an expression's worst-case cost from the schema of its input, exactly as cel-go does. CRD validation rejects
 // a rule whose estimate exceeds the cost limit.
-import type { Call, Expr, Loop } from "./ast.ts";
-import type { Checked } from "./checker.ts";
+import type { Call, Comprehension, Expr } from "./ast.ts";
+import type { CheckedAst } from "./checker.ts";
 import {
   add,
+  type CallArguments,
   type Estimate,
-  exactly,
+  exactRange,
   LIST_COST,
   MAP_COST,
   multiply,
   type Range,
-  type Sizes,
   STRUCT_COST,
+  unboundedRange,
   union,
-  unknown,
 } from "./model/functions.ts";
 import { dynType, isOptional, type Type } from "./model/types.ts";
 import { sizeOf } from "./model/values.ts";
@@ -23,11 +23,11 @@ interface SizeInfo {
   /** Set for values that are reachable from the input. */
   readonly schema?: Type;
   readonly size?: Range;
-  readonly entries?: Entries;
+  readonly entries?: EntrySizes;
 }
 
 /** Sizes of a list's or a map's keys and values. */
-interface Entries {
+interface EntrySizes {
   readonly kind: "list" | "map";
   readonly key: Range;
   readonly value: Range;
@@ -35,36 +35,36 @@ interface Entries {
 
 const scalars: ReadonlySet<Type["kind"]> = new Set(["bool", "double", "duration", "int", "timestamp", "uint"]);
 const isScalar = (t: Type): boolean => scalars.has(t.kind) || (isOptional(t) && isScalar(t.params[0]!));
-const none = exactly(0);
+const zeroRange = exactRange(0);
 /** Upstream gives no size to type names, or to the elements of computed values. */
 const sizeless: Type = { ...dynType, minSerializedSize: 0 };
 /** The identity element of `union`. */
 const emptyRange: Range = { min: Number.POSITIVE_INFINITY, max: 0 };
 
-export function estimateCost(checked: Checked): Range {
+export function estimateCost(checked: CheckedAst): Range {
   return new Estimator(checked).cost(checked.expr);
 }
 
 class Estimator {
-  readonly #checked: Checked;
+  readonly #checked: CheckedAst;
   readonly #schemas = new Map<number, Type>();
   readonly #sizes = new Map<number, Range>();
-  readonly #entries = new Map<number, Entries>();
+  readonly #entries = new Map<number, EntrySizes>();
   readonly #locals = new Map<string, SizeInfo[]>();
 
-  constructor(checked: Checked) {
+  constructor(checked: CheckedAst) {
     this.#checked = checked;
   }
 
   cost(e: Expr): Range {
     switch (e.kind) {
       case "literal":
-        return none;
+        return zeroRange;
       case "ident": {
         const local = this.#local(e.name);
         const schema = local ? local.schema : this.#schemaOfName(e);
         if (schema) this.#schemas.set(e.id, schema);
-        return exactly(1);
+        return exactRange(1);
       }
       case "select":
         return this.#select(e);
@@ -72,21 +72,21 @@ class Estimator {
         return this.#call(e);
       case "list": {
         const sum = this.#sum(e.elements.map(({ value }) => value));
-        this.#entries.set(e.id, { kind: "list", key: exactly(1), value: this.#sizeRangeOf(e.elements.map(({ value }) => value)) });
-        return add(sum, exactly(LIST_COST));
+        this.#entries.set(e.id, { kind: "list", key: exactRange(1), value: this.#sizeRangeOf(e.elements.map(({ value }) => value)) });
+        return add(sum, exactRange(LIST_COST));
       }
       case "map": {
         const sum = this.#sum(e.entries.flatMap(({ key, value }) => [key, value]));
         const span = (part: "key" | "value") => this.#sizeRangeOf(e.entries.map((entry) => entry[part]));
         this.#entries.set(e.id, { kind: "map", key: span("key"), value: span("value") });
-        return add(sum, exactly(MAP_COST));
+        return add(sum, exactRange(MAP_COST));
       }
       case "struct":
-        return add(this.#sum(e.fields.map(({ value }) => value)), exactly(STRUCT_COST));
+        return add(this.#sum(e.fields.map(({ value }) => value)), exactRange(STRUCT_COST));
       case "loop":
         return this.#loop(e);
       case "bind": {
-        const cost = add(this.cost(e.value), exactly(LIST_COST));
+        const cost = add(this.cost(e.value), exactRange(LIST_COST));
         const known = { schema: this.#schemas.get(e.value.id), size: this.#size(e.value), entries: this.#entriesOf(e.value) };
         const body = this.#withLocals({ [e.name]: known }, () => this.cost(e.body));
         this.#recordSizes(e, this.#size(e.body), this.#entriesOf(e.body));
@@ -111,72 +111,72 @@ class Estimator {
     return result;
   }
 
-  #recordSizes(e: Expr, size?: Range, entries?: Entries): void {
+  #recordSizes(e: Expr, size?: Range, entries?: EntrySizes): void {
     if (size) this.#sizes.set(e.id, size);
     if (entries) this.#entries.set(e.id, entries);
   }
 
   #sum(parts: readonly Expr[]): Range {
-    return parts.reduce((sum, part) => add(sum, this.cost(part)), none);
+    return parts.reduce((sum, part) => add(sum, this.cost(part)), zeroRange);
   }
 
   /** The union of the parts' size ranges. */
   #sizeRangeOf(parts: readonly Expr[]): Range {
-    return parts.length === 0 ? none : parts.reduce((span, part) => union(span, this.#size(part) ?? unknown), emptyRange);
+    return parts.length === 0 ? zeroRange : parts.reduce((span, part) => union(span, this.#size(part) ?? unboundedRange), emptyRange);
   }
 
-  #entriesOf(e: Expr): Entries | undefined {
+  #entriesOf(e: Expr): EntrySizes | undefined {
     return this.#entries.get(e.id) ?? (e.kind === "ident" ? this.#local(e.name)?.entries : undefined);
   }
 
   #size(e: Expr): Range | undefined {
     const known = this.#sizes.get(e.id);
     if (known) return known;
-    if (e.kind === "literal") return exactly(sizeOf(e.value));
-    if (e.kind === "list") return exactly(e.elements.length);
-    if (e.kind === "map") return exactly(e.entries.length);
+    if (e.kind === "literal") return exactRange(sizeOf(e.value));
+    if (e.kind === "list") return exactRange(e.elements.length);
+    if (e.kind === "map") return exactRange(e.entries.length);
     const schema = this.#schemas.get(e.id);
     if (schema && (schema.maxElements !== undefined || schema.minSerializedSize !== undefined))
       return { min: 0, max: schema.maxElements ?? 0 };
-    if (isScalar(this.#checked.typeOf(e))) return exactly(1);
+    if (isScalar(this.#checked.typeOf(e))) return exactRange(1);
     return e.kind === "ident" ? this.#local(e.name)?.size : undefined;
   }
 
   #select(e: Expr & { kind: "select" }): Range {
     if (this.#checked.nameOf(e) !== undefined) {
       this.#schemas.set(e.id, this.#schemaOfName(e));
-      return exactly(1);
+      return exactRange(1);
     }
     const operand = this.cost(e.operand);
-    if (e.test) return operand;
+    if (e.testOnly) return operand;
     const target = this.#checked.typeOf(e.operand);
     const schema = this.#schemas.get(e.operand.id);
     const field = schema?.kind === "map" ? schema.params.find((value) => value.isSizedAsField) : schema?.fields?.get(e.field);
     if (field) this.#schemas.set(e.id, field);
-    return target.kind === "map" || target.kind === "object" ? add(operand, exactly(1)) : operand;
+    return target.kind === "map" || target.kind === "object" ? add(operand, exactRange(1)) : operand;
   }
 
   #call(e: Call): Range {
     const name = this.#checked.nameOf(e) ?? e.name;
     if (name === "dyn") {
       const [arg] = e.args as [Expr];
-      const cost = add(this.cost(arg), exactly(1));
+      const cost = add(this.cost(arg), exactRange(1));
       this.#recordSizes(e, this.#size(arg), this.#entriesOf(arg));
       return cost;
     }
     const target = e.target && this.#checked.nameOf(e) === undefined ? [e.target] : [];
     const parts = [...target, ...e.args];
     const costs = parts.map((part) => this.cost(part));
-    const sum = costs.reduce(add, none);
+    const sum = costs.reduce(add, zeroRange);
     if (name === "_&&_" || name === "_||_") return { min: costs[0]!.min, max: sum.max };
     if (name === "_?_:_") return this.#ternary(e, costs);
-    if (name === "_?._") return add(sum, exactly(1));
+    if (name === "_?._") return add(sum, exactRange(1));
     // Comparing opaque values has a constant cost.
     const compared = name === "_==_" ? this.#checked.typeOf(parts[0]!) : undefined;
-    if (compared?.kind === "opaque" && !isOptional(compared)) return add(sum, exactly(1));
+    if (compared?.kind === "opaque" && !isOptional(compared)) return add(sum, exactRange(1));
     const estimates = this.#checked.overloadsOf(e).map((o) => o.cost.estimate(this.#sizesOf(parts)));
     const [first, ...more] = estimates;
-    if (!first) return none;
+    if (!first) return zeroRange;
     this.#trackResult(e, name, parts, first);
     const callCost = more.reduce((span, { cost }) => union(span, cost), first.cost);
     const sizes = estimates.flatMap(({ size }) => (size ? [size] : []));
@@ -188,18 +188,18 @@ class Estimator {
     const [, left, right] = e.args as [Expr, Expr, Expr];
     this.#recordSizes(
       e,
-      union(this.#size(left) ?? unknown, this.#size(right) ?? unknown),
-      joined(this.#entriesOf(left), this.#entriesOf(right)),
+      union(this.#size(left) ?? unboundedRange, this.#size(right) ?? unboundedRange),
+      unionEntrySizes(this.#entriesOf(left), this.#entriesOf(right)),
     );
     return add(condition!, union(yes!, no!));
   }
 
-  #sizesOf(parts: readonly Expr[]): Sizes {
+  #sizesOf(parts: readonly Expr[]): CallArguments {
     return {
-      of: (i) => this.#size(parts[i]!) ?? unknown,
-      elements: (i) => {
+      sizeOf: (i) => this.#size(parts[i]!) ?? unboundedRange,
+      elementSizeOf: (i) => {
         const schema = this.#schemas.get(parts[i]!.id)?.params[0];
-        return schema?.maxElements !== undefined ? { min: 0, max: schema.maxElements } : unknown;
+        return schema?.maxElements !== undefined ? { min: 0, max: schema.maxElements } : unboundedRange;
       },
       type: (i) => this.#checked.typeOf(parts[i]!),
       constant: (i) => {
@@ -220,28 +220,28 @@ class Estimator {
       this.#recordSizes(e, this.#entriesOf(container)?.value);
     }
     if (name === "_+_" && container && other && size)
-      this.#recordSizes(e, undefined, joined(this.#entriesOf(container), this.#entriesOf(other)));
+      this.#recordSizes(e, undefined, unionEntrySizes(this.#entriesOf(container), this.#entriesOf(other)));
   }
 
-  #loop(e: Loop): Range {
-    const before = add(this.cost(e.range), this.cost(e.init));
+  #loop(e: Comprehension): Range {
+    const before = add(this.cost(e.range), this.cost(e.accuInit));
     const entries = this.#entriesOf(e.range);
     const schema = this.#schemas.get(e.range.id);
     const isMap = (entries?.kind ?? this.#checked.typeOf(e.range).kind) === "map";
     const keys: SizeInfo = { schema: schema ? (isMap ? schema.params[0] : undefined) : sizeless, size: entries?.key };
     const values: SizeInfo = { schema: schema ? schema.params[isMap ? 1 : 0] : sizeless, size: entries?.value };
-    const variables = e.second === undefined ? { [e.variable]: isMap ? keys : values } : { [e.variable]: keys, [e.second]: values };
-    const accumulated: SizeInfo = { size: this.#size(e.init), entries: this.#entriesOf(e.init) };
-    return this.#withLocals({ [e.result]: accumulated }, () => {
+    const variables = e.iterVar2 === undefined ? { [e.iterVar]: isMap ? keys : values } : { [e.iterVar]: keys, [e.iterVar2]: values };
+    const accumulated: SizeInfo = { size: this.#size(e.accuInit), entries: this.#entriesOf(e.accuInit) };
+    return this.#withLocals({ [e.accuVar]: accumulated }, () => {
       const iteration = this.#withLocals(variables, () => add(this.cost(e.condition), this.cost(e.step)));
-      const resultCost = this.cost(e.last);
-      const iterations = this.#size(e.range) ?? unknown;
-      if (e.init.kind === "literal") this.#recordSizes(e, this.#size(e.init));
+      const resultCost = this.cost(e.resultExpr);
+      const iterations = this.#size(e.range) ?? unboundedRange;
+      if (e.accuInit.kind === "literal") this.#recordSizes(e, this.#size(e.accuInit));
       else this.#recordSizes(e, iterations, this.#entriesOf(e.step));
       return add(add(before, resultCost), multiply(iterations, iteration));
     });
   }
 }
 
-const joined = (a: Entries | undefined, b: Entries | undefined): Entries | undefined =>
+const unionEntrySizes = (a: EntrySizes | undefined, b: EntrySizes | undefined): EntrySizes | undefined =>
   a && b ? { kind: a.kind, key: union(a.key, b.key), value: union(a.value, b.value) } : undefined;

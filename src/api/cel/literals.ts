@@ -1,9 +1,9 @@
 // Compile-time validation of literals. It applies to new expressions only, not to expressions that are already stored.
 import type { Expr, Issue } from "./ast.ts";
-import type { Checked } from "./checker.ts";
+import type { CheckedAst } from "./checker.ts";
 import { tokenize } from "./lexer.ts";
-import { interpolate, takesArgument, wrongArgument } from "./library/format.ts";
-import { regex } from "./library/regex.ts";
+import { argumentTypeError, interpolate, verbAcceptsType } from "./library/format.ts";
+import { compileRegex } from "./library/regex.ts";
 import { parseDuration, parseTimestamp } from "./library/time.ts";
 import { formatType, unwrapOptional } from "./model/types.ts";
 import { CelError } from "./model/values.ts";
@@ -11,7 +11,7 @@ import { CelError } from "./model/values.ts";
 const literalParsers = new Map<string, (text: string) => unknown>([
   ["duration", parseDuration],
   ["timestamp", parseTimestamp],
-  ["matches", regex],
+  ["matches", compileRegex],
 ]);
 
 export function invalidLiteralIssue(e: Expr): Issue | undefined {
@@ -22,7 +22,7 @@ export function invalidLiteralIssue(e: Expr): Issue | undefined {
     read(text.value);
     return undefined;
   } catch (error) {
-    if (error instanceof CelError) return { at: text.at, message: `invalid ${e.name} argument` };
+    if (error instanceof CelError) return { offset: text.offset, message: `invalid ${e.name} argument` };
     throw error;
   }
 }
@@ -34,29 +34,29 @@ function withElements(e: Expr): Expr[] {
 }
 
 /** Validates a call of `format` whose template and arguments are literals. */
-export function formatCallIssue(e: Expr, checked: Checked): Issue | undefined {
+export function formatCallIssue(e: Expr, checked: CheckedAst): Issue | undefined {
   if (e.kind !== "call" || e.name !== "format" || e.target?.kind !== "literal" || e.args[0]?.kind !== "list") return undefined;
   const { elements } = e.args[0];
-  let { at } = e;
+  let { offset } = e;
   let used = 0;
   try {
     interpolate(String(e.target.value), elements, ({ value }, verb) => {
-      const mismatched = withElements(value).find((part) => !takesArgument(verb, checked.typeOf(part)));
+      const mismatched = withElements(value).find((part) => !verbAcceptsType(verb, checked.typeOf(part)));
       used++;
       if (!mismatched) return "";
-      at = mismatched.at;
-      throw wrongArgument(verb, checked.typeOf(mismatched));
+      offset = mismatched.offset;
+      throw argumentTypeError(verb, checked.typeOf(mismatched));
     });
   } catch (error) {
-    if (error instanceof CelError) return { at, message: error.message };
+    if (error instanceof CelError) return { offset, message: error.message };
     throw error;
   }
   if (used === elements.length) return undefined;
-  return { at, message: `too many arguments supplied to string.format (expected ${used}, got ${elements.length})` };
+  return { offset, message: `too many arguments supplied to string.format (expected ${used}, got ${elements.length})` };
 }
 
 /** Reports a list or map literal that mixes dyn and statically typed elements. The type checker allows the mix, but upstream rejects it. */
-export function mixedTypeIssue(e: Expr, checked: Checked): Issue[] {
+export function mixedTypeIssue(e: Expr, checked: CheckedAst): Issue[] {
   const columns =
     e.kind === "list" ? [e.elements] : e.kind === "map" ? [e.entries.map(({ key }) => ({ value: key, optional: false })), e.entries] : [];
   return columns.flatMap((elements) => {
@@ -64,10 +64,10 @@ export function mixedTypeIssue(e: Expr, checked: Checked): Issue[] {
     const i = types.findIndex(({ kind }) => (kind === "dyn") !== (types[0]!.kind === "dyn"));
     return i < 0
       ? []
-      : { at: elements[i]!.value.at, message: `expected type '${formatType(types[0]!)}' but found '${formatType(types[i]!)}'` };
+      : { offset: elements[i]!.value.offset, message: `expected type '${formatType(types[0]!)}' but found '${formatType(types[i]!)}'` };
   });
 }
 
 /** Field names in backticks are part of CEL, but Kubernetes does not turn them on. */
-export const quotedNames = (source: string): Issue[] =>
-  tokenize(source).flatMap(({ kind, at }) => (kind === "quoted" ? [{ at, message: "unsupported syntax: '`'" }] : []));
+export const quotedFieldNameIssues = (source: string): Issue[] =>
+  tokenize(source).flatMap(({ kind, offset }) => (kind === "quoted" ? [{ offset, message: "unsupported syntax: '`'" }] : []));

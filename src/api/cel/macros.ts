@@ -12,42 +12,56 @@ export class ExprFactory {
     this.hasBind = hasBind;
   }
 
-  literal(at: number, value: Value): Expr {
-    return { kind: "literal", id: ++this.#id, at, value };
+  literal(offset: number, value: Value): Expr {
+    return { kind: "literal", id: ++this.#id, offset, value };
   }
-  ident(at: number, name: string): Expr {
-    return { kind: "ident", id: ++this.#id, at, name };
+  ident(offset: number, name: string): Expr {
+    return { kind: "ident", id: ++this.#id, offset, name };
   }
-  select(at: number, operand: Expr, field: string, test = false): Expr {
-    return { kind: "select", id: ++this.#id, at, operand, field, test };
+  select(offset: number, operand: Expr, field: string, testOnly = false): Expr {
+    return { kind: "select", id: ++this.#id, offset, operand, field, testOnly };
   }
-  call(at: number, name: string, ...args: Expr[]): Expr {
-    return { kind: "call", id: ++this.#id, at, name, args };
+  call(offset: number, name: string, ...args: Expr[]): Expr {
+    return { kind: "call", id: ++this.#id, offset, name, args };
   }
-  member(at: number, name: string, target: Expr, ...args: Expr[]): Expr {
-    return { kind: "call", id: ++this.#id, at, name, target, args };
+  member(offset: number, name: string, target: Expr, ...args: Expr[]): Expr {
+    return { kind: "call", id: ++this.#id, offset, name, target, args };
   }
-  list(at: number, elements: readonly Element[]): Expr {
-    return { kind: "list", id: ++this.#id, at, elements };
+  list(offset: number, elements: readonly Element[]): Expr {
+    return { kind: "list", id: ++this.#id, offset, elements };
   }
-  map(at: number, entries: readonly Entry[]): Expr {
-    return { kind: "map", id: ++this.#id, at, entries };
+  map(offset: number, entries: readonly Entry[]): Expr {
+    return { kind: "map", id: ++this.#id, offset, entries };
   }
-  struct(at: number, type: string, fields: readonly Field[]): Expr {
-    return { kind: "struct", id: ++this.#id, at, type, fields };
+  struct(offset: number, type: string, fields: readonly Field[]): Expr {
+    return { kind: "struct", id: ++this.#id, offset, type, fields };
   }
-  bind(at: number, name: string, value: Expr, body: Expr): Expr {
-    return { kind: "bind", id: ++this.#id, at, name, value, body };
+  bind(offset: number, name: string, value: Expr, body: Expr): Expr {
+    return { kind: "bind", id: ++this.#id, offset, name, value, body };
   }
-  loop(at: number, range: Expr, variables: readonly string[], parts: { init: Expr; condition: Expr; step: Expr; last: Expr }): Expr {
+  loop(
+    offset: number,
+    range: Expr,
+    variables: readonly string[],
+    parts: { accuInit: Expr; condition: Expr; step: Expr; resultExpr: Expr },
+  ): Expr {
     const [variable, second] = variables;
-    return { kind: "loop", id: ++this.#id, at, range, variable: variable!, ...(second && { second }), result: ACCUMULATOR, ...parts };
+    return {
+      kind: "loop",
+      id: ++this.#id,
+      offset,
+      range,
+      iterVar: variable!,
+      ...(second && { iterVar2: second }),
+      accuVar: ACCUMULATOR,
+      ...parts,
+    };
   }
 }
 
 interface MacroCall {
-  make: ExprFactory;
-  at: number;
+  factory: ExprFactory;
+  offset: number;
   target: Expr;
   /** Names of the loop's variables. */
   variables: readonly string[];
@@ -55,45 +69,55 @@ interface MacroCall {
   args: readonly Expr[];
 }
 
-const accumulator = ({ make, at }: MacroCall) => make.ident(at, ACCUMULATOR);
+const accumulator = ({ factory, offset }: MacroCall) => factory.ident(offset, ACCUMULATOR);
 
 function quantifier(macroCall: MacroCall, operator: "_&&_" | "_||_"): Expr {
-  const { make, at, target, variables, args } = macroCall;
+  const { factory, offset, target, variables, args } = macroCall;
   const all = operator === "_&&_";
-  return make.loop(at, target, variables, {
-    init: make.literal(at, all),
-    condition: make.call(at, "@not_strictly_false", all ? accumulator(macroCall) : make.call(at, "!_", accumulator(macroCall))),
-    step: make.call(at, operator, accumulator(macroCall), args[0]!),
-    last: accumulator(macroCall),
+  return factory.loop(offset, target, variables, {
+    accuInit: factory.literal(offset, all),
+    condition: factory.call(
+      offset,
+      "@not_strictly_false",
+      all ? accumulator(macroCall) : factory.call(offset, "!_", accumulator(macroCall)),
+    ),
+    step: factory.call(offset, operator, accumulator(macroCall), args[0]!),
+    resultExpr: accumulator(macroCall),
   });
 }
 
 function existsOne(macroCall: MacroCall): Expr {
-  const { make, at, target, variables, args } = macroCall;
-  return make.loop(at, target, variables, {
-    init: make.literal(at, 0n),
-    condition: make.literal(at, true),
-    step: make.call(at, "_?_:_", args[0]!, make.call(at, "_+_", accumulator(macroCall), make.literal(at, 1n)), accumulator(macroCall)),
-    last: make.call(at, "_==_", accumulator(macroCall), make.literal(at, 1n)),
+  const { factory, offset, target, variables, args } = macroCall;
+  return factory.loop(offset, target, variables, {
+    accuInit: factory.literal(offset, 0n),
+    condition: factory.literal(offset, true),
+    step: factory.call(
+      offset,
+      "_?_:_",
+      args[0]!,
+      factory.call(offset, "_+_", accumulator(macroCall), factory.literal(offset, 1n)),
+      accumulator(macroCall),
+    ),
+    resultExpr: factory.call(offset, "_==_", accumulator(macroCall), factory.literal(offset, 1n)),
   });
 }
 
 /** Accumulates the result of `add` for each element that passes the filter. */
-function gather(macroCall: MacroCall, init: Expr, filter: Expr | undefined, add: (gathered: Expr) => Expr): Expr {
-  const { make, at, target, variables } = macroCall;
+function accumulate(macroCall: MacroCall, accuInit: Expr, filter: Expr | undefined, add: (accumulated: Expr) => Expr): Expr {
+  const { factory, offset, target, variables } = macroCall;
   const added = add(accumulator(macroCall));
-  return make.loop(at, target, variables, {
-    init,
-    condition: make.literal(at, true),
-    step: filter ? make.call(at, "_?_:_", filter, added, accumulator(macroCall)) : added,
-    last: accumulator(macroCall),
+  return factory.loop(offset, target, variables, {
+    accuInit,
+    condition: factory.literal(offset, true),
+    step: filter ? factory.call(offset, "_?_:_", filter, added, accumulator(macroCall)) : added,
+    resultExpr: accumulator(macroCall),
   });
 }
 
 function toList(macroCall: MacroCall, filter: Expr | undefined, element: Expr): Expr {
-  const { make, at } = macroCall;
-  return gather(macroCall, make.list(at, []), filter, (list) =>
-    make.call(at, "_+_", list, make.list(at, [{ value: element, optional: false }])),
+  const { factory, offset } = macroCall;
+  return accumulate(macroCall, factory.list(offset, []), filter, (list) =>
+    factory.call(offset, "_+_", list, factory.list(offset, [{ value: element, optional: false }])),
   );
 }
 
@@ -111,7 +135,7 @@ const macros: Readonly<Record<string, { variables: number; expand: (macroCall: M
   "existsOne/3": { variables: 2, expand: existsOne },
   "filter/2": {
     variables: 1,
-    expand: (macroCall) => toList(macroCall, macroCall.args[0], macroCall.make.ident(macroCall.at, macroCall.variables[0]!)),
+    expand: (macroCall) => toList(macroCall, macroCall.args[0], macroCall.factory.ident(macroCall.offset, macroCall.variables[0]!)),
   },
   "map/2": { variables: 1, expand: (macroCall) => toList(macroCall, undefined, macroCall.args[0]!) },
   "map/3": { variables: 1, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
@@ -124,60 +148,62 @@ const macros: Readonly<Record<string, { variables: number; expand: (macroCall: M
 };
 
 function toMap(macroCall: MacroCall): Expr {
-  const { make, at, variables } = macroCall;
+  const { factory, offset, variables } = macroCall;
   const [filter, value] = filterAndValue(macroCall.args);
-  return gather(macroCall, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, make.ident(at, variables[0]!), value));
+  return accumulate(macroCall, factory.map(offset, []), filter, (map) =>
+    factory.call(offset, "cel.@mapInsert", map, factory.ident(offset, variables[0]!), value),
+  );
 }
 
 function toEntries(macroCall: MacroCall): Expr {
-  const { make, at } = macroCall;
+  const { factory, offset } = macroCall;
   const [filter, entry] = filterAndValue(macroCall.args);
-  return gather(macroCall, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, entry));
+  return accumulate(macroCall, factory.map(offset, []), filter, (map) => factory.call(offset, "cel.@mapInsert", map, entry));
 }
 
 /** Binds an optional's value to a variable, if it is present. */
-function withValue(make: ExprFactory, at: number, name: string, target: Expr, args: readonly Expr[]): Expr {
+function expandOptMap(factory: ExprFactory, offset: number, name: string, target: Expr, args: readonly Expr[]): Expr {
   const variable = args[0]!;
-  if (variable.kind !== "ident") throw new SyntaxIssue(variable.at, `${name}() variable name must be a simple identifier`);
-  const body = make.bind(at, variable.name, make.member(at, "value", target), args[1]!);
-  return make.call(
-    at,
+  if (variable.kind !== "ident") throw new SyntaxIssue(variable.offset, `${name}() variable name must be a simple identifier`);
+  const body = factory.bind(offset, variable.name, factory.member(offset, "value", target), args[1]!);
+  return factory.call(
+    offset,
     "_?_:_",
-    make.member(at, "hasValue", target),
-    name === "optMap" ? make.call(at, "optional.of", body) : body,
-    make.call(at, "optional.none"),
+    factory.member(offset, "hasValue", target),
+    name === "optMap" ? factory.call(offset, "optional.of", body) : body,
+    factory.call(offset, "optional.none"),
   );
 }
 
 /** Expands list.sortBy(e, key) to a call with the list and a second list of its sort keys. */
-function sortBy(make: ExprFactory, at: number, target: Expr, args: readonly Expr[]): Expr {
-  const input = make.ident(at, "@input");
-  const keys = expandCall(make, at, "map", input, args);
-  return make.bind(at, "@input", target, make.member(at, "@sortByAssociatedKeys", make.ident(at, "@input"), keys));
+function sortBy(factory: ExprFactory, offset: number, target: Expr, args: readonly Expr[]): Expr {
+  const input = factory.ident(offset, "@input");
+  const keys = expandCall(factory, offset, "map", input, args);
+  return factory.bind(offset, "@input", target, factory.member(offset, "@sortByAssociatedKeys", factory.ident(offset, "@input"), keys));
 }
 
 /** Expands a macro, or returns a plain call. */
-export function expandCall(make: ExprFactory, at: number, name: string, target: Expr | undefined, args: readonly Expr[]): Expr {
+export function expandCall(factory: ExprFactory, offset: number, name: string, target: Expr | undefined, args: readonly Expr[]): Expr {
   if (!target) {
-    if (name !== "has" || args.length !== 1) return make.call(at, name, ...args);
+    if (name !== "has" || args.length !== 1) return factory.call(offset, name, ...args);
     const [tested] = args;
-    if (tested?.kind !== "select" || tested.test) throw new SyntaxIssue(tested!.at, "invalid argument to has() macro");
-    return make.select(at, tested.operand, tested.field, true);
+    if (tested?.kind !== "select" || tested.testOnly) throw new SyntaxIssue(tested!.offset, "invalid argument to has() macro");
+    return factory.select(offset, tested.operand, tested.field, true);
   }
-  if ((name === "optMap" || name === "optFlatMap") && args.length === 2) return withValue(make, at, name, target, args);
-  if (make.hasBind && name === "bind" && args.length === 3 && target.kind === "ident" && target.name === "cel") {
+  if ((name === "optMap" || name === "optFlatMap") && args.length === 2) return expandOptMap(factory, offset, name, target, args);
+  if (factory.hasBind && name === "bind" && args.length === 3 && target.kind === "ident" && target.name === "cel") {
     const [variable, value, body] = args as [Expr, Expr, Expr];
-    if (variable.kind !== "ident") throw new SyntaxIssue(variable.at, "cel.bind() variable names must be simple identifiers");
-    return make.bind(at, variable.name, value, body);
+    if (variable.kind !== "ident") throw new SyntaxIssue(variable.offset, "cel.bind() variable names must be simple identifiers");
+    return factory.bind(offset, variable.name, value, body);
   }
-  if (name === "sortBy" && args.length === 2) return sortBy(make, at, target, args);
+  if (name === "sortBy" && args.length === 2) return sortBy(factory, offset, target, args);
   const macro = macros[`${name}/${args.length}`];
-  if (!macro) return make.member(at, name, target, ...args);
+  if (!macro) return factory.member(offset, name, target, ...args);
   const variables = args.slice(0, macro.variables).map((v) => {
-    if (v.kind !== "ident" || v.name.startsWith(".")) throw new SyntaxIssue(v.at, "argument must be a simple name");
+    if (v.kind !== "ident" || v.name.startsWith(".")) throw new SyntaxIssue(v.offset, "argument must be a simple name");
     return v.name;
   });
   if (variables.length === 2 && variables[0] === variables[1])
-    throw new SyntaxIssue(args[1]!.at, `duplicate variable name: ${variables[0]}`);
-  return macro.expand({ make, at, target, variables, args: args.slice(macro.variables) });
+    throw new SyntaxIssue(args[1]!.offset, `duplicate variable name: ${variables[0]}`);
+  return macro.expand({ factory, offset, target, variables, args: args.slice(macro.variables) });
 }

@@ -5,7 +5,7 @@
 
 import type { FeatureGates } from "../features/gates.ts";
 import { type Expr, formatIssues, type Issue } from "./ast.ts";
-import { type Checked, check, type Declarations } from "./checker.ts";
+import { type CheckedAst, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
 import { collections, includes } from "./library/collections.ts";
 import { kubernetes } from "./library/kubernetes.ts";
@@ -14,7 +14,7 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
-import { formatCallIssue, invalidLiteralIssue, mixedTypeIssue, quotedNames } from "./literals.ts";
+import { formatCallIssue, invalidLiteralIssue, mixedTypeIssue, quotedFieldNameIssues } from "./literals.ts";
 import { type Functions, merge } from "./model/functions.ts";
 import {
   boolType,
@@ -40,13 +40,13 @@ export { quantityType } from "./library/kubernetes.ts";
 export * as types from "./model/types.ts";
 export { formatType } from "./model/types.ts";
 export { CelError, Optional, type Value } from "./model/values.ts";
-export { CostExceeded, Meter, type Program, type Variables } from "./program.ts";
-export { asResource, escapeName, fromJson, fromPlain, type Schema, typeOfSchema } from "./schema.ts";
+export { CostExceeded, CostTracker, type Program, type Variables } from "./program.ts";
+export { escapeName, fromJson, fromUntypedJson, type Schema, typeOfSchema, withTypeAndObjectMeta } from "./schema.ts";
 
 /** The runtime cost limit of one expression. */
-export const CALL_LIMIT = 1_000_000;
+export const PER_CALL_COST_LIMIT = 1_000_000;
 /** The runtime cost budget for all rules of one object. */
-export const OBJECT_LIMIT = 10_000_000;
+export const PER_OBJECT_COST_BUDGET = 10_000_000;
 
 const baseFunctions: Functions = merge(operators, standard, time, strings, collections, kubernetes);
 const latestFunctions: Functions = merge(baseFunctions, includes);
@@ -55,13 +55,13 @@ const storedFunctions: Functions = merge(latestFunctions, jsonPatch, {
   sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })),
 });
 
-export interface Compiled {
+export interface CompiledExpression {
   readonly program: Program;
   readonly type: Type;
   /** The estimated worst-case cost. */
   readonly maxCost: number;
   /** The variables that the expression reads. */
-  readonly uses: ReadonlySet<string>;
+  readonly usedVariables: ReadonlySet<string>;
 }
 
 export interface Environment {
@@ -101,14 +101,14 @@ const builtinTypes: Readonly<Record<string, Type>> = Object.fromEntries(
   ].map((t) => [t.name, t]),
 );
 
-const failed = (source: string, issues: readonly Issue[]): { error: string } => ({
+const compileFailure = (source: string, issues: readonly Issue[]): { error: string } => ({
   error: `compilation failed: ${formatIssues(source, issues)}`,
 });
 
 /** Parses, checks and compiles an expression, or returns all errors in upstream's format. */
-export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
+export function compileExpression(source: string, environment: Environment): CompiledExpression | { error: string } {
   const parsed = parse(source, environment.hasBind);
-  if ("issues" in parsed) return failed(source, parsed.issues);
+  if ("issues" in parsed) return compileFailure(source, parsed.issues);
   const functions = environment.gates?.has("CELIncludes") === false ? baseFunctions : environment.isNew ? latestFunctions : storedFunctions;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
@@ -116,31 +116,31 @@ export function compileExpression(source: string, environment: Environment): Com
     functions: environment.functions ? merge(functions, environment.functions) : functions,
   };
   const result = check(parsed.expr, declarations);
-  if ("issues" in result) return failed(source, result.issues);
+  if ("issues" in result) return compileFailure(source, result.issues);
   const invalidLiterals = environment.isNew
-    ? [...quotedNames(source), ...literalIssues(parsed.expr, result.checked)].sort((a, b) => a.at - b.at)
+    ? [...quotedFieldNameIssues(source), ...literalIssues(parsed.expr, result.checked)].sort((a, b) => a.offset - b.offset)
     : [];
-  if (invalidLiterals.length > 0) return failed(source, invalidLiterals);
+  if (invalidLiterals.length > 0) return compileFailure(source, invalidLiterals);
   const { checked } = result;
-  const uses = new Set<string>();
-  collectUsedVariables(parsed.expr, checked, uses);
+  const usedVariables = new Set<string>();
+  collectUsedVariables(parsed.expr, checked, usedVariables);
   const { program, constantErrors } = compile(checked);
   if (environment.isNew && constantErrors[0]) return { error: `program instantiation failed: ${constantErrors[0].message}` };
-  return { program, type: checked.typeOf(parsed.expr), maxCost: estimateCost(checked).max, uses };
+  return { program, type: checked.typeOf(parsed.expr), maxCost: estimateCost(checked).max, usedVariables };
 }
 
-function collectUsedVariables(e: Expr, checked: Checked, uses: Set<string>): void {
+function collectUsedVariables(e: Expr, checked: CheckedAst, usedVariables: Set<string>): void {
   const name = e.kind === "ident" || e.kind === "select" ? checked.nameOf(e) : undefined;
-  if (name !== undefined) uses.add(name);
-  for (const part of childrenOf(e)) collectUsedVariables(part, checked, uses);
+  if (name !== undefined) usedVariables.add(name);
+  for (const part of childrenOf(e)) collectUsedVariables(part, checked, usedVariables);
 }
 
 /** @param isFormatted whether the expression is inside a call of `format`, whose arguments can have any types */
-function literalIssues(e: Expr, checked: Checked, isFormatted = false): Issue[] {
-  const own = invalidLiteralIssue(e) ?? formatCallIssue(e, checked) ?? (isFormatted ? [] : mixedTypeIssue(e, checked));
+function literalIssues(e: Expr, checked: CheckedAst, isFormatted = false): Issue[] {
+  const nodeIssues = invalidLiteralIssue(e) ?? formatCallIssue(e, checked) ?? (isFormatted ? [] : mixedTypeIssue(e, checked));
   return childrenOf(e)
     .flatMap((part) => literalIssues(part, checked, isFormatted || (e.kind === "call" && e.name === "format")))
-    .concat(own);
+    .concat(nodeIssues);
 }
 
 function childrenOf(e: Expr): readonly Expr[] {
@@ -159,7 +159,7 @@ function childrenOf(e: Expr): readonly Expr[] {
     case "struct":
       return e.fields.map(({ value }) => value);
     case "loop":
-      return [e.range, e.init, e.condition, e.step, e.last];
+      return [e.range, e.accuInit, e.condition, e.step, e.resultExpr];
     case "bind":
       return [e.value, e.body];
   }

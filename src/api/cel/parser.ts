@@ -27,30 +27,30 @@ const OPERAND = "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLO
 export function parse(source: string, hasBind = false): { expr: Expr } | { issues: Issue[] } {
   const size = [...source].length;
   if (size > MAX_CODE_POINTS)
-    return { issues: [{ at: 0, message: `expression code point size exceeds limit: size: ${size}, limit ${MAX_CODE_POINTS}` }] };
+    return { issues: [{ offset: 0, message: `expression code point size exceeds limit: size: ${size}, limit ${MAX_CODE_POINTS}` }] };
   try {
     return { expr: new Parser(tokenize(source), new ExprFactory(hasBind)).parse() };
   } catch (e) {
-    if (e instanceof SyntaxIssue) return { issues: [{ at: e.at, message: e.message }] };
+    if (e instanceof SyntaxIssue) return { issues: [{ offset: e.offset, message: e.message }] };
     throw e;
   }
 }
 
 class Parser {
   readonly #tokens: readonly Token[];
-  readonly #make: ExprFactory;
+  readonly #factory: ExprFactory;
   #next = 0;
   #depth = 0;
 
-  constructor(tokens: readonly Token[], make: ExprFactory) {
+  constructor(tokens: readonly Token[], factory: ExprFactory) {
     this.#tokens = tokens;
-    this.#make = make;
+    this.#factory = factory;
   }
 
   parse(): Expr {
     const expr = this.#expression();
     const token = this.#peek();
-    if (token.kind !== "end") throw new SyntaxIssue(token.at, `Syntax error: extraneous input '${token.text}' expecting <EOF>`);
+    if (token.kind !== "end") throw new SyntaxIssue(token.offset, `Syntax error: extraneous input '${token.text}' expecting <EOF>`);
     return expr;
   }
 
@@ -58,32 +58,32 @@ class Parser {
     return this.#tokens[this.#next]!;
   }
 
-  #take(): Token {
+  #consume(): Token {
     return this.#tokens[this.#next++]!;
   }
 
   /** Consumes the next token if it is this symbol. */
-  #try(symbol: string): Token | undefined {
+  #accept(symbol: string): Token | undefined {
     const token = this.#peek();
-    return token.kind === "symbol" && token.text === symbol ? this.#take() : undefined;
+    return token.kind === "symbol" && token.text === symbol ? this.#consume() : undefined;
   }
 
   #expect(symbol: string): Token {
-    const token = this.#try(symbol);
+    const token = this.#accept(symbol);
     if (token) return token;
-    const { at, text } = this.#peek();
-    throw new SyntaxIssue(at, `Syntax error: mismatched input '${text}' expecting '${symbol}'`);
+    const { offset, text } = this.#peek();
+    throw new SyntaxIssue(offset, `Syntax error: mismatched input '${text}' expecting '${symbol}'`);
   }
 
   #expression(): Expr {
-    if (++this.#depth > MAX_DEPTH) throw new SyntaxIssue(this.#peek().at, `expression recursion limit exceeded: ${MAX_DEPTH}`);
+    if (++this.#depth > MAX_DEPTH) throw new SyntaxIssue(this.#peek().offset, `expression recursion limit exceeded: ${MAX_DEPTH}`);
     const condition = this.#binary(0);
-    const question = this.#try("?");
+    const question = this.#accept("?");
     let expr = condition;
     if (question) {
       const yes = this.#binary(0);
       this.#expect(":");
-      expr = this.#make.call(question.at, "_?_:_", condition, yes, this.#expression());
+      expr = this.#factory.call(question.offset, "_?_:_", condition, yes, this.#expression());
     }
     this.#depth--;
     return expr;
@@ -97,8 +97,8 @@ class Parser {
       const token = this.#peek();
       const name = token.kind === "symbol" || token.text === "in" ? operators[token.text] : undefined;
       if (name === undefined) return left;
-      this.#take();
-      left = this.#make.call(token.at, name, left, this.#binary(level + 1));
+      this.#consume();
+      left = this.#factory.call(token.offset, name, left, this.#binary(level + 1));
     }
   }
 
@@ -107,93 +107,96 @@ class Parser {
     const operator = first.kind === "symbol" && (first.text === "!" || first.text === "-") ? first.text : undefined;
     if (operator === undefined) return this.#member(this.#primary());
     let count = 0;
-    while (this.#try(operator)) count++;
+    while (this.#accept(operator)) count++;
     // Pairs of unary operators cancel out.
     const odd = count % 2 === 1;
     const token = this.#peek();
     if (operator === "-" && odd && token.kind === "literal" && (typeof token.value === "bigint" || typeof token.value === "number")) {
-      this.#take();
-      return this.#member(this.#make.literal(first.at, -token.value));
+      this.#consume();
+      return this.#member(this.#factory.literal(first.offset, -token.value));
     }
     const operand = this.#member(this.#primary());
-    return odd ? this.#make.call(first.at, operator === "!" ? "!_" : "-_", operand) : operand;
+    return odd ? this.#factory.call(first.offset, operator === "!" ? "!_" : "-_", operand) : operand;
   }
 
   #member(primary: Expr): Expr {
     let expr = primary;
     for (;;) {
-      const dot = this.#try(".");
+      const dot = this.#accept(".");
       if (dot) {
-        const optional = this.#try("?") !== undefined;
+        const optional = this.#accept("?") !== undefined;
         const name = this.#fieldName();
-        const bracket = optional || name.kind === "quoted" ? undefined : this.#try("(");
-        if (bracket) expr = expandCall(this.#make, bracket.at, name.text, expr, this.#arguments());
-        else if (optional) expr = this.#make.call(dot.at, "_?._", expr, this.#make.literal(name.at, unquoted(name)));
-        else expr = this.#make.select(dot.at, expr, unquoted(name));
+        const bracket = optional || name.kind === "quoted" ? undefined : this.#accept("(");
+        if (bracket) expr = expandCall(this.#factory, bracket.offset, name.text, expr, this.#arguments());
+        else if (optional) expr = this.#factory.call(dot.offset, "_?._", expr, this.#factory.literal(name.offset, unquoted(name)));
+        else expr = this.#factory.select(dot.offset, expr, unquoted(name));
         continue;
       }
-      const bracket = this.#try("[");
+      const bracket = this.#accept("[");
       if (bracket) {
-        const name = this.#try("?") ? "_[?_]" : "_[_]";
+        const name = this.#accept("?") ? "_[?_]" : "_[_]";
         const index = this.#expression();
         this.#expect("]");
-        expr = this.#make.call(bracket.at, name, expr, index);
+        expr = this.#factory.call(bracket.offset, name, expr, index);
         continue;
       }
       const type = this.#peek().text === "{" && this.#peek().kind === "symbol" ? qualifiedName(expr) : undefined;
       if (type === undefined) return expr;
-      expr = this.#make.struct(this.#take().at, type, this.#fields());
+      expr = this.#factory.struct(this.#consume().offset, type, this.#fields());
     }
   }
 
   #fieldName(): Token {
-    const token = this.#take();
+    const token = this.#consume();
     if ((token.kind === "ident" && !Object.hasOwn(constants, token.text) && token.text !== "in") || token.kind === "quoted") return token;
-    throw new SyntaxIssue(token.at, `Syntax error: no viable alternative at input '.${token.text}'`);
+    throw new SyntaxIssue(token.offset, `Syntax error: no viable alternative at input '.${token.text}'`);
   }
 
   #primary(): Expr {
-    const token = this.#take();
+    const token = this.#consume();
     if (token.kind === "literal") {
-      if (token.value === 2n ** 63n) throw new SyntaxIssue(token.at, "invalid int literal");
-      return this.#make.literal(token.at, token.value!);
+      if (token.value === 2n ** 63n) throw new SyntaxIssue(token.offset, "invalid int literal");
+      return this.#factory.literal(token.offset, token.value!);
     }
-    if (token.kind === "ident") return this.#named(token, token.text);
+    if (token.kind === "ident") return this.#identOrCall(token, token.text);
     if (token.kind === "symbol") {
       if (token.text === "(") {
         const inner = this.#expression();
         this.#expect(")");
         return inner;
       }
-      if (token.text === "[") return this.#make.list(token.at, this.#elements());
-      if (token.text === "{") return this.#make.map(token.at, this.#entries());
-      if (token.text === "." && this.#peek().kind === "ident") return this.#named(this.#take(), `.${this.#tokens[this.#next - 1]!.text}`);
+      if (token.text === "[") return this.#factory.list(token.offset, this.#elements());
+      if (token.text === "{") return this.#factory.map(token.offset, this.#entries());
+      if (token.text === "." && this.#peek().kind === "ident")
+        return this.#identOrCall(this.#consume(), `.${this.#tokens[this.#next - 1]!.text}`);
     }
-    throw new SyntaxIssue(token.at, `Syntax error: mismatched input '${token.text}' expecting ${OPERAND}`);
+    throw new SyntaxIssue(token.offset, `Syntax error: mismatched input '${token.text}' expecting ${OPERAND}`);
   }
 
-  #named(token: Token, name: string): Expr {
-    if (Object.hasOwn(constants, token.text)) return this.#make.literal(token.at, constants[token.text]!);
-    if (token.text === "in") throw new SyntaxIssue(token.at, `Syntax error: mismatched input 'in' expecting ${OPERAND}`);
-    if (reserved.has(token.text)) throw new SyntaxIssue(token.at, `reserved identifier: ${token.text}`);
-    const bracket = this.#try("(");
-    return bracket ? expandCall(this.#make, bracket.at, name, undefined, this.#arguments()) : this.#make.ident(token.at, name);
+  #identOrCall(token: Token, name: string): Expr {
+    if (Object.hasOwn(constants, token.text)) return this.#factory.literal(token.offset, constants[token.text]!);
+    if (token.text === "in") throw new SyntaxIssue(token.offset, `Syntax error: mismatched input 'in' expecting ${OPERAND}`);
+    if (reserved.has(token.text)) throw new SyntaxIssue(token.offset, `reserved identifier: ${token.text}`);
+    const bracket = this.#accept("(");
+    return bracket
+      ? expandCall(this.#factory, bracket.offset, name, undefined, this.#arguments())
+      : this.#factory.ident(token.offset, name);
   }
 
   #arguments(): Expr[] {
-    if (this.#try(")")) return [];
+    if (this.#accept(")")) return [];
     const args = [this.#expression()];
-    while (this.#try(",")) args.push(this.#expression());
+    while (this.#accept(",")) args.push(this.#expression());
     this.#expect(")");
     return args;
   }
 
   /** Parses items up to the closing token. A trailing comma is allowed. */
-  #commaSeparated<T>(end: string, one: () => T): T[] {
+  #commaSeparated<T>(end: string, parseItem: () => T): T[] {
     const found: T[] = [];
-    while (!this.#try(end)) {
-      found.push(one());
-      if (this.#try(",")) continue;
+    while (!this.#accept(end)) {
+      found.push(parseItem());
+      if (this.#accept(",")) continue;
       this.#expect(end);
       break;
     }
@@ -201,12 +204,12 @@ class Parser {
   }
 
   #elements(): Element[] {
-    return this.#commaSeparated("]", () => ({ optional: this.#try("?") !== undefined, value: this.#expression() }));
+    return this.#commaSeparated("]", () => ({ optional: this.#accept("?") !== undefined, value: this.#expression() }));
   }
 
   #entries(): Entry[] {
     return this.#commaSeparated("}", () => {
-      const optional = this.#try("?") !== undefined;
+      const optional = this.#accept("?") !== undefined;
       const key = this.#expression();
       this.#expect(":");
       return { optional, key, value: this.#expression() };
@@ -215,10 +218,10 @@ class Parser {
 
   #fields(): Field[] {
     return this.#commaSeparated("}", () => {
-      const optional = this.#try("?") !== undefined;
+      const optional = this.#accept("?") !== undefined;
       const name = this.#fieldName();
       const colon = this.#expect(":");
-      return { optional, name: unquoted(name), at: colon.at, value: this.#expression() };
+      return { optional, name: unquoted(name), offset: colon.offset, value: this.#expression() };
     });
   }
 }

@@ -1,17 +1,17 @@
 // Compiles a checked expression into closures that track their runtime cost.
-import { ACCUMULATOR, type Call, type Element, type Entry, type Expr, type Loop } from "./ast.ts";
-import type { Checked } from "./checker.ts";
+import { ACCUMULATOR, type Call, type Comprehension, type Element, type Entry, type Expr } from "./ast.ts";
+import type { CheckedAst } from "./checker.ts";
 import { index, optionalIndex } from "./library/operators.ts";
-import { regex } from "./library/regex.ts";
+import { compileRegex } from "./library/regex.ts";
 import { LIST_COST, MAP_COST, type Overload, STRUCT_COST } from "./model/functions.ts";
 import { dynType, type Type } from "./model/types.ts";
 import {
   CelError,
-  Entries,
   equal,
   isMap,
   List,
   type MapValue,
+  MutableMap,
   noSuchOverload,
   Optional,
   runtimeType,
@@ -28,15 +28,15 @@ export class CostExceeded extends Error {
 }
 
 /** Tracks the total cost of the expressions that share it. */
-export class Meter {
-  spent = 0;
+export class CostTracker {
+  actualCost = 0;
   readonly limit: number;
   constructor(limit = Number.POSITIVE_INFINITY) {
     this.limit = limit;
   }
   charge(cost: number): void {
-    this.spent += cost;
-    if (this.spent > this.limit) throw new CostExceeded();
+    this.actualCost += cost;
+    if (this.actualCost > this.limit) throw new CostExceeded();
   }
 }
 
@@ -46,34 +46,37 @@ export type Variables = (name: string) => Value | undefined;
 interface Frame {
   readonly variables: Variables;
   readonly locals: Value[];
-  readonly meter: Meter;
+  readonly costTracker: CostTracker;
 }
 
-type Run = (frame: Frame) => Value;
+type Evaluator = (frame: Frame) => Value;
 
 /** A compiled subexpression. */
 interface Node {
-  readonly run: Run;
+  readonly run: Evaluator;
   /** The value of a constant node, which costs nothing. */
   readonly constant?: Value;
   /** Set for an attribute path such as a.b[0]. Evaluates like `run`, but skips the base cost of 1, which a nested path does not incur. */
-  readonly path?: Run;
+  readonly resolveAttribute?: Evaluator;
 }
 
-export type Program = (variables: Variables, meter?: Meter) => Value;
+export type Program = (variables: Variables, costTracker?: CostTracker) => Value;
 
 /** Compiles an expression. `constantErrors` lists invalid constant conversions and regular expressions, such as int("x"). */
-export function compile(checked: Checked): { program: Program; constantErrors: readonly CelError[] } {
+export function compile(checked: CheckedAst): { program: Program; constantErrors: readonly CelError[] } {
   const compiler = new Compiler(checked);
   const { run } = compiler.node(checked.expr);
-  return { program: (variables, meter = new Meter()) => run({ variables, locals: [], meter }), constantErrors: compiler.constantErrors };
+  return {
+    program: (variables, costTracker = new CostTracker()) => run({ variables, locals: [], costTracker }),
+    constantErrors: compiler.constantErrors,
+  };
 }
 
 const constant = (value: Value): Node => ({ run: () => value, constant: value });
-const path = (run: Run): Node => ({
-  path: run,
+const attributeNode = (run: Evaluator): Node => ({
+  resolveAttribute: run,
   run: (frame) => {
-    frame.meter.charge(1);
+    frame.costTracker.charge(1);
     return run(frame);
   },
 });
@@ -85,11 +88,11 @@ const takesPattern = new Set(["matches", "find", "findAll"]);
 
 class Compiler {
   readonly constantErrors: CelError[] = [];
-  readonly #checked: Checked;
+  readonly #checked: CheckedAst;
   /** The names of the local variables, indexed by their slot in `Frame.locals`. */
   readonly #locals: string[] = [];
 
-  constructor(checked: Checked) {
+  constructor(checked: CheckedAst) {
     this.#checked = checked;
   }
 
@@ -134,11 +137,11 @@ class Compiler {
 
   #variable(e: Expr, sourceName: string): Node {
     const slot = sourceName.startsWith(".") ? -1 : this.#locals.lastIndexOf(sourceName);
-    if (slot >= 0) return path((frame) => frame.locals[slot]!);
+    if (slot >= 0) return attributeNode((frame) => frame.locals[slot]!);
     const name = this.#checked.nameOf(e) ?? sourceName;
     const type = this.#checked.typeOf(e);
     if (type.kind === "type") return constant(new TypeValue(type.params[0] ?? dynType));
-    return path((frame) => {
+    return attributeNode((frame) => {
       const value = frame.variables(name);
       if (value === undefined) throw new CelError(`no such attribute(s): ${name}`);
       return value;
@@ -149,8 +152,8 @@ class Compiler {
     const name = this.#checked.nameOf(e);
     if (name !== undefined) return this.#variable(e, name);
     const operand = this.node(e.operand);
-    const { field, test } = e;
-    if (test)
+    const { field, testOnly } = e;
+    if (testOnly)
       return {
         run: (frame) => {
           const target = operand.run(frame);
@@ -168,32 +171,32 @@ class Compiler {
 
   /** Selects the next step of an attribute path. */
   #step(from: Node, get: (container: Value) => Value): Node {
-    const start = from.path ?? from.run;
-    return path((frame) => {
+    const start = from.resolveAttribute ?? from.run;
+    return attributeNode((frame) => {
       const container = start(frame);
-      frame.meter.charge(1);
+      frame.costTracker.charge(1);
       return get(container);
     });
   }
 
   #list(elements: readonly Element[]): Node {
     const parts = elements.map(({ value, optional }) => ({ value: this.node(value), optional }));
-    const run: Run = (frame) => {
+    const run: Evaluator = (frame) => {
       const items: Value[] = [];
       for (const { value, optional } of parts) {
         const item = value.run(frame);
         const kept = optional ? optionalOf(item).value : item;
         if (kept !== undefined) items.push(kept);
       }
-      frame.meter.charge(LIST_COST);
+      frame.costTracker.charge(LIST_COST);
       return new List(items);
     };
-    return folded(run, parts);
+    return foldConstants(run, parts);
   }
 
   #map(literal: readonly Entry[]): Node {
     const parts = literal.map(({ key, value, optional }) => ({ key: this.node(key), value: this.node(value), optional }));
-    return folded(entries(parts, MAP_COST), [...parts, ...parts.map(({ key }) => ({ value: key, optional: false }))]);
+    return foldConstants(entries(parts, MAP_COST), [...parts, ...parts.map(({ key }) => ({ value: key, optional: false }))]);
   }
 
   #call(e: Call): Node {
@@ -208,12 +211,12 @@ class Compiler {
       case "_||_":
         return { run: logic(first.run, second.run, true) };
       case "_?_:_":
-        return { run: ternary(first.run, second.path ?? second.run, third.path ?? third.run) };
+        return { run: ternary(first.run, second.resolveAttribute ?? second.run, third.resolveAttribute ?? third.run) };
       case "@not_strictly_false":
         return {
           run: (frame) => {
-            const value = attempt(first.run, frame);
-            frame.meter.charge(1);
+            const value = evalOrError(first.run, frame);
+            frame.costTracker.charge(1);
             return value !== false;
           },
         };
@@ -221,12 +224,12 @@ class Compiler {
       case "_[?_]":
       case "_?._": {
         const get = name === "_[_]" ? index : optionalIndex;
-        const container = first.path ?? first.run;
-        const at = second.path ?? second.run;
-        return path((frame) => {
+        const container = first.resolveAttribute ?? first.run;
+        const at = second.resolveAttribute ?? second.run;
+        return attributeNode((frame) => {
           const found = get(container(frame), at(frame));
           // Selecting an absent optional costs nothing.
-          if (!(found instanceof Optional) || found.value !== undefined) frame.meter.charge(1);
+          if (!(found instanceof Optional) || found.value !== undefined) frame.costTracker.charge(1);
           return found;
         });
       }
@@ -256,59 +259,61 @@ class Compiler {
       args.map((arg) => arg.run),
     );
     const pattern = takesPattern.has(name) ? second.constant : undefined;
-    if (typeof pattern === "string") folded(() => regex(pattern).pattern(), [], this.constantErrors);
-    return conversions.has(name) && target.length === 0 ? folded(run, [{ value: first, optional: false }], this.constantErrors) : { run };
+    if (typeof pattern === "string") foldConstants(() => compileRegex(pattern).pattern(), [], this.constantErrors);
+    return conversions.has(name) && target.length === 0
+      ? foldConstants(run, [{ value: first, optional: false }], this.constantErrors)
+      : { run };
   }
 
   /** Appends to a comprehension's accumulator in place. */
-  #accumulate(name: string, parts: readonly Expr[], args: readonly Node[]): Run | undefined {
+  #accumulate(name: string, parts: readonly Expr[], args: readonly Node[]): Evaluator | undefined {
     const [into, added] = parts;
     if (name !== "_+_" || into?.kind !== "ident" || into.name !== ACCUMULATOR || added?.kind !== "list") return undefined;
     const [accumulator, list] = args as [Node, Node];
     return (frame) => {
       const result = accumulator.run(frame) as List;
       const [item] = (list.run(frame) as List).items;
-      frame.meter.charge(1);
+      frame.costTracker.charge(1);
       result.items.push(item!);
       return result;
     };
   }
 
-  #loop(e: Loop): Run {
+  #loop(e: Comprehension): Evaluator {
     const range = this.node(e.range).run;
-    const init = e.init;
-    const [result] = this.#declare(e.result) as [number];
-    const [variable, second] = this.#declare(e.variable, ...(e.second === undefined ? [] : [e.second])) as [number, number | undefined];
+    const init = e.accuInit;
+    const [result] = this.#declare(e.accuVar) as [number];
+    const [variable, second] = this.#declare(e.iterVar, ...(e.iterVar2 === undefined ? [] : [e.iterVar2])) as [number, number | undefined];
     const condition = this.node(e.condition).run;
     const step = this.node(e.step).run;
     this.#locals.length = result + 1;
-    const last = this.node(e.last).run;
+    const evalResult = this.node(e.resultExpr).run;
     this.#locals.length = result;
     const canShortCircuit = e.condition.kind !== "literal";
     return (frame) => {
-      const all = range(frame);
-      const items = all instanceof List ? all.items : isMap(all) ? all.keys() : undefined;
-      if (!items) throw new CelError(`got '${runtimeType(all).name}', expected iterable type`);
+      const iterable = range(frame);
+      const items = iterable instanceof List ? iterable.items : isMap(iterable) ? iterable.keys() : undefined;
+      if (!items) throw new CelError(`got '${runtimeType(iterable).name}', expected iterable type`);
       const { locals } = frame;
       // Accumulators are mutated, so each evaluation needs a new one.
-      const initial = init.kind === "literal" ? init.value : init.kind === "list" ? new List([]) : new Entries();
+      const initial = init.kind === "literal" ? init.value : init.kind === "list" ? new List([]) : new MutableMap();
       locals[result] = initial;
       // all() and exists() continue after an error, because the error is ignored if a later element determines the result.
-      let failed: CelError | undefined;
+      let firstError: CelError | undefined;
       for (let i = 0; i < items.length; i++) {
         const item = items[i]!;
         if (second === undefined) locals[variable] = item;
         else {
-          locals[variable] = all instanceof List ? BigInt(i) : item;
-          locals[second] = all instanceof List ? item : (all as MapValue).get(item)!;
+          locals[variable] = iterable instanceof List ? BigInt(i) : item;
+          locals[second] = iterable instanceof List ? item : (iterable as MapValue).get(item)!;
         }
         if (condition(frame) !== true) break;
-        const outcome = canShortCircuit ? attempt(step, frame) : step(frame);
-        if (outcome instanceof CelError) failed ??= outcome;
+        const outcome = canShortCircuit ? evalOrError(step, frame) : step(frame);
+        if (outcome instanceof CelError) firstError ??= outcome;
         else locals[result] = outcome;
       }
-      if (failed && locals[result] === initial) throw failed;
-      return last(frame);
+      if (firstError && locals[result] === initial) throw firstError;
+      return evalResult(frame);
     };
   }
 }
@@ -319,29 +324,29 @@ interface Part {
 }
 
 /** Constant folding: a node with only constant operands is evaluated once, and costs nothing. */
-function folded(run: Run, parts: readonly Part[], errors?: CelError[]): Node {
+function foldConstants(run: Evaluator, parts: readonly Part[], errors?: CelError[]): Node {
   if (!parts.every(({ value, optional }) => value.constant !== undefined && !optional)) return { run };
-  const value = attempt(run, { variables: () => undefined, locals: [], meter: new Meter() });
+  const value = evalOrError(run, { variables: () => undefined, locals: [], costTracker: new CostTracker() });
   if (!(value instanceof CelError)) return constant(value);
   errors?.push(value);
   return { run };
 }
 
-function entries(parts: readonly (Part & { readonly key: Node })[], cost: number, typeName?: string): Run {
+function entries(parts: readonly (Part & { readonly key: Node })[], cost: number, typeName?: string): Evaluator {
   return (frame) => {
-    const literal = new Entries(typeName);
+    const literal = new MutableMap(typeName);
     for (const { key, value, optional } of parts) {
       const at = key.run(frame);
       const found = value.run(frame);
       const kept = optional ? optionalOf(found).value : found;
       if (kept !== undefined) literal.set(at, kept);
     }
-    frame.meter.charge(cost);
+    frame.costTracker.charge(cost);
     return literal;
   };
 }
 
-function ternary(condition: Run, yes: Run, no: Run): Run {
+function ternary(condition: Evaluator, yes: Evaluator, no: Evaluator): Evaluator {
   return (frame) => {
     const chosen = condition(frame);
     if (typeof chosen !== "boolean") throw noSuchOverload();
@@ -350,7 +355,7 @@ function ternary(condition: Run, yes: Run, no: Run): Run {
 }
 
 /** Returns the value or the CelError. CostExceeded is rethrown. */
-function attempt(run: Run, frame: Frame): Value | CelError {
+function evalOrError(run: Evaluator, frame: Frame): Value | CelError {
   try {
     return run(frame);
   } catch (e) {
@@ -360,11 +365,11 @@ function attempt(run: Run, frame: Frame): Value | CelError {
 }
 
 /** "&&" and "||": if one operand decides the result, an error in the other is ignored. */
-function logic(left: Run, right: Run, shortCircuitValue: boolean): Run {
+function logic(left: Evaluator, right: Evaluator, shortCircuitValue: boolean): Evaluator {
   return (frame) => {
-    const a = attempt(left, frame);
+    const a = evalOrError(left, frame);
     if (a === shortCircuitValue) return shortCircuitValue;
-    const b = attempt(right, frame);
+    const b = evalOrError(right, frame);
     if (b === shortCircuitValue) return shortCircuitValue;
     if (a instanceof CelError) throw a;
     if (b instanceof CelError) throw b;
@@ -393,7 +398,7 @@ function matchesType(t: Type, v: Value): boolean {
     : given.kind === t.kind && (t.kind !== "opaque" || given.name === t.name);
 }
 
-function dispatch(overloads: readonly Overload[], args: readonly Run[]): Run {
+function dispatch(overloads: readonly Overload[], args: readonly Evaluator[]): Evaluator {
   const single = overloads.length === 1 ? overloads[0] : undefined;
   return (frame) => {
     try {
@@ -401,11 +406,11 @@ function dispatch(overloads: readonly Overload[], args: readonly Run[]): Run {
       const overload = single ?? overloads.find((o) => o.args.every((t, i) => matchesType(t, values[i]!)));
       if (!overload || (single && !single.args.every((t, i) => matchesType(t, values[i]!)))) throw noSuchOverload();
       const result = overload.call(...values);
-      frame.meter.charge(overload.cost.spent(values, result));
+      frame.costTracker.charge(overload.cost.actual(values, result));
       return result;
     } catch (e) {
       // A failed call is charged too.
-      if (e instanceof CelError) frame.meter.charge(1);
+      if (e instanceof CelError) frame.costTracker.charge(1);
       throw e;
     }
   };

@@ -16,7 +16,7 @@ import {
   type Type,
   timestampType,
 } from "./model/types.ts";
-import { CelError, type Identity, List, type MapValue, type Value } from "./model/values.ts";
+import { CelError, List, type ListKeyFunction, type MapValue, type Value } from "./model/values.ts";
 
 /** The parts of an OpenAPI v3 schema that CEL needs. */
 export interface Schema {
@@ -58,14 +58,14 @@ const resource: Readonly<Record<string, Schema>> = {
 };
 
 /** Adds the fields that expressions can always read on a resource: apiVersion, kind, metadata.name and metadata.generateName. */
-export function asResource(schema: Schema): Schema {
+export function withTypeAndObjectMeta(schema: Schema): Schema {
   const { kind, apiVersion, metadata } = schema.properties ?? {};
   // A schema that already declares all four fields is left unchanged, so its other metadata fields stay accessible.
   const isDeclared = [kind, apiVersion, metadata?.properties?.name, metadata?.properties?.generateName].every((s) => s?.type === "string");
   return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
 }
 
-const sized = (t: Type, minSerializedSize: number, max?: number): Type => ({
+const withSizeBounds = (t: Type, minSerializedSize: number, max?: number): Type => ({
   ...t,
   minSerializedSize,
   ...(max !== undefined && { maxElements: Math.max(0, max) }),
@@ -74,41 +74,44 @@ const sized = (t: Type, minSerializedSize: number, max?: number): Type => ({
 function typeOfString({ format, maxLength, enum: values }: Schema): Type {
   switch (format) {
     case "byte":
-      return sized(bytesType, 2, maxLength ?? MAX_REQUEST_BYTES - 2);
+      return withSizeBounds(bytesType, 2, maxLength ?? MAX_REQUEST_BYTES - 2);
     case "duration":
-      return sized(durationType, 3, 32);
+      return withSizeBounds(durationType, 3, 32);
     case "date":
-      return sized(timestampType, 12, 12);
+      return withSizeBounds(timestampType, 12, 12);
     case "date-time":
-      return sized(timestampType, 21, 32);
+      return withSizeBounds(timestampType, 21, 32);
   }
   const longest = values?.length
     ? Math.max(...values.map((v) => (typeof v === "string" ? Buffer.byteLength(v) : 0)))
     : MAX_REQUEST_BYTES - 2;
   // A character takes up to four bytes.
-  return sized(stringType, 2, maxLength === undefined ? longest : maxLength * 4);
+  return withSizeBounds(stringType, 2, maxLength === undefined ? longest : maxLength * 4);
 }
 
 /** The CEL type of a schema; undefined if expressions cannot access the value. */
 export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-embedded-resource"] === true): Type | undefined {
   if (given["x-kubernetes-int-or-string"])
-    return sized(dynType, 1, given.maxLength === undefined ? MAX_REQUEST_BYTES - 2 : given.maxLength * 4);
-  const schema = isResource ? asResource(given) : given;
+    return withSizeBounds(dynType, 1, given.maxLength === undefined ? MAX_REQUEST_BYTES - 2 : given.maxLength * 4);
+  const schema = isResource ? withTypeAndObjectMeta(given) : given;
   switch (schema.type) {
     case "array": {
       const element = schema.items && typeOfSchema(schema.items);
-      return element && sized(list(element), 2, schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.minSerializedSize! + 1)));
+      return (
+        element &&
+        withSizeBounds(list(element), 2, schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.minSerializedSize! + 1)))
+      );
     }
     case "object":
       return typeof schema.additionalProperties === "object" ? mapType(schema, schema.additionalProperties) : objectType(schema);
     case "string":
       return typeOfString(schema);
     case "boolean":
-      return sized(boolType, 4);
+      return withSizeBounds(boolType, 4);
     case "number":
-      return sized(doubleType, 1);
+      return withSizeBounds(doubleType, 1);
     case "integer":
-      return sized(intType, 1);
+      return withSizeBounds(intType, 1);
     default:
       return undefined;
   }
@@ -119,7 +122,11 @@ function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
   // Each JSON map entry is counted as its value plus 6 bytes for the key, its quotes, a colon and a comma.
   return (
     value &&
-    sized(map(sized(stringType, 2), value), 2, maxProperties ?? Math.floor((MAX_REQUEST_BYTES - 2) / (value.minSerializedSize! + 6)))
+    withSizeBounds(
+      map(withSizeBounds(stringType, 2), value),
+      2,
+      maxProperties ?? Math.floor((MAX_REQUEST_BYTES - 2) / (value.minSerializedSize! + 6)),
+    )
   );
 }
 
@@ -134,18 +141,18 @@ function objectType({ properties = {}, required = [] }: Schema): Type {
     // A field with a default can be omitted from the request.
     if (required.includes(name) && property.default === undefined) minSerializedSize += name.length + type.minSerializedSize! + 4;
   }
-  return sized(object("object", fields), minSerializedSize);
+  return withSizeBounds(object("object", fields), minSerializedSize);
 }
 
 /** The key function for a list of type set or map. */
-function identityOf(schema: Schema): Identity | undefined {
-  if (schema["x-kubernetes-list-type"] === "set") return (v) => identityText(v);
+function listKeyFunction(schema: Schema): ListKeyFunction | undefined {
+  if (schema["x-kubernetes-list-type"] === "set") return (v) => keyText(v);
   if (schema["x-kubernetes-list-type"] !== "map") return undefined;
   const keys = (schema["x-kubernetes-list-map-keys"] ?? []).map((key) => escapeName(key) ?? key);
-  return (v) => JSON.stringify(keys.map((key) => identityText((v as MapValue).get(key) ?? null)));
+  return (v) => JSON.stringify(keys.map((key) => keyText((v as MapValue).get(key) ?? null)));
 }
 
-const identityText = (v: Value): string => (typeof v === "bigint" || typeof v === "number" ? `n${v}` : `${typeof v}${String(v)}`);
+const keyText = (v: Value): string => (typeof v === "bigint" || typeof v === "number" ? `n${v}` : `${typeof v}${String(v)}`);
 
 /** Returns the name of the Go type that a JSON value decodes to, for error messages. */
 function goType(json: unknown): string {
@@ -172,12 +179,15 @@ export function fromJson(json: unknown, schema: Schema): Value {
   switch (schema.type) {
     case "object":
       if (typeof json !== "object" || Array.isArray(json)) throw typeError("a map for the provided schema with type=object");
-      return new ObjectValue(json as Record<string, unknown>, schema["x-kubernetes-embedded-resource"] ? asResource(schema) : schema);
+      return new ObjectValue(
+        json as Record<string, unknown>,
+        schema["x-kubernetes-embedded-resource"] ? withTypeAndObjectMeta(schema) : schema,
+      );
     case "array": {
       if (!Array.isArray(json)) throw typeError("an array for the provided schema with type=array");
       const { items } = schema;
       if (!items) throw new CelError("invalid array type, expected Items with a non-empty Schema");
-      return new List(() => json.map((item) => fromJson(item, items)), identityOf(schema));
+      return new List(() => json.map((item) => fromJson(item, items)), listKeyFunction(schema));
     }
     case "string":
       if (typeof json !== "string") throw typeError(`string, got ${goType(json)}`);
@@ -192,7 +202,7 @@ export function fromJson(json: unknown, schema: Schema): Value {
       if (typeof json !== "bigint" && !Number.isInteger(json)) throw typeError(`int, got ${goType(json)}`);
       return BigInt(json as number | bigint);
     default:
-      return fromPlain(json);
+      return fromUntypedJson(json);
   }
 }
 
@@ -230,10 +240,10 @@ function fromText(text: string, format?: string): Value {
 }
 
 /** Converts a JSON value that has no schema to a CEL value. */
-export function fromPlain(json: unknown): Value {
+export function fromUntypedJson(json: unknown): Value {
   if (json === null || json === undefined) return null;
   if (typeof json === "number") return Number.isInteger(json) ? BigInt(json) : json;
-  if (Array.isArray(json)) return new List(json.map(fromPlain));
+  if (Array.isArray(json)) return new List(json.map(fromUntypedJson));
   if (typeof json === "object") return new ObjectValue(json as Record<string, unknown>, {});
   return json as string | boolean | bigint;
 }
@@ -267,7 +277,7 @@ class ObjectValue implements MapValue {
   }
 
   /** Compares the preserved unknown fields. */
-  restEquals(other: MapValue): boolean {
+  hiddenFieldsEqual(other: MapValue): boolean {
     const { properties } = this.#schema;
     if (!properties || !(other instanceof ObjectValue)) return true;
     return Object.entries(this.#json).every(
@@ -280,7 +290,7 @@ class ObjectValue implements MapValue {
     const name = properties && key.includes("__") ? Object.keys(properties).find((p) => escapeName(p) === key) : key;
     if (name === undefined || !Object.hasOwn(this.#json, name)) return undefined;
     const json = this.#json[name];
-    if (!properties) return typeof additionalProperties === "object" ? fromJson(json, additionalProperties) : fromPlain(json);
+    if (!properties) return typeof additionalProperties === "object" ? fromJson(json, additionalProperties) : fromUntypedJson(json);
     // A null field counts as absent.
     return json === null || !Object.hasOwn(properties, name) ? undefined : fromJson(json, properties[name]!);
   }

@@ -39,7 +39,7 @@ export function narrowBigInts(value: unknown): unknown {
 }
 
 /** Like JSON.parse, but returns int64 values beyond 2^53 as BigInts instead of rounding them. */
-export function parseExact(text: string): unknown {
+export function parseJsonInt64(text: string): unknown {
   if (!hasLongNumber(text)) return JSON.parse(text);
   return json.parse(text, (_, value, { source }) => {
     if (typeof value !== "number" || Number.isSafeInteger(value) || !INTEGER.test(source)) return value;

@@ -7,7 +7,7 @@ const deployment = messageSchema("k8s.io.api.apps.v1.Deployment");
 const decode = (schema: MessageSchema, value: unknown) => decodeJson(schema, value).object as Record<string, never>;
 
 test("an object is left as Go's encoder would print it", () => {
-  const { object, unknown } = decodeJson(deployment, {
+  const { object, unknownFields } = decodeJson(deployment, {
     apiVersion: "apps/v1",
     kind: "Deployment",
     metadata: { name: "x", labels: {}, creationTimestamp: null },
@@ -23,7 +23,7 @@ test("an object is left as Go's encoder would print it", () => {
       },
     },
   });
-  expect(unknown).toEqual([]);
+  expect(unknownFields).toEqual([]);
   expect(object).toEqual({
     apiVersion: "apps/v1",
     kind: "Deployment",
@@ -70,11 +70,11 @@ test("a label named __proto__ is a label", () => {
 });
 
 test("unknown members are dropped and named by path", () => {
-  const { object, unknown } = decodeJson(deployment, {
+  const { object, unknownFields } = decodeJson(deployment, {
     foo: 1,
     spec: { template: { spec: { containers: [{ name: "a" }, { name: "b", imag: "x" }] } } },
   });
-  expect(unknown).toEqual(['unknown field "spec.template.spec.containers[1].imag"', 'unknown field "foo"']);
+  expect(unknownFields).toEqual(['unknown field "spec.template.spec.containers[1].imag"', 'unknown field "foo"']);
   expect(JSON.stringify(object)).not.toContain("imag");
 });
 

@@ -7,8 +7,8 @@ import { copy, setKey } from "../equal.ts";
 import { MAX_STRICT_ERRORS } from "../limits.ts";
 import { canonicalQuantity, roundedUpToMilli } from "../quantity.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
-import { isShared } from "./raw-json.ts";
-import { canonicalOnce } from "./shared-messages.ts";
+import { isInterned } from "./raw-json.ts";
+import { cachedCanonicalForm } from "./shared-messages.ts";
 import { canonicalMicroTime, canonicalTime, formatDuration, parseDuration } from "./time.ts";
 
 /** A value that does not fit its field, with the message of Go's decoder. */
@@ -29,7 +29,7 @@ enum Absent {
 interface FieldPlan {
   name: string;
   /** Go's type of one value, for errors. */
-  go: string;
+  goType: string;
   shape: "one" | "list" | "map";
   decode: Decode;
   absent: Absent;
@@ -46,17 +46,17 @@ interface FieldPlan {
 
 interface MessagePlan {
   name: string;
-  go: string;
+  goType: string;
   isKind: boolean;
   fields: FieldPlan[];
-  known: Set<string>;
+  knownNames: Set<string>;
 }
 
 class Decoder {
-  unknown: string[] = [];
+  unknownFields: string[] = [];
   /** The path to the value being decoded: field names, list indices and map keys. Map keys are prefixed with a NUL character. */
   stack: (string | number)[] = [];
-  struct = "";
+  structName = "";
 
   path(): string {
     let text = "";
@@ -69,7 +69,7 @@ class Decoder {
 
   mismatch(what: string, type: string): DecodeError {
     const path = this.stack.filter((p) => typeof p === "string" && !p.startsWith("\0")).join(".");
-    const into = path === "" ? "value" : `struct field ${this.struct}.${path}`;
+    const into = path === "" ? "value" : `struct field ${this.structName}.${path}`;
     return new DecodeError(`json: cannot unmarshal ${what} into Go ${into} of type ${type}`);
   }
 }
@@ -78,31 +78,31 @@ const kindOfValue = (v: unknown): string =>
   Array.isArray(v) ? "array" : typeof v === "boolean" ? "bool" : typeof v === "object" ? "object" : typeof v;
 
 const text: Decode = (d, v, f) => {
-  if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.go);
+  if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.goType);
   return v;
 };
 const bool: Decode = (d, v, f) => {
-  if (typeof v !== "boolean") throw d.mismatch(kindOfValue(v), f.go);
+  if (typeof v !== "boolean") throw d.mismatch(kindOfValue(v), f.goType);
   return v;
 };
 const int32: Decode = (d, v, f) => {
-  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.go);
-  if ((v | 0) !== v) throw d.mismatch(`number ${v}`, f.go);
+  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
+  if ((v | 0) !== v) throw d.mismatch(`number ${v}`, f.goType);
   return v;
 };
 const int64: Decode = (d, v, f) => {
-  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.go);
-  if (!Number.isInteger(v) || Math.abs(v) > 2 ** 63) throw d.mismatch(`number ${v}`, f.go);
+  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
+  if (!Number.isInteger(v) || Math.abs(v) > 2 ** 63) throw d.mismatch(`number ${v}`, f.goType);
   return v;
 };
 const double: Decode = (d, v, f) => {
-  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.go);
+  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
   return v;
 };
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 const bytes: Decode = (d, v, f) => {
-  if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.go);
+  if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.goType);
   if (BASE64.test(v)) return v;
   const clean = v.replace(/[\r\n]/g, "");
   if (BASE64.test(clean)) return clean;
@@ -146,10 +146,10 @@ const intOrString: Decode = (d, v) => {
 const valueMismatch = (_d: Decoder, v: unknown, type: string) =>
   new DecodeError(`json: cannot unmarshal ${kindOfValue(v)} into Go value of type ${type}`);
 
-const raw: Decode = (_d, v) => (isShared(v) ? v : copy(v));
+const raw: Decode = (_d, v) => (isInterned(v) ? v : copy(v));
 
 const stringList: Decode = (d, v, f) => {
-  if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), f.go);
+  if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), f.goType);
   return v.map((item) => {
     if (item === null) return "";
     if (typeof item !== "string") throw d.mismatch(kindOfValue(item), "string");
@@ -161,9 +161,9 @@ const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiex
 
 /** Decodes the schema in a union such as JSONSchemaPropsOrBool. Like upstream's custom unmarshalers, it reports no unknown fields. */
 function jsonSchema(d: Decoder, v: unknown): Json {
-  const reported = d.unknown.length;
+  const reported = d.unknownFields.length;
   const schema = decodeMessage(d, v, planOf(schemaProps), "v1.JSONSchemaProps");
-  d.unknown.length = reported;
+  d.unknownFields.length = reported;
   return schema;
 }
 
@@ -175,19 +175,19 @@ const innerPlan = (f: FieldPlan): MessagePlan => {
   f.plan ??= planOf(f.message!);
   return f.plan;
 };
-const message: Decode = (d, v, f) => canonicalOnce(v, () => decodeMessage(d, v, innerPlan(f), f.go));
+const message: Decode = (d, v, f) => cachedCanonicalForm(v, () => decodeMessage(d, v, innerPlan(f), f.goType));
 
-const scalars: Record<string, { decode: Decode; zero: unknown; go: string }> = {
-  string: { decode: text, zero: "", go: "string" },
-  bytes: { decode: bytes, zero: "", go: "[]uint8" },
-  bool: { decode: bool, zero: false, go: "bool" },
-  int32: { decode: int32, zero: 0, go: "int32" },
-  int64: { decode: int64, zero: 0, go: "int64" },
-  double: { decode: double, zero: 0, go: "float64" },
+const scalars: Record<string, { decode: Decode; zero: unknown; goType: string }> = {
+  string: { decode: text, zero: "", goType: "string" },
+  bytes: { decode: bytes, zero: "", goType: "[]uint8" },
+  bool: { decode: bool, zero: false, goType: "bool" },
+  int32: { decode: int32, zero: 0, goType: "int32" },
+  int64: { decode: int64, zero: 0, goType: "int64" },
+  double: { decode: double, zero: 0, goType: "float64" },
 };
 
 /** Messages whose JSON form is not an object. `zero` is Go's encoding of the zero value. */
-const forms: Record<string, { decode: Decode; zero: unknown }> = {
+const customCodecs: Record<string, { decode: Decode; zero: unknown }> = {
   TIME: { decode: time, zero: null },
   MICRO_TIME: { decode: microTime, zero: null },
   DURATION: { decode: duration, zero: "0s" },
@@ -214,18 +214,18 @@ function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
   const form = f.message === undefined ? undefined : f.message.json;
   const shape = f.list ? "list" : f.map ? "map" : "one";
   const scalar = f.type === undefined ? undefined : scalars[f.type]!;
-  const special = form === undefined || form === "OBJECT" ? undefined : forms[form]!;
+  const customCodec = form === undefined || form === "OBJECT" ? undefined : customCodecs[form]!;
   const struct = form === "OBJECT";
-  const go = scalar ? (f.values ? goName(f.values) : scalar.go) : goName(f.message!);
+  const goType = scalar ? (f.values ? goName(f.values) : scalar.goType) : goName(f.message!);
   const plan: FieldPlan = {
     name: f.json,
-    go,
+    goType,
     shape,
-    decode: f.any ? raw : scalar ? scalar.decode : isResourceList(owner, f) ? resourceQuantity : special ? special.decode : message,
+    decode: f.any ? raw : scalar ? scalar.decode : isResourceList(owner, f) ? resourceQuantity : customCodec ? customCodec.decode : message,
     absent: Absent.Omit,
     zero: undefined,
     dropZero: false,
-    nullElement: f.any ? null : struct ? undefined : (scalar ?? special)!.zero,
+    nullElement: f.any ? null : struct ? undefined : (scalar ?? customCodec)!.zero,
     message: f.message,
     plan: undefined,
   };
@@ -252,7 +252,7 @@ function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
     plan.absent = Absent.Struct;
   } else if (!f.omitZero) {
     plan.absent = Absent.Value;
-    plan.zero = special!.zero;
+    plan.zero = customCodec!.zero;
   }
   return plan;
 }
@@ -265,14 +265,14 @@ function planOf(schema: MessageSchema): MessagePlan {
   const { name } = schema;
   plan = {
     name: name.slice(name.lastIndexOf(".") + 1),
-    go: goName(schema),
+    goType: goName(schema),
     isKind: schema.isKind,
     fields: [],
-    known: new Set(schema.byJsonName.keys()),
+    knownNames: new Set(schema.byJsonName.keys()),
   };
   plans.set(schema, plan);
   plan.fields = schema.jsonFields.map((field) => planField(schema, field));
-  if (schema.isKind) plan.known.add("kind").add("apiVersion");
+  if (schema.isKind) plan.knownNames.add("kind").add("apiVersion");
   if (schema.isKind && plan.name.endsWith("List")) {
     const items = plan.fields.find((f) => f.name === "items");
     if (items) items.zero = undefined;
@@ -291,11 +291,11 @@ function typeMeta(d: Decoder, value: Json, out: Json, key: "kind" | "apiVersion"
   return 1;
 }
 
-function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, go: string): Json {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw d.mismatch(kindOfValue(value), go);
+function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: string): Json {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) throw d.mismatch(kindOfValue(value), goType);
   const input = value as Json;
-  const outer = d.struct;
-  d.struct = plan.name;
+  const outer = d.structName;
+  d.structName = plan.name;
   const out: Json = {};
   let matched = 0;
   if (plan.isKind) matched += typeMeta(d, input, out, "kind") + typeMeta(d, input, out, "apiVersion");
@@ -309,14 +309,14 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, go: string
     else if (f.absent === Absent.Value) out[f.name] = f.zero === undefined ? [] : f.zero;
     else if (f.absent === Absent.Struct) {
       d.stack.push(f.name);
-      out[f.name] = decodeMessage(d, empty, innerPlan(f), f.go);
+      out[f.name] = decodeMessage(d, empty, innerPlan(f), f.goType);
       d.stack.pop();
     }
   }
   let keyCount = 0;
   for (const key in input) if (input[key] !== undefined) keyCount++;
   if (keyCount !== matched) reportUnknown(d, input, plan);
-  d.struct = outer;
+  d.structName = outer;
   return out;
 }
 
@@ -336,7 +336,7 @@ function decodeField(d: Decoder, v: unknown, f: FieldPlan): unknown {
 }
 
 function decodeList(d: Decoder, v: unknown, f: FieldPlan): unknown[] | undefined {
-  if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), `[]${f.go}`);
+  if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), `[]${f.goType}`);
   if (v.length === 0) return undefined;
   const list = new Array(v.length);
   for (let i = 0; i < v.length; i++) {
@@ -349,7 +349,7 @@ function decodeList(d: Decoder, v: unknown, f: FieldPlan): unknown[] | undefined
 }
 
 function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
-  if (typeof v !== "object" || Array.isArray(v)) throw d.mismatch(kindOfValue(v), `map[string]${f.go}`);
+  if (typeof v !== "object" || Array.isArray(v)) throw d.mismatch(kindOfValue(v), `map[string]${f.goType}`);
   const map: Json = {};
   let hasEntries = false;
   const nested = f.message !== undefined;
@@ -366,9 +366,9 @@ function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
 
 function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
   for (const key in input) {
-    if (input[key] === undefined || plan.known.has(key) || d.unknown.length >= MAX_STRICT_ERRORS) continue;
+    if (input[key] === undefined || plan.knownNames.has(key) || d.unknownFields.length >= MAX_STRICT_ERRORS) continue;
     d.stack.push(key);
-    d.unknown.push(`unknown field "${d.path()}"`);
+    d.unknownFields.push(`unknown field "${d.path()}"`);
     d.stack.pop();
   }
 }
@@ -378,8 +378,8 @@ function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
  * Throws a DecodeError with upstream's text when a value does not fit.
  */
 export function decodeJson(schema: MessageSchema, value: unknown, options: DecodeOptions = {}): Decoded {
-  if (schema.own) return schema.own.decode(value, options);
+  if (schema.customShape) return schema.customShape.decode(value, options);
   const [d, plan] = [new Decoder(), planOf(schema)];
-  const object = decodeMessage(d, value, plan, plan.go);
-  return { object, unknown: d.unknown, duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`) };
+  const object = decodeMessage(d, value, plan, plan.goType);
+  return { object, unknownFields: d.unknownFields, duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`) };
 }

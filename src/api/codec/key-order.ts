@@ -107,7 +107,7 @@ function inOrder(object: Json, keys: Iterable<string>): Json {
 }
 
 /** Returns undefined for a custom resource. Upstream represents one as nested maps, so all keys are sorted, even in metadata. */
-const structOf = (schema: MessageSchema): MessageSchema | undefined => (schema.own ? undefined : schema);
+const structOf = (schema: MessageSchema): MessageSchema | undefined => (schema.customShape ? undefined : schema);
 
 export const withGoKeyOrder = <T extends object>(schema: MessageSchema, object: T): T => new Sorter().value(object, structOf(schema)) as T;
 

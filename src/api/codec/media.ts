@@ -90,7 +90,7 @@ export interface Transform {
   kind: string;
 }
 
-export interface Negotiated {
+export interface NegotiatedMedia {
   format: Format;
   /** `as=Table;v=v1;g=meta.k8s.io` */
   as?: Transform;
@@ -105,7 +105,7 @@ export interface NegotiateOptions {
   /** The endpoint's formats, in order of preference. */
   formats: readonly Format[];
   /** The formats of a converted response; `formats` by default. */
-  transformed?: readonly Format[];
+  transformFormats?: readonly Format[];
   /** The kinds that the response can be converted to; none by default. */
   transforms?: readonly Transform[];
   /** The endpoint is a watch. */
@@ -124,13 +124,13 @@ const matches = (pattern: string, type: string) =>
 const aliases: Record<string, string> = { "application/cbor-seq": "application/cbor", "text/yaml": "application/yaml" };
 
 /** Chooses the response's representation; undefined if none is acceptable (406). */
-export function negotiate(accept: string | null | undefined, options: NegotiateOptions): Negotiated | undefined {
-  const { formats, transformed = formats } = options;
+export function negotiate(accept: string | null | undefined, options: NegotiateOptions): NegotiatedMedia | undefined {
+  const { formats, transformFormats = formats } = options;
   const first = formats[0]!;
   if (!accept) return { format: first, pretty: false, stream: options.stream ?? false };
   for (const clause of clausesOf(accept)) {
     const type = aliases[clause.type] ?? clause.type;
-    for (const format of clause.parameters.as === undefined ? formats : transformed) {
+    for (const format of clause.parameters.as === undefined ? formats : transformFormats) {
       if (!matches(type, mediaTypes[format])) continue;
       const found = parametersOf(clause.parameters, format, options);
       if (found) return found;
@@ -139,8 +139,8 @@ export function negotiate(accept: string | null | undefined, options: NegotiateO
   return undefined;
 }
 
-function parametersOf(p: Record<string, string>, format: Format, options: NegotiateOptions): Negotiated | undefined {
-  const out: Negotiated = { format, pretty: p.pretty === "1" || p.pretty === "true", stream: options.stream ?? false };
+function parametersOf(p: Record<string, string>, format: Format, options: NegotiateOptions): NegotiatedMedia | undefined {
+  const out: NegotiatedMedia = { format, pretty: p.pretty === "1" || p.pretty === "true", stream: options.stream ?? false };
   if (p.as !== undefined) {
     const as = { kind: p.as, group: p.g ?? "", version: p.v ?? "" };
     const ok = (options.transforms ?? []).some((t) => t.kind === as.kind && t.group === as.group && t.version === as.version);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../object.ts";
 import { objectJson } from "./object-json.ts";
-import { sharedFields } from "./raw-json.ts";
+import { internFieldSet } from "./raw-json.ts";
 
 const entry = (manager: string, fieldsV1?: object) => ({
   manager,
@@ -30,7 +30,7 @@ test("an object with managers has the text that JSON.stringify gives it", () => 
   const labels = { fieldsV1: "0", text: gap, [gap]: gap };
   const objects = [
     pod([]),
-    pod([entry("none"), entry(gap, status("10.0.0.1")), entry("shared", sharedFields(status("10.0.0.1")))]),
+    pod([entry("none"), entry(gap, status("10.0.0.1")), entry("shared", internFieldSet(status("10.0.0.1")))]),
     pod([entry('é"\\', { "f:spec": {} })], { status: { managedFields: [{ fieldsV1: 0 }], absent: undefined } }),
     { kind: "Pod", metadata: { labels, managedFields: [entry("a", { "f:metadata": { "f:labels": { [`f:${gap}`]: {} } } })] } },
     { spec: { fieldsV1: 0 }, metadata: { managedFields: [entry("a", status("::1"))] } },
@@ -39,7 +39,7 @@ test("an object with managers has the text that JSON.stringify gives it", () => 
 });
 
 test("field sets with a pod's IP address share their other subtrees", () => {
-  const [a, b] = [sharedFields(status("10.0.0.1")), sharedFields(status("10.0.0.2"))];
+  const [a, b] = [internFieldSet(status("10.0.0.1")), internFieldSet(status("10.0.0.2"))];
   expect(a).not.toEqual(b);
   expect(a["f:status"]["f:conditions"]).toBe(b["f:status"]["f:conditions"]);
   expect(JSON.stringify(b)).toBe(JSON.stringify(status("10.0.0.2")));

@@ -25,13 +25,13 @@ export function objectJson(object: KubeObject): string {
     fields.push(fieldsJson(manager.fieldsV1));
     return { ...manager, fieldsV1: 0 };
   });
-  const rest = JSON.stringify({ ...object, metadata: { ...object.metadata, managedFields } });
+  const skeleton = JSON.stringify({ ...object, metadata: { ...object.metadata, managedFields } });
   let text = "";
   let from = 0;
   for (const part of fields) {
-    const gap = rest.indexOf(PLACEHOLDER, from) + PLACEHOLDER.length - 1;
-    text += rest.slice(from, gap) + part;
-    from = gap + 1;
+    const valueOffset = skeleton.indexOf(PLACEHOLDER, from) + PLACEHOLDER.length - 1;
+    text += skeleton.slice(from, valueOffset) + part;
+    from = valueOffset + 1;
   }
-  return text + rest.slice(from);
+  return text + skeleton.slice(from);
 }

@@ -1,12 +1,12 @@
 // Decodes Kubernetes' protobuf format into JSON objects.
 
 import { setKey } from "../equal.ts";
-import { kindRows, rowName } from "../kind-rows.ts";
+import { kindRowKey, kindRows } from "../kind-rows.ts";
 import { parseApiVersion } from "../object.ts";
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
 import { magic } from "./protobuf-encode.ts";
-import { valueOfJson } from "./raw-json.ts";
-import { SHARED_BYTES, SharedMessages } from "./shared-messages.ts";
+import { parseInternedJson } from "./raw-json.ts";
+import { MAX_INTERNED_MESSAGE_BYTES, MessageInterner } from "./shared-messages.ts";
 import { formatDuration, formatMicroTime, formatTime } from "./time.ts";
 import { Reader, Wire, WireError } from "./wire.ts";
 
@@ -35,13 +35,13 @@ const scalarReads: Record<ScalarName, (r: Reader) => unknown> = {
   float: (r) => r.double(),
 };
 
-/** Reads a message such as Time. `at` holds its varints by field number and `text` its string field. `seen` is false if it is empty. */
-function readScalars(r: Reader): { seen: boolean; at: number[]; text: string } {
-  const out = { seen: false, at: [0, 0, 0, 0], text: "" };
+/** Reads a message such as Time. `varints` is indexed by field number, and `peekLatin1` is the message's string field. */
+function readScalars(r: Reader): { hasFields: boolean; varints: number[]; text: string } {
+  const out = { hasFields: false, varints: [0, 0, 0, 0], text: "" };
   while (!r.done) {
     const tag = r.varint();
-    out.seen = true;
-    if (tag % 8 === Wire.Varint) out.at[tag >>> 3] = r.varint();
+    out.hasFields = true;
+    if (tag % 8 === Wire.Varint) out.varints[tag >>> 3] = r.varint();
     else if (tag % 8 === Wire.Bytes) out.text = r.string();
     else r.skip(tag % 8);
   }
@@ -50,7 +50,7 @@ function readScalars(r: Reader): { seen: boolean; at: number[]; text: string } {
 
 const readJson = (r: Reader): unknown => {
   const { text } = readScalars(r.nested());
-  return text === "" ? null : valueOfJson(text);
+  return text === "" ? null : parseInternedJson(text);
 };
 
 /** Calls `each` with the number and wire type of every field of a message. The callback must read or skip the field's value. */
@@ -65,7 +65,7 @@ function forEachField(r: Reader, each: (number: number, r: Reader, wire: number)
 let lastSeconds = Number.NaN;
 let lastTime = "";
 
-function textOf(seconds: number): string {
+function formatTimeCached(seconds: number): string {
   if (seconds !== lastSeconds) {
     lastTime = formatTime(seconds);
     lastSeconds = seconds;
@@ -75,20 +75,20 @@ function textOf(seconds: number): string {
 
 const readSchema = (r: Reader) => readFields(r.nested(), schemaProps);
 
-const formReads: Record<string, (r: Reader) => unknown> = {
+const customReaders: Record<string, (r: Reader) => unknown> = {
   TIME: (r) => {
     const t = readScalars(r.nested());
-    return t.seen ? textOf(t.at[1]!) : null;
+    return t.hasFields ? formatTimeCached(t.varints[1]!) : null;
   },
   MICRO_TIME: (r) => {
     const t = readScalars(r.nested());
-    return t.seen ? formatMicroTime({ seconds: t.at[1]!, nanos: t.at[2]! }) : null;
+    return t.hasFields ? formatMicroTime({ seconds: t.varints[1]!, nanos: t.varints[2]! }) : null;
   },
-  DURATION: (r) => formatDuration(readScalars(r.nested()).at[1]!),
+  DURATION: (r) => formatDuration(readScalars(r.nested()).varints[1]!),
   QUANTITY: (r) => readScalars(r.nested()).text || "0",
   INT_OR_STRING: (r) => {
     const v = readScalars(r.nested());
-    return v.at[1] === 1 ? v.text : v.at[2]! | 0;
+    return v.varints[1] === 1 ? v.text : v.varints[2]! | 0;
   },
   RAW_JSON: readJson,
   RAW_OBJECT: (r) => {
@@ -98,7 +98,7 @@ const formReads: Record<string, (r: Reader) => unknown> = {
       else x.skip(wire);
     });
     if (!raw || raw.length === 0) return null;
-    return isProtobuf(raw) ? decodeProtobufAs(raw) : JSON.parse(Buffer.from(raw.buffer, raw.byteOffset, raw.length).toString("utf8"));
+    return isProtobuf(raw) ? decodeEmbeddedObject(raw) : JSON.parse(Buffer.from(raw.buffer, raw.byteOffset, raw.length).toString("utf8"));
   },
   STRING_LIST: (r) => {
     const list: string[] = [];
@@ -153,15 +153,15 @@ function readerOf(f: FieldSchema): (r: Reader) => unknown {
   const { message } = f;
   if (message === undefined) return scalarReads[f.type!];
   const form = message.json;
-  if (form !== "OBJECT") return formReads[form]!;
+  if (form !== "OBJECT") return customReaders[form]!;
   let plan: MessagePlan | undefined;
-  const seen = new SharedMessages();
+  const internedMessages = new MessageInterner();
   return (r) => {
     plan ??= readPlanOf(message);
     const inner = r.nested();
-    const text = inner.shares ? inner.text(SHARED_BYTES) : undefined;
+    const text = inner.internMessages ? inner.peekLatin1(MAX_INTERNED_MESSAGE_BYTES) : undefined;
     if (text === undefined) return readPlanned(inner, plan, {});
-    return seen.get(text) ?? seen.keep(text, readPlanned(inner, plan, {}));
+    return internedMessages.get(text) ?? internedMessages.intern(text, readPlanned(inner, plan, {}));
   };
 }
 
@@ -219,35 +219,35 @@ export function unwrapMessage(bytes: Uint8Array): { apiVersion: string; kind: st
 }
 
 /** A message as JSON, not canonical yet: pass it through decodeJson. Throws a WireError. */
-export const decodeMessage = (schema: MessageSchema, raw: Uint8Array, shares = false): Json =>
-  readFields(new Reader(raw, 0, raw.length, shares), schema);
+export const decodeMessage = (schema: MessageSchema, raw: Uint8Array, intern = false): Json =>
+  readFields(new Reader(raw, 0, raw.length, intern), schema);
 
 /**
  * Decodes an object to JSON. Pass the result through decodeJson to make it canonical.
  * @param schemaOf a kind's message; undefined for an unknown kind
- * @param shares the object will not be modified, so it may share equal parts with others
+ * @param intern the object will not be modified, so it may share equal parts with others
  * @throws WireError
  */
 export function decodeProtobuf(
   bytes: Uint8Array,
   schemaOf: (type: { apiVersion: string; kind: string }) => MessageSchema | undefined,
-  shares = false,
+  intern = false,
 ): Json {
   const { apiVersion, kind, raw, contentType } = unwrapMessage(bytes);
   const type = { apiVersion, kind };
   if (contentType === "application/json") return JSON.parse(Buffer.from(raw).toString("utf8")) as Json;
   const schema = schemaOf(type);
   if (!schema) throw new WireError(`no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(apiVersion)}`);
-  return { kind, apiVersion, ...decodeMessage(schema, raw, shares) };
+  return { kind, apiVersion, ...decodeMessage(schema, raw, intern) };
 }
 
 /** Decodes an object that is embedded in a RawExtension. The object must be of a built-in kind. */
-function decodeProtobufAs(bytes: Uint8Array): Json {
+function decodeEmbeddedObject(bytes: Uint8Array): Json {
   return decodeProtobuf(bytes, builtinSchema);
 }
 
 /** Returns the protobuf message schema of a built-in kind, or undefined for any other kind. */
 export function builtinSchema(type: { apiVersion: string; kind: string }): MessageSchema | undefined {
-  const row = kindRows.get(rowName({ ...parseApiVersion(type.apiVersion), kind: type.kind }));
+  const row = kindRows.get(kindRowKey({ ...parseApiVersion(type.apiVersion), kind: type.kind }));
   return row && messageSchema(row.message);
 }

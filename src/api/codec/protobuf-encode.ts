@@ -2,9 +2,9 @@
 // written and maps are sorted.
 
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
-import { textOfJson } from "./raw-json.ts";
+import { cachedGoJson } from "./raw-json.ts";
 import { parseDuration, parseInstant } from "./time.ts";
-import { BackWriter, Wire } from "./wire.ts";
+import { ReverseWriter, Wire } from "./wire.ts";
 
 type Json = Record<string, unknown>;
 
@@ -12,7 +12,7 @@ type Json = Record<string, unknown>;
 export const magic: Uint8Array = new Uint8Array([0x6b, 0x38, 0x73, 0x00]);
 
 /** Writes one value, including the length prefix if the value is length-delimited. */
-type Write = (w: BackWriter, value: never) => void;
+type Write = (w: ReverseWriter, value: never) => void;
 
 interface FieldPlan {
   name: string;
@@ -46,25 +46,26 @@ const scalarWrites: Record<ScalarName, { wire: Wire; write: Write; zero: unknown
   float: { wire: Wire.Fixed64, write: (w, v: number) => w.double(v), zero: 0 },
 };
 
-function delimited(w: BackWriter, write: () => void): void {
+function delimited(w: ReverseWriter, write: () => void): void {
   const before = w.length;
   write();
   w.varint(w.length - before);
 }
 
-const int = (w: BackWriter, number: number, value: number) => {
+const int = (w: ReverseWriter, number: number, value: number) => {
   w.int(value);
   w.tag(number, Wire.Varint);
 };
 
 const json: Write = (w, v: unknown) =>
   delimited(w, () => {
-    if (v !== null && v !== undefined) w.stringField(1, textOfJson(v));
+    if (v !== null && v !== undefined) w.stringField(1, cachedGoJson(v));
   });
 
 const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
 const listMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta");
-const schemaField = (w: BackWriter, number: number, v: unknown) => w.nested(number, () => writeFields(w, v as Json, planOf(schemaProps)));
+const schemaField = (w: ReverseWriter, number: number, v: unknown) =>
+  w.nested(number, () => writeFields(w, v as Json, planOf(schemaProps)));
 
 /** Caches the last result, because timestamps repeat within an object. */
 let lastTime = "";
@@ -79,7 +80,7 @@ function secondsOf(text: string): number {
 }
 
 /** Messages whose JSON form is not an object. */
-const formWrites: Record<string, Write> = {
+const customWriters: Record<string, Write> = {
   TIME: (w, v: string | null) => {
     const before = w.length;
     if (v) {
@@ -131,7 +132,7 @@ const formWrites: Record<string, Write> = {
     }),
 };
 
-const formZeros: Record<string, unknown> = {
+const customZeroValues: Record<string, unknown> = {
   TIME: null,
   MICRO_TIME: null,
   DURATION: "0s",
@@ -150,7 +151,8 @@ function planField(f: FieldSchema): FieldPlan {
   }
   const { message } = f;
   const { json: form } = message;
-  if (form !== "OBJECT") return { ...base, wire: Wire.Bytes, write: formWrites[form]!, zero: f.pointer ? undefined : formZeros[form] };
+  if (form !== "OBJECT")
+    return { ...base, wire: Wire.Bytes, write: customWriters[form]!, zero: f.pointer ? undefined : customZeroValues[form] };
   let plan: Plan | undefined;
   const write: Write = (w, v: Json) => {
     const before = w.length;
@@ -177,7 +179,7 @@ function planOf(schema: MessageSchema): Plan {
   return plan;
 }
 
-function writeFields(w: BackWriter, object: Json, { fields, indexByName, zeros }: Plan): void {
+function writeFields(w: ReverseWriter, object: Json, { fields, indexByName, zeros }: Plan): void {
   // Objects are sparse, and looking up a missing property is slow.
   const values = zeros.slice();
   for (const name in object) {
@@ -199,14 +201,14 @@ function writeFields(w: BackWriter, object: Json, { fields, indexByName, zeros }
   }
 }
 
-function writeList(w: BackWriter, list: unknown[], f: FieldPlan): void {
+function writeList(w: ReverseWriter, list: unknown[], f: FieldPlan): void {
   for (let i = list.length - 1; i >= 0; i--) {
     f.write(w, list[i] as never);
     w.tag(f.number, f.wire);
   }
 }
 
-function writeMap(w: BackWriter, map: Json, f: FieldPlan): void {
+function writeMap(w: ReverseWriter, map: Json, f: FieldPlan): void {
   const keys = Object.keys(map).sort();
   for (let i = keys.length - 1; i >= 0; i--) {
     const before = w.length;
@@ -220,13 +222,13 @@ function writeMap(w: BackWriter, map: Json, f: FieldPlan): void {
 
 /** Encodes a message without the envelope, as used in lists and in `raw`. */
 export function encodeMessage(schema: MessageSchema, object: object): Uint8Array<ArrayBuffer> {
-  const w = new BackWriter();
+  const w = new ReverseWriter();
   writeFields(w, object as Json, planOf(schema));
   return w.finish();
 }
 
 /** Writes the envelope's TypeMeta, which precedes the message. */
-function writeType(w: BackWriter, type: { apiVersion: string; kind: string }): void {
+function writeType(w: ReverseWriter, type: { apiVersion: string; kind: string }): void {
   w.nested(1, () => {
     w.stringField(2, type.kind);
     w.stringField(1, type.apiVersion);
@@ -234,13 +236,13 @@ function writeType(w: BackWriter, type: { apiVersion: string; kind: string }): v
 }
 
 /** Writes the envelope's contentEncoding and contentType, which follow the message. */
-function writeEncoding(w: BackWriter): void {
+function writeEncoding(w: ReverseWriter): void {
   w.stringField(4, "");
   w.stringField(3, "");
 }
 
 /** Wraps the output of `write` in the envelope. */
-function wrapped(w: BackWriter, type: { apiVersion: string; kind: string }, write: () => void): Uint8Array<ArrayBuffer> {
+function encodeEnvelope(w: ReverseWriter, type: { apiVersion: string; kind: string }, write: () => void): Uint8Array<ArrayBuffer> {
   writeEncoding(w);
   w.nested(2, write);
   writeType(w, type);
@@ -249,20 +251,20 @@ function wrapped(w: BackWriter, type: { apiVersion: string; kind: string }, writ
 
 /** Puts a message into the envelope. */
 export function wrapMessage(type: { apiVersion: string; kind: string }, raw: Uint8Array): Uint8Array<ArrayBuffer> {
-  const w = new BackWriter(raw.length + 128);
-  return wrapped(w, type, () => w.raw(raw));
+  const w = new ReverseWriter(raw.length + 128);
+  return encodeEnvelope(w, type, () => w.raw(raw));
 }
 
 /** Encodes an object and wraps it in the runtime.Unknown envelope, which takes its kind and apiVersion from the object. */
 export function encodeProtobuf(schema: MessageSchema, object: { apiVersion?: string; kind?: string }): Uint8Array<ArrayBuffer> {
   const { apiVersion = "", kind = "" } = object;
-  const w = new BackWriter();
-  return wrapped(w, { apiVersion, kind }, () => writeFields(w, object as Json, planOf(schema)));
+  const w = new ReverseWriter();
+  return encodeEnvelope(w, { apiVersion, kind }, () => writeFields(w, object as Json, planOf(schema)));
 }
 
 /** Returns the output of `write`, which is expected to be small. */
-function encodeSmall(write: (w: BackWriter) => void, prefix?: Uint8Array): Uint8Array {
-  const w = new BackWriter(16);
+function encodeSmall(write: (w: ReverseWriter) => void, prefix?: Uint8Array): Uint8Array {
+  const w = new ReverseWriter(16);
   write(w);
   return w.finish(prefix);
 }
@@ -279,11 +281,11 @@ const payloadHeader = (length: number): Uint8Array =>
  * @param items results of encodeMessage
  */
 export function encodeList(type: { apiVersion: string; kind: string }, metadata: object, items: readonly Uint8Array[]): Uint8Array[] {
-  const heads = new Map<number, Uint8Array>();
+  const headersByLength = new Map<number, Uint8Array>();
   const list = [encodeSmall((w) => w.nested(1, () => writeFields(w, metadata as Json, planOf(listMeta))))];
   for (const item of items) {
-    if (!heads.has(item.length)) heads.set(item.length, payloadHeader(item.length));
-    list.push(heads.get(item.length)!, item);
+    if (!headersByLength.has(item.length)) headersByLength.set(item.length, payloadHeader(item.length));
+    list.push(headersByLength.get(item.length)!, item);
   }
   const length = list.reduce((sum, part) => sum + part.length, 0);
   return [encodeSmall((w) => writeType(w, type), magic), payloadHeader(length), ...list, encodeSmall(writeEncoding)];
@@ -291,7 +293,7 @@ export function encodeList(type: { apiVersion: string; kind: string }, metadata:
 
 /** Encodes a watch frame: a 4-byte length and a WatchEvent. The WatchEvent has no envelope, but `object` must already be wrapped in one. */
 export function encodeWatchEvent(type: string, object: Uint8Array): Uint8Array<ArrayBuffer> {
-  const w = new BackWriter(object.length + 64);
+  const w = new ReverseWriter(object.length + 64);
   w.nested(2, () => {
     w.bytes(object);
     w.tag(1, Wire.Bytes);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { decodeJson } from "./json.ts";
 import { builtinSchema, decodeProtobuf, encodeProtobuf } from "./protobuf.ts";
-import { sharedFields, textOfJson } from "./raw-json.ts";
+import { cachedGoJson, internFieldSet } from "./raw-json.ts";
 
 const schema = builtinSchema({ apiVersion: "v1", kind: "ConfigMap" })!;
 const fields = { "f:data": { ".": {}, "f:shared-by-a-test": {} } };
@@ -24,6 +24,6 @@ test("equal field sets are shared, except those that a client sends", () => {
 });
 
 test("managed fields are written in Go's key order, regardless of the input order", () => {
-  const fields = sharedFields({ "f:metadata": { "f:labels": { "f:b": {}, "f:a": {}, ".": {} } } });
-  expect(textOfJson(fields)).toBe('{"f:metadata":{"f:labels":{".":{},"f:a":{},"f:b":{}}}}');
+  const fields = internFieldSet({ "f:metadata": { "f:labels": { "f:b": {}, "f:a": {}, ".": {} } } });
+  expect(cachedGoJson(fields)).toBe('{"f:metadata":{"f:labels":{".":{},"f:a":{},"f:b":{}}}}');
 });

@@ -9,20 +9,20 @@ const MAX_SHARED_LENGTH = 32 * 1024;
 const MAX_TOTAL_LENGTH = 16 * 1024 * 1024;
 let totalLength = 0;
 
-interface Texts {
+interface SerializedForms {
   /** The text that JSON.stringify gives. */
   json?: string;
   /** Go's encoding, for protobuf. Computed on first use. */
-  go?: string;
+  goJson?: string;
 }
 
-const values = new Map<string, object>();
-const texts = new WeakMap<object, Texts>();
+const internedByText = new Map<string, object>();
+const texts = new WeakMap<object, SerializedForms>();
 
 /** A base class whose instances are plain objects, to which a subclass adds its private fields. */
 class Plain {
   constructor() {
-    // biome-ignore lint/correctness/noConstructorReturn: encoders have to see no class
+    // biome-ignore lint/correctness/noConstructorReturn: the encoders require plain objects, not class instances
     return {};
   }
 }
@@ -32,32 +32,32 @@ class Plain {
  * otherwise have one entry per pod for every garbage collection to visit.
  */
 class UnsharedFields extends Plain {
-  readonly #texts: Texts;
+  readonly #texts: SerializedForms;
 
-  constructor(own: Texts) {
+  constructor(serialized: SerializedForms) {
     super();
-    this.#texts = own;
+    this.#texts = serialized;
   }
 
-  static texts(value: object): Texts | undefined {
+  static texts(value: object): SerializedForms | undefined {
     return #texts in value ? value.#texts : undefined;
   }
 }
 
-const textsOf = (value: unknown): Texts | undefined =>
+const textsOf = (value: unknown): SerializedForms | undefined =>
   typeof value === "object" && value !== null ? (texts.get(value) ?? UnsharedFields.texts(value)) : undefined;
 
 /** A ring buffer. The JSON of an unshared field set is large, so it is cached only while its object is being written. */
-const recentTexts: Texts[] = [];
+const recentTexts: SerializedForms[] = [];
 const MAX_RECENT_TEXTS = 256;
 let nextSlot = 0;
 
-function cacheBriefly(own: Texts): Texts {
+function cacheBriefly(serialized: SerializedForms): SerializedForms {
   const before = recentTexts[nextSlot];
   if (before) before.json = undefined;
-  recentTexts[nextSlot] = own;
+  recentTexts[nextSlot] = serialized;
   nextSlot = (nextSlot + 1) % MAX_RECENT_TEXTS;
-  return own;
+  return serialized;
 }
 
 /** Whether a JSON text is a FieldsV1 value or a subtree of one. */
@@ -67,9 +67,9 @@ const isFields = (text: string) => text.startsWith('{"f:') || text.startsWith('{
 const isUnique = (text: string) => text.includes('"k:{\\"ip\\":');
 
 /** Parses JSON text. FieldsV1 values are interned and frozen, so callers must not modify them. */
-export function valueOfJson(text: string): unknown {
-  const known = values.get(text);
-  if (known) return known;
+export function parseInternedJson(text: string): unknown {
+  const cached = internedByText.get(text);
+  if (cached) return cached;
   const value = JSON.parse(text) as unknown;
   return isFields(text) ? intern(text, value as object) : value;
 }
@@ -79,19 +79,19 @@ const sorted = (value: object): object =>
   Object.fromEntries(
     Object.entries(value)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([name, below]) => [name, sorted(below as object)]),
+      .map(([name, child]) => [name, sorted(child as object)]),
   );
 
 function intern(text: string, value: object): object {
   if (text.length > MAX_SHARED_LENGTH) return value;
   if (isUnique(text)) return withSharedParts(text, value as Fields);
   // Clear the cache when it is full. Field sets that are still in use will be interned again.
-  if (values.size >= MAX_ENTRIES || totalLength > MAX_TOTAL_LENGTH) {
-    values.clear();
+  if (internedByText.size >= MAX_ENTRIES || totalLength > MAX_TOTAL_LENGTH) {
+    internedByText.clear();
     totalLength = 0;
   }
   totalLength += text.length;
-  values.set(text, value);
+  internedByText.set(text, value);
   texts.set(deepFreeze(value), { json: text });
   return value;
 }
@@ -100,17 +100,17 @@ type Fields = { readonly [element: string]: Fields };
 
 /** Builds a unique field set from shared subtrees. */
 function withSharedParts(json: string, fields: Fields): Fields {
-  const own = new UnsharedFields(cacheBriefly({ json })) as object as Record<string, Fields>;
-  for (const name in fields) own[name] = sharedFields(fields[name]!);
-  return deepFreeze(own);
+  const fieldSet = new UnsharedFields(cacheBriefly({ json })) as object as Record<string, Fields>;
+  for (const name in fields) fieldSet[name] = internFieldSet(fields[name]!);
+  return deepFreeze(fieldSet);
 }
 
 /** Serializes a value, with a cache for shared ones. */
-export function textOfJson(value: unknown): string {
-  const known = textsOf(value);
-  if (!known) return goJson(value);
-  known.go ??= goJson(sorted(value as object));
-  return known.go;
+export function cachedGoJson(value: unknown): string {
+  const cached = textsOf(value);
+  if (!cached) return goJson(value);
+  cached.goJson ??= goJson(sorted(value as object));
+  return cached.goJson;
 }
 
 /** Above this number of keys, a field set has few cached subtrees, and JSON.stringify is faster than joining the subtrees' texts. */
@@ -118,25 +118,25 @@ const MAX_JOINED_MEMBERS = 256;
 
 /** Serializes a field set like JSON.stringify, but reuses the cached text of interned subtrees. */
 export function fieldsJson(fields: object): string {
-  const known = textsOf(fields)?.json;
-  if (known !== undefined) return known;
+  const cached = textsOf(fields)?.json;
+  if (cached !== undefined) return cached;
   let text = "";
   let members = 0;
   for (const name in fields) {
     if (++members > MAX_JOINED_MEMBERS) return JSON.stringify(fields);
-    const below = (fields as Fields)[name];
-    const part = typeof below === "object" && below !== null ? fieldsJson(below) : JSON.stringify(below);
+    const child = (fields as Fields)[name];
+    const part = typeof child === "object" && child !== null ? fieldsJson(child) : JSON.stringify(child);
     if (part !== undefined) text += `${text && ","}${JSON.stringify(name)}:${part}`;
   }
   return `{${text}}`;
 }
 
 /** Whether a value is interned, and therefore immutable. */
-export const isShared = (value: unknown): boolean => textsOf(value) !== undefined;
+export const isInterned = (value: unknown): boolean => textsOf(value) !== undefined;
 
 /** Returns the interned value with the same content. */
-export function sharedFields<T extends object>(value: T): T {
-  if (isShared(value)) return value;
+export function internFieldSet<T extends object>(value: T): T {
+  if (isInterned(value)) return value;
   const text = fieldsJson(value);
-  return (values.get(text) ?? (isFields(text) ? intern(text, value) : value)) as T;
+  return (internedByText.get(text) ?? (isFields(text) ? intern(text, value) : value)) as T;
 }

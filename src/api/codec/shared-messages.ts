@@ -3,21 +3,21 @@
 import { deepFreeze } from "../equal.ts";
 
 /** The size limit for interning. Longer messages rarely repeat. */
-export const SHARED_BYTES = 400;
+export const MAX_INTERNED_MESSAGE_BYTES = 400;
 /** The cache size for each field. */
 const MAX_ENTRIES = 500;
 
 /** The result of decodeJson for each shared message. */
 const canonical = new WeakMap<object, object>();
 
-export class SharedMessages {
+export class MessageInterner {
   #values = new Map<string, object>();
 
   get(text: string): object | undefined {
     return this.#values.get(text);
   }
 
-  keep(text: string, value: object): object {
+  intern(text: string, value: object): object {
     if (this.#values.size >= MAX_ENTRIES) this.#values.clear();
     this.#values.set(text, value);
     canonical.set(value, value);
@@ -26,7 +26,7 @@ export class SharedMessages {
 }
 
 /** The canonical form of a message. For a shared message, it is computed once and frozen. */
-export function canonicalOnce(value: unknown, make: () => object): object {
+export function cachedCanonicalForm(value: unknown, make: () => object): object {
   const known = typeof value === "object" && value !== null ? canonical.get(value) : undefined;
   if (known === undefined) return make();
   if (known !== value) return known;

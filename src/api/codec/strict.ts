@@ -7,10 +7,10 @@ import { MAX_STRICT_ERRORS } from "../limits.ts";
 export class JsonSyntaxError extends SyntaxError {
   override name = "JsonSyntaxError";
   /** The index of the unexpected character, or the length of a truncated text. */
-  readonly at: number;
-  constructor(message: string, at: number, options?: ErrorOptions) {
+  readonly offset: number;
+  constructor(message: string, offset: number, options?: ErrorOptions) {
     super(message, options);
-    this.at = at;
+    this.offset = offset;
   }
 }
 
@@ -22,7 +22,7 @@ export interface StrictJson {
 
 /**
  * Parses JSON text. Throws a JsonSyntaxError with Go's text.
- * @param read a replacement for JSON.parse, such as parseExact
+ * @param read a replacement for JSON.parse, such as parseJsonInt64
  */
 export function parseJsonStrict(text: string, read: (text: string) => unknown = JSON.parse): StrictJson {
   try {
@@ -52,18 +52,18 @@ function parse(text: string, read: (text: string) => unknown): StrictJson {
 /** Counts the colons outside strings: one per member. The text must be valid JSON. */
 function countColons(text: string): number {
   let count = 0;
-  let at = 0;
+  let offset = 0;
   for (;;) {
-    const quote = text.indexOf('"', at);
+    const quote = text.indexOf('"', offset);
     const end = quote < 0 ? text.length : quote;
-    for (let i = at; i < end; i++) if (text.charCodeAt(i) === 58) count++;
+    for (let i = offset; i < end; i++) if (text.charCodeAt(i) === 58) count++;
     if (quote < 0) return count;
-    at = quote + 1;
+    offset = quote + 1;
     for (;;) {
-      const close = text.indexOf('"', at);
+      const close = text.indexOf('"', offset);
       let slashes = 0;
       while (text.charCodeAt(close - 1 - slashes) === 92) slashes++;
-      at = close + 1;
+      offset = close + 1;
       if (slashes % 2 === 0) break;
     }
   }
@@ -90,7 +90,7 @@ const LITERAL = /[\w+-]/;
 
 class Walker {
   readonly duplicates: string[] = [];
-  #at = 0;
+  #offset = 0;
   readonly #text: string;
   constructor(text: string) {
     this.#text = text;
@@ -100,22 +100,22 @@ class Walker {
     this.#space();
     this.#value("", "looking for beginning of value");
     this.#space();
-    if (this.#at < this.#text.length) throw this.#invalid("after top-level value");
+    if (this.#offset < this.#text.length) throw this.#invalid("after top-level value");
   }
 
   #space(): void {
-    while (" \t\r\n".includes(this.#text[this.#at] ?? "x")) this.#at++;
+    while (" \t\r\n".includes(this.#text[this.#offset] ?? "x")) this.#offset++;
   }
 
   #invalid(where: string): JsonSyntaxError {
-    if (this.#at >= this.#text.length) return new JsonSyntaxError("unexpected end of JSON input", this.#at);
-    const c = String.fromCodePoint(this.#text.codePointAt(this.#at)!);
+    if (this.#offset >= this.#text.length) return new JsonSyntaxError("unexpected end of JSON input", this.#offset);
+    const c = String.fromCodePoint(this.#text.codePointAt(this.#offset)!);
     const shown = c === "'" ? `'\\''` : c === '"' ? `'"'` : `'${JSON.stringify(c).slice(1, -1)}'`;
-    return new JsonSyntaxError(`invalid character ${shown} ${where}`, this.#at);
+    return new JsonSyntaxError(`invalid character ${shown} ${where}`, this.#offset);
   }
 
   #value(path: string, where: string): void {
-    const c = this.#text[this.#at];
+    const c = this.#text[this.#offset];
     if (c === "{") this.#object(path);
     else if (c === "[") this.#array(path);
     else if (c === '"') this.#string();
@@ -128,94 +128,94 @@ class Walker {
 
   #object(path: string): void {
     const seen = new Set<string>();
-    this.#at++;
+    this.#offset++;
     this.#space();
-    if (this.#text[this.#at] === "}") {
-      this.#at++;
+    if (this.#text[this.#offset] === "}") {
+      this.#offset++;
       return;
     }
     for (;;) {
-      if (this.#text[this.#at] !== '"') throw this.#invalid("looking for beginning of object key string");
+      if (this.#text[this.#offset] !== '"') throw this.#invalid("looking for beginning of object key string");
       const key = this.#string();
       const keyPath = path === "" ? key : `${path}.${key}`;
       if (seen.has(key) && this.duplicates.length < MAX_STRICT_ERRORS) this.duplicates.push(keyPath);
       seen.add(key);
       this.#space();
-      if (this.#text[this.#at] !== ":") throw this.#invalid("after object key");
-      this.#at++;
+      if (this.#text[this.#offset] !== ":") throw this.#invalid("after object key");
+      this.#offset++;
       this.#space();
       this.#value(keyPath, "looking for beginning of value");
       this.#space();
-      const c = this.#text[this.#at];
+      const c = this.#text[this.#offset];
       if (c !== "," && c !== "}") throw this.#invalid("after object key:value pair");
-      this.#at++;
+      this.#offset++;
       if (c === "}") return;
       this.#space();
     }
   }
 
   #array(path: string): void {
-    this.#at++;
+    this.#offset++;
     this.#space();
-    if (this.#text[this.#at] === "]") {
-      this.#at++;
+    if (this.#text[this.#offset] === "]") {
+      this.#offset++;
       return;
     }
     for (let i = 0; ; i++) {
       this.#value(`${path}[${i}]`, "looking for beginning of value");
       this.#space();
-      const c = this.#text[this.#at];
+      const c = this.#text[this.#offset];
       if (c !== "," && c !== "]") throw this.#invalid("after array element");
-      this.#at++;
+      this.#offset++;
       if (c === "]") return;
       this.#space();
     }
   }
 
   #string(): string {
-    const start = this.#at++;
+    const start = this.#offset++;
     for (;;) {
-      const c = this.#text[this.#at];
+      const c = this.#text[this.#offset];
       if (c === undefined || c < " ") throw this.#invalid("in string literal");
-      this.#at++;
-      if (c === '"') return JSON.parse(this.#text.slice(start, this.#at)) as string;
+      this.#offset++;
+      if (c === '"') return JSON.parse(this.#text.slice(start, this.#offset)) as string;
       if (c !== "\\") continue;
-      const e = this.#text[this.#at];
+      const e = this.#text[this.#offset];
       if (e === undefined || !'"\\/bfnrtu'.includes(e)) throw this.#invalid("in string escape code");
-      this.#at++;
-      for (let i = 0; e === "u" && i < 4; i++, this.#at++) {
-        if (!/[\da-fA-F]/.test(this.#text[this.#at] ?? "")) throw this.#invalid("in \\u hexadecimal character escape");
+      this.#offset++;
+      for (let i = 0; e === "u" && i < 4; i++, this.#offset++) {
+        if (!/[\da-fA-F]/.test(this.#text[this.#offset] ?? "")) throw this.#invalid("in \\u hexadecimal character escape");
       }
     }
   }
 
   #digits(where: string): void {
-    if (!/\d/.test(this.#text[this.#at] ?? "")) throw this.#invalid(where);
-    while (/\d/.test(this.#text[this.#at] ?? "")) this.#at++;
+    if (!/\d/.test(this.#text[this.#offset] ?? "")) throw this.#invalid(where);
+    while (/\d/.test(this.#text[this.#offset] ?? "")) this.#offset++;
   }
 
   #number(): void {
-    if (this.#text[this.#at] === "-") {
-      this.#at++;
-      if (!/\d/.test(this.#text[this.#at] ?? "")) throw this.#invalid("in numeric literal");
+    if (this.#text[this.#offset] === "-") {
+      this.#offset++;
+      if (!/\d/.test(this.#text[this.#offset] ?? "")) throw this.#invalid("in numeric literal");
     }
-    if (this.#text[this.#at] === "0") this.#at++;
+    if (this.#text[this.#offset] === "0") this.#offset++;
     else this.#digits("in numeric literal");
-    if (this.#text[this.#at] === ".") {
-      this.#at++;
+    if (this.#text[this.#offset] === ".") {
+      this.#offset++;
       this.#digits("after decimal point in numeric literal");
     }
-    if (/[eE]/.test(this.#text[this.#at] ?? "")) {
-      this.#at++;
-      if (/[+-]/.test(this.#text[this.#at] ?? "")) this.#at++;
+    if (/[eE]/.test(this.#text[this.#offset] ?? "")) {
+      this.#offset++;
+      if (/[+-]/.test(this.#text[this.#offset] ?? "")) this.#offset++;
       this.#digits("in exponent of numeric literal");
     }
   }
 
   #word(word: string): void {
-    for (let i = 0; i < word.length; i++, this.#at++) {
-      if (this.#text[this.#at] !== word[i]) throw this.#invalid(`in literal ${word} (expecting '${word[i]}')`);
+    for (let i = 0; i < word.length; i++, this.#offset++) {
+      if (this.#text[this.#offset] !== word[i]) throw this.#invalid(`in literal ${word} (expecting '${word[i]}')`);
     }
-    if (LITERAL.test(this.#text[this.#at] ?? "")) throw this.#invalid("after top-level value");
+    if (LITERAL.test(this.#text[this.#offset] ?? "")) throw this.#invalid("after top-level value");
   }
 }

@@ -42,7 +42,7 @@ const microElements: Element[] = elements.flatMap((element) =>
 );
 
 /** The message of Go's time.ParseError for text that does not match the layout. */
-function explain(text: string, layouts = elements): string {
+function parseErrorMessage(text: string, layouts = elements): string {
   let rest = text;
   for (const { layout, match } of layouts) {
     const m = match.exec(rest);
@@ -58,7 +58,7 @@ const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(Z|[+-
 /** Reads an RFC 3339 time. Throws a RangeError with Go's text. */
 export function parseInstant(text: string): Instant {
   const m = RFC3339.exec(text);
-  if (!m) throw new RangeError(explain(text));
+  if (!m) throw new RangeError(parseErrorMessage(text));
   const [year, month, day, hour, minute, second] = m.slice(1, 7).map(Number) as [number, number, number, number, number, number];
   const leap = (year % 4 === 0 && year % 100 !== 0) || year % 400 === 0;
   const bad = (what: string) => new RangeError(`parsing time ${JSON.stringify(text)}: ${what} out of range`);
@@ -86,17 +86,17 @@ export const formatTime = (seconds: number): string => timestamp(seconds * 1000)
 export const formatMicroTime = (i: Instant): string =>
   `${new Date(i.seconds * 1000).toISOString().slice(0, -5)}.${String(Math.trunc(i.nanos / 1000)).padStart(6, "0")}Z`;
 
-const PLAIN = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ$/;
+const CANONICAL_TIME = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ$/;
 const MICRO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.,]\d{6}(Z|[+-]\d\d:\d\d)$/;
-const PLAIN_MICRO = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{6}Z$/;
+const CANONICAL_MICRO_TIME = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{6}Z$/;
 
 /** A metav1.Time in its stored form: UTC, whole seconds. Throws a RangeError with Go's text. */
-export const canonicalTime = (text: string): string => (PLAIN.test(text) ? text : formatTime(parseInstant(text).seconds));
+export const canonicalTime = (text: string): string => (CANONICAL_TIME.test(text) ? text : formatTime(parseInstant(text).seconds));
 
 /** A metav1.MicroTime in its stored form, in UTC. Six fractional digits are required. Throws a RangeError with Go's text. */
 export function canonicalMicroTime(text: string): string {
-  if (PLAIN_MICRO.test(text)) return text;
-  if (!MICRO.test(text)) throw new RangeError(explain(text, microElements));
+  if (CANONICAL_MICRO_TIME.test(text)) return text;
+  if (!MICRO.test(text)) throw new RangeError(parseErrorMessage(text, microElements));
   return formatMicroTime(parseInstant(text));
 }
 

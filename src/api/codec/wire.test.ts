@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { BackWriter, Reader, Wire } from "./wire.ts";
+import { Reader, ReverseWriter, Wire } from "./wire.ts";
 
 type Op =
   | { do: "varint"; value: number }
@@ -22,7 +22,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   fc.record({ do: fc.constant("tag" as const), value: fc.integer({ min: 1, max: 2000 }) }),
 );
 
-function write(w: BackWriter, o: Op): void {
+function write(w: ReverseWriter, o: Op): void {
   if (o.do === "tag") w.tag(o.value, Wire.Bytes);
   else w[o.do](o.value as never);
 }
@@ -36,8 +36,8 @@ test("a message written backwards is read correctly, wherever the buffer has to 
   fc.assert(
     fc.property(fc.array(op, { minLength: 1, maxLength: 60 }), fc.integer({ min: 1, max: 64 }), (ops, size) => {
       // Take the spare buffer, so that the next writer starts with a new one.
-      new BackWriter(1);
-      const w = new BackWriter(size);
+      new ReverseWriter(1);
+      const w = new ReverseWriter(size);
       for (const o of ops) write(w, o);
       const { length } = w;
       const bytes = w.finish();
@@ -51,11 +51,11 @@ test("a message written backwards is read correctly, wherever the buffer has to 
 });
 
 test("concurrent writers do not share a buffer, and returned bytes are not overwritten", () => {
-  const [a, b] = [new BackWriter(), new BackWriter()];
+  const [a, b] = [new ReverseWriter(), new ReverseWriter()];
   a.string("first");
   b.string("second");
   const first = a.finish();
-  const c = new BackWriter();
+  const c = new ReverseWriter();
   c.string("third");
   const [second, third] = [b.finish(), c.finish()];
   expect([first, second, third].map((bytes) => new Reader(bytes).string())).toEqual(["first", "second", "third"]);

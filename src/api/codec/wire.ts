@@ -16,19 +16,19 @@ const MAX_SPARE_BYTES = 1 << 20;
 const SHORT_STRING_LENGTH = 64;
 
 /** Writes backwards into a buffer that grows at its front. The writer must not be used after finish(). */
-export class BackWriter {
+export class ReverseWriter {
   #buffer: Buffer;
-  #at: number;
+  #offset: number;
 
   constructor(size = 4096) {
     this.#buffer = spare && spare.length >= size ? spare : Buffer.allocUnsafeSlow(size);
     spare = undefined;
-    this.#at = this.#buffer.length;
+    this.#offset = this.#buffer.length;
   }
 
   /** Bytes written so far. */
   get length(): number {
-    return this.#buffer.length - this.#at;
+    return this.#buffer.length - this.#offset;
   }
 
   /** Returns a new array that holds `prefix` followed by the written bytes. */
@@ -36,23 +36,23 @@ export class BackWriter {
     const before = prefix?.length ?? 0;
     const out = new Uint8Array(before + this.length);
     if (prefix) out.set(prefix);
-    out.set(this.#buffer.subarray(this.#at), before);
+    out.set(this.#buffer.subarray(this.#offset), before);
     if (this.#buffer.length <= MAX_SPARE_BYTES) spare = this.#buffer;
     return out;
   }
 
   /** Reserves space and returns its offset. May replace the buffer. */
   #reserve(size: number): number {
-    if (this.#at < size) this.#grow(size);
-    this.#at -= size;
-    return this.#at;
+    if (this.#offset < size) this.#grow(size);
+    this.#offset -= size;
+    return this.#offset;
   }
 
   #grow(size: number): void {
     const used = this.length;
     const grown = Buffer.allocUnsafeSlow(Math.max(this.#buffer.length * 2, used + size));
-    this.#buffer.copy(grown, grown.length - used, this.#at);
-    this.#at = grown.length - used;
+    this.#buffer.copy(grown, grown.length - used, this.#offset);
+    this.#offset = grown.length - used;
     this.#buffer = grown;
   }
 
@@ -60,18 +60,18 @@ export class BackWriter {
   varint(value: number): void {
     if (value < 128) {
       // Reserve first, because that may replace the buffer.
-      const at = this.#reserve(1);
-      this.#buffer[at] = value;
+      const offset = this.#reserve(1);
+      this.#buffer[offset] = value;
       return;
     }
     let size = 2;
     for (let rest = Math.floor(value / 128); rest >= 128; rest = Math.floor(rest / 128)) size++;
-    let at = this.#reserve(size);
+    let offset = this.#reserve(size);
     while (value >= 128) {
-      this.#buffer[at++] = (value % 128) | 128;
+      this.#buffer[offset++] = (value % 128) | 128;
       value = Math.floor(value / 128);
     }
-    this.#buffer[at] = value;
+    this.#buffer[offset] = value;
   }
 
   /** Writes an int32 or int64 as a varint. Negative values use 64-bit two's complement, which takes 10 bytes. */
@@ -81,20 +81,20 @@ export class BackWriter {
       return;
     }
     let rest = BigInt.asUintN(64, BigInt(value));
-    let at = this.#reserve(10);
-    for (let i = 0; i < 9; i++, rest >>= 7n) this.#buffer[at++] = Number(rest & 127n) | 128;
-    this.#buffer[at] = Number(rest);
+    let offset = this.#reserve(10);
+    for (let i = 0; i < 9; i++, rest >>= 7n) this.#buffer[offset++] = Number(rest & 127n) | 128;
+    this.#buffer[offset] = Number(rest);
   }
 
   double(value: number): void {
-    const at = this.#reserve(8);
-    this.#buffer.writeDoubleLE(value, at);
+    const offset = this.#reserve(8);
+    this.#buffer.writeDoubleLE(value, offset);
   }
 
   /** Writes bytes without a length prefix. */
   raw(value: Uint8Array): void {
-    const at = this.#reserve(value.length);
-    this.#buffer.set(value, at);
+    const offset = this.#reserve(value.length);
+    this.#buffer.set(value, offset);
   }
 
   bytes(value: Uint8Array): void {
@@ -105,27 +105,27 @@ export class BackWriter {
   string(value: string): void {
     const { length } = value;
     if (length <= SHORT_STRING_LENGTH) {
-      const at = this.#reserve(length);
+      const offset = this.#reserve(length);
       const buffer = this.#buffer;
       let i = 0;
       for (; i < length; i++) {
         const code = value.charCodeAt(i);
         if (code > 127) break;
-        buffer[at + i] = code;
+        buffer[offset + i] = code;
       }
       if (i === length) return this.varint(length);
-      this.#at += length;
+      this.#offset += length;
     }
     const size = Buffer.byteLength(value);
-    const at = this.#reserve(size);
-    this.#buffer.write(value, at, size, "utf8");
+    const offset = this.#reserve(size);
+    this.#buffer.write(value, offset, size, "utf8");
     this.varint(size);
   }
 
   base64(value: string): void {
     const size = Buffer.byteLength(value, "base64");
-    const at = this.#reserve(size);
-    this.#buffer.write(value, at, size, "base64");
+    const offset = this.#reserve(size);
+    this.#buffer.write(value, offset, size, "base64");
     this.varint(size);
   }
 
@@ -157,14 +157,14 @@ const utf8 = new TextDecoder("utf-8", { fatal: false });
 /** Strings up to this size are interned in a direct-mapped cache. */
 const MAX_INTERNED_BYTES = 64;
 const SLOTS = 8192;
-const shared: (string | undefined)[] = new Array(SLOTS).fill(undefined);
+const internedStrings: (string | undefined)[] = new Array(SLOTS).fill(undefined);
 
 /** Interns a string. Objects of one kind repeat most of their strings, which account for a third of their memory. */
-function sharedString(text: string, hash: number): string {
+function internString(text: string, hash: number): string {
   const slot = hash & (SLOTS - 1);
-  const known = shared[slot];
+  const known = internedStrings[slot];
   if (known === text) return known;
-  shared[slot] = text;
+  internedStrings[slot] = text;
   return text;
 }
 
@@ -173,31 +173,31 @@ export class Reader {
   /** The whole input buffer. This reader's message may be only a part of it. */
   readonly source: Uint8Array;
   #asBuffer: Buffer | undefined;
-  #at: number;
+  #offset: number;
   readonly #end: number;
   /** The wire type of the current field. */
   #wire: number | undefined;
   /** The result will not be modified, so equal messages may share one value. */
-  readonly shares: boolean;
+  readonly internMessages: boolean;
 
-  constructor(bytes: Uint8Array, start = 0, end = bytes.length, shares = false) {
+  constructor(bytes: Uint8Array, start = 0, end = bytes.length, internMessages = false) {
     this.source = bytes;
-    this.#at = start;
+    this.#offset = start;
     this.#end = end;
-    this.shares = shares;
+    this.internMessages = internMessages;
   }
 
   get done(): boolean {
-    return this.#at >= this.#end;
+    return this.#offset >= this.#end;
   }
 
   /** The offset in `source` of what is read next. */
   get position(): number {
-    return this.#at;
+    return this.#offset;
   }
 
   /** The number of the next field, 0 at the end. The value that is read next must have that field's wire type. */
-  next(): number {
+  nextField(): number {
     if (this.done) return 0;
     const tag = this.#varint();
     if (tag < 8 || tag > 0xffff_ffff) throw new WireError(`proto: illegal tag ${tag}`);
@@ -216,23 +216,23 @@ export class Reader {
     if (this.#wire !== undefined && this.#wire !== wire) throw new WireError(`proto: wrong wireType = ${this.#wire}`);
   }
 
-  #take(size: number): number {
-    const at = this.#at;
-    if (size < 0 || at + size > this.#end) throw new WireError("unexpected EOF");
-    this.#at = at + size;
-    return at;
+  #advance(size: number): number {
+    const offset = this.#offset;
+    if (size < 0 || offset + size > this.#end) throw new WireError("unexpected EOF");
+    this.#offset = offset + size;
+    return offset;
   }
 
   #varint(): number {
-    const start = this.#at;
+    const start = this.#offset;
     let value = 0;
     for (let factor = 1; factor < 2 ** 49; factor *= 128) {
-      const byte = this.source[this.#take(1)]!;
+      const byte = this.source[this.#advance(1)]!;
       value += (byte & 127) * factor;
       if (byte < 128) return value;
     }
     // Only negative numbers and possibly unsafe integers need more than 49 bits.
-    this.#at = start;
+    this.#offset = start;
     return Number(this.#int64());
   }
 
@@ -240,7 +240,7 @@ export class Reader {
     let low = 0;
     let high = 0;
     for (let shift = 0; shift < 70; shift += 7) {
-      const byte = this.source[this.#take(1)]!;
+      const byte = this.source[this.#advance(1)]!;
       const part = byte & 127;
       if (shift < 32) low |= part << shift;
       if (shift >= 28) high |= shift === 28 ? part >> 4 : part << (shift - 32);
@@ -273,61 +273,63 @@ export class Reader {
 
   fixed64(): bigint {
     this.#expect(Wire.Fixed64);
-    return this.#buffer.readBigUInt64LE(this.#take(8));
+    return this.#buffer.readBigUInt64LE(this.#advance(8));
   }
 
   double(): number {
     this.#expect(Wire.Fixed64);
-    return this.#buffer.readDoubleLE(this.#take(8));
+    return this.#buffer.readDoubleLE(this.#advance(8));
   }
 
   /** Skips a length-delimited value and returns its start offset in `source`. Afterwards, `position` is its end offset. */
-  delimited(): number {
+  skipDelimited(): number {
     this.#expect(Wire.Bytes);
-    return this.#take(this.#varint());
+    return this.#advance(this.#varint());
   }
 
   string(): string {
-    const at = this.delimited();
-    const size = this.#at - at;
+    const offset = this.skipDelimited();
+    const size = this.#offset - offset;
     const buffer = this.#buffer;
-    if (size >= 256) return utf8.decode(buffer.subarray(at, at + size));
-    const text = buffer.toString("utf8", at, at + size);
+    if (size >= 256) return utf8.decode(buffer.subarray(offset, offset + size));
+    const text = buffer.toString("utf8", offset, offset + size);
     if (size > MAX_INTERNED_BYTES || size === 0) return text;
-    const [first, middle, last] = [buffer[at]!, buffer[at + (size >> 1)]!, buffer[at + size - 1]!];
-    return sharedString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
+    const [first, middle, last] = [buffer[offset]!, buffer[offset + (size >> 1)]!, buffer[offset + size - 1]!];
+    return internString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
   }
 
   /** Reads a bytes field without copying. The result is a view, which keeps all of `source` in memory. */
   bytes(): Uint8Array {
-    return this.source.subarray(this.delimited(), this.#at);
+    return this.source.subarray(this.skipDelimited(), this.#offset);
   }
 
-  copy(): Uint8Array {
-    const at = this.delimited();
+  copyBytes(): Uint8Array {
+    const offset = this.skipDelimited();
     // A Buffer's own slice() returns a view.
-    return Buffer.isBuffer(this.source) ? new Uint8Array(this.source.subarray(at, this.#at)) : this.source.slice(at, this.#at);
+    return Buffer.isBuffer(this.source)
+      ? new Uint8Array(this.source.subarray(offset, this.#offset))
+      : this.source.slice(offset, this.#offset);
   }
 
   base64(): string {
-    return this.#buffer.toString("base64", this.delimited(), this.#at);
+    return this.#buffer.toString("base64", this.skipDelimited(), this.#offset);
   }
 
   /** The remaining bytes as Latin-1; undefined if they are empty or exceed the limit. */
-  text(max: number): string | undefined {
-    const size = this.#end - this.#at;
-    return size === 0 || size > max ? undefined : this.#buffer.toString("latin1", this.#at, this.#end);
+  peekLatin1(max: number): string | undefined {
+    const size = this.#end - this.#offset;
+    return size === 0 || size > max ? undefined : this.#buffer.toString("latin1", this.#offset, this.#end);
   }
 
   /** A reader for the nested message at this position. */
   nested(): Reader {
-    const reader = new Reader(this.source, this.delimited(), this.#at, this.shares);
+    const reader = new Reader(this.source, this.skipDelimited(), this.#offset, this.internMessages);
     reader.#asBuffer = this.#asBuffer;
     return reader;
   }
 
   /** Adds the elements of a repeated field, packed or not. */
-  addFixed64(to: bigint[]): void {
+  readRepeatedFixed64(to: bigint[]): void {
     if (this.#wire === Wire.Fixed64) to.push(this.fixed64());
     else for (const packed = this.nested(); !packed.done; ) to.push(packed.fixed64());
   }
@@ -335,9 +337,9 @@ export class Reader {
   /** Skips the value of an unknown field. */
   skip(wire = this.#wire): void {
     if (wire === Wire.Varint) this.#varint();
-    else if (wire === Wire.Fixed64) this.#take(8);
-    else if (wire === Wire.Bytes) this.#take(this.#varint());
-    else if (wire === Wire.Fixed32) this.#take(4);
+    else if (wire === Wire.Fixed64) this.#advance(8);
+    else if (wire === Wire.Bytes) this.#advance(this.#varint());
+    else if (wire === Wire.Fixed32) this.#advance(4);
     else throw new WireError(`proto: illegal wireType ${wire}`);
   }
 }

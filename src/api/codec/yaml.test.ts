@@ -27,7 +27,7 @@ test("duplicate keys are reported by path, and the last one wins", () => {
   expect(decodeYaml("a: 1\nb:\n- c: 1\n  c: 2\n")).toEqual({
     value: { a: 1, b: [{ c: 2 }] },
     duplicates: ["b[0].c"],
-    repeated: 'yaml: unmarshal errors:\n  line 4: key "c" already set in map',
+    duplicatesMessage: 'yaml: unmarshal errors:\n  line 4: key "c" already set in map',
   });
 });
 

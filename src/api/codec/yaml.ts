@@ -2,7 +2,7 @@
 // but no times and no base-60 numbers. Import lazily: the parser is large.
 
 import { Document, Lexer, parseAllDocuments, Scalar, type Tags, visit } from "yaml";
-import { hasExactJson, hasLongNumber, narrowBigInts, parseExact } from "./exact.ts";
+import { hasExactJson, hasLongNumber, narrowBigInts, parseJsonInt64 } from "./exact.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
@@ -17,7 +17,7 @@ export interface DecodedYaml {
   /** Paths of duplicate keys, as in parseJsonStrict. The last value wins. */
   duplicates: string[];
   /** Go's error message for the duplicates, with line numbers. */
-  repeated?: string;
+  duplicatesMessage?: string;
 }
 
 /** The YAML 1.1 tags without timestamps and base-60 numbers, which stay strings. */
@@ -101,10 +101,10 @@ function convert(converter: YamlConverter, document: Document.Parsed): unknown {
  * A fast path for JSON, which most programs send and which parses 100 times faster. Undefined for other text, or if a
  * YAML error message is needed.
  */
-function fromJson(text: string, isExact: boolean): DecodedYaml | undefined {
+function fromJson(text: string, preserveInt64: boolean): DecodedYaml | undefined {
   if (!/^\s*\{/.test(text) || !hasExactJson) return undefined;
   try {
-    const decoded = parseJsonStrict(text, isExact ? parseExact : undefined);
+    const decoded = parseJsonStrict(text, preserveInt64 ? parseJsonInt64 : undefined);
     return decoded.duplicates.length === 0 ? decoded : undefined;
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
@@ -115,18 +115,18 @@ function fromJson(text: string, isExact: boolean): DecodedYaml | undefined {
 
 /**
  * Decodes the first YAML document. Bytes must be UTF-8, or UTF-16 with a byte order mark. Throws a YamlError.
- * @param isExact keeps whole numbers that a double would round, as BigInts
+ * @param preserveInt64 keeps whole numbers that a double would round, as BigInts
  * @param maxTokens bounds the memory of the parser, which takes about 200 bytes a token
  */
-export function decodeYaml(source: string | Uint8Array, isExact = false, maxTokens = Number.POSITIVE_INFINITY): DecodedYaml {
+export function decodeYaml(source: string | Uint8Array, preserveInt64 = false, maxTokens = Number.POSITIVE_INFINITY): DecodedYaml {
   const given = typeof source === "string" ? source : textOf(source);
   // A lone carriage return also ends a line, but the parser does not support that.
   const text = given.includes("\r") ? given.replace(/\r\n?/g, "\n") : given;
-  const json = fromJson(text, isExact);
+  const json = fromJson(text, preserveInt64);
   if (json) return json;
   checkSize(text, maxTokens);
-  const isLong = isExact && hasLongNumber(text);
-  const documents = parseAllDocuments(text, { ...options, uniqueKeys: false, intAsBigInt: isLong });
+  const useBigInt = preserveInt64 && hasLongNumber(text);
+  const documents = parseAllDocuments(text, { ...options, uniqueKeys: false, intAsBigInt: useBigInt });
   const document = Array.isArray(documents) ? documents[0] : undefined;
   if (!document) return { value: null, duplicates: [] };
   const [error] = document.errors;
@@ -140,10 +140,10 @@ export function decodeYaml(source: string | Uint8Array, isExact = false, maxToke
   const converter = new YamlConverter();
   const value = convert(converter, document);
   const found = converter.duplicates;
-  const decoded = { value: isLong ? narrowBigInts(value) : value, duplicates: found.map((d) => d.path) };
+  const decoded = { value: useBigInt ? narrowBigInts(value) : value, duplicates: found.map((d) => d.path) };
   if (found.length === 0) return decoded;
   const lines = found.map(({ name, offset }) => `  line ${lineOf(text, offset)}: key ${JSON.stringify(name)} already set in map`);
-  return { ...decoded, repeated: ["yaml: unmarshal errors:", ...lines].join("\n") };
+  return { ...decoded, duplicatesMessage: ["yaml: unmarshal errors:", ...lines].join("\n") };
 }
 
 /** YAML text of a JSON value, keys sorted. */

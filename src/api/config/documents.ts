@@ -8,15 +8,16 @@ export interface ParseOptions {
   /** Accepts duplicate keys and uses the last value. By default, a duplicate key is an error. */
   readonly allowDuplicates?: boolean;
   /** Integers that a double would round become BigInts. */
-  readonly isExact?: boolean;
+  readonly preserveInt64?: boolean;
 }
 
 /** Matches before a line that starts a document, and after one that ends a document. YAML allows neither within a scalar. */
 const BOUNDARY = /(?<=\n)(?=---(?:\s|$))|(?<=(?:^|\n)\.\.\.(?:[ \t][^\n]*)?\n)/;
 
-function decode(text: string, { allowDuplicates, isExact }: ParseOptions): unknown {
-  const decoded = decodeYaml(text, isExact);
-  if (decoded.repeated !== undefined && !allowDuplicates) throw new YamlError(`yaml: ${decoded.repeated.split("\n")[1]!.trim()}`);
+function decode(text: string, { allowDuplicates, preserveInt64 }: ParseOptions): unknown {
+  const decoded = decodeYaml(text, preserveInt64);
+  if (decoded.duplicatesMessage !== undefined && !allowDuplicates)
+    throw new YamlError(`yaml: ${decoded.duplicatesMessage.split("\n")[1]!.trim()}`);
   return decoded.value;
 }
 

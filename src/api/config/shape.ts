@@ -44,7 +44,7 @@ export interface Mismatch {
 }
 
 /** Everything in a value that differs from a shape. A field that is null counts as absent, as in Go. */
-export function* mismatches(value: unknown, shape: Shape, path = ""): Generator<Mismatch> {
+export function* shapeMismatches(value: unknown, shape: Shape, path = ""): Generator<Mismatch> {
   const expected = (type: string): Mismatch => ({
     message: `${path && `${path}: `}must be ${type}, not ${describe(value, shape)}`,
     isUnknownField: false,
@@ -54,14 +54,14 @@ export function* mismatches(value: unknown, shape: Shape, path = ""): Generator<
     if (!matches(value)) yield expected(type);
   } else if (isList(shape)) {
     if (!Array.isArray(value)) yield expected("a list");
-    else for (const [i, item] of value.entries()) yield* mismatches(item, shape[0], `${path}[${i}]`);
+    else for (const [i, item] of value.entries()) yield* shapeMismatches(item, shape[0], `${path}[${i}]`);
   } else if (!isObject(value)) yield expected("an object");
   else
     for (const [name, inner] of Object.entries(value)) {
       const at = path ? `${path}.${name}` : name;
       const field = fieldOf(shape, name);
       if (field === undefined) yield { message: `unknown field ${JSON.stringify(at)}`, isUnknownField: true };
-      else if (inner !== null && inner !== undefined) yield* mismatches(inner, field, at);
+      else if (inner !== null && inner !== undefined) yield* shapeMismatches(inner, field, at);
     }
 }
 
@@ -83,9 +83,9 @@ function withoutNulls(value: unknown, shape: Shape | undefined): unknown {
  * @param unknownFields what to do about fields that the shape lacks; a function is called with a message for each
  * @throws Error that names every field with the wrong type
  */
-export function conform<T>(value: unknown, shape: Shape, unknownFields: "reject" | "ignore" | ((message: string) => void)): T {
+export function validateShape<T>(value: unknown, shape: Shape, unknownFields: "reject" | "ignore" | ((message: string) => void)): T {
   const problems: string[] = [];
-  for (const { message, isUnknownField } of mismatches(value, shape)) {
+  for (const { message, isUnknownField } of shapeMismatches(value, shape)) {
     if (!isUnknownField) problems.push(message);
     else if (unknownFields === "reject") problems.push(`strict decoding error: ${message}`);
     else if (unknownFields !== "ignore") unknownFields(message);

@@ -3,7 +3,7 @@ import type { FeatureGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
 import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
 import { allContainers } from "../rules/pods.ts";
-import { containerLimits, containerRequests, isPodLevel, quantities } from "../rules/resources.ts";
+import { containerLimits, containerRequests, isPodLevelResource, quantities } from "../rules/resources.ts";
 
 /** Adds the pod-level requests or limits that are not set yet. */
 function fill(
@@ -12,7 +12,7 @@ function fill(
   from: Iterable<readonly [name: string, quantity: Quantity]>,
 ): void {
   for (const [name, quantity] of from)
-    if (isPodLevel(name) && to[part]?.[name] === undefined) to[part] = { ...to[part], [name]: formatQuantity(quantity) };
+    if (isPodLevelResource(name) && to[part]?.[name] === undefined) to[part] = { ...to[part], [name]: formatQuantity(quantity) };
 }
 
 const isHugePages = (name: string) => name.startsWith("hugepages-");

@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { defaultGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
-import { pod } from "./pod.ts";
+import { setPodDefaults } from "./pod.ts";
 
 const defaulted = (resources: core.ResourceRequirements, ...containers: core.ResourceRequirements[]) => {
   const result: core.Pod = {
     metadata: { name: "p" },
     spec: { resources, containers: containers.map((r, i) => ({ name: `c${i}`, resources: r })) },
   };
-  pod(result, defaultGates);
+  setPodDefaults(result, defaultGates);
   return result.spec.resources;
 };
 
@@ -35,7 +35,7 @@ test("the pull policy defaults to Always for the latest tag", () => {
   const digest = `sha256:${"a".repeat(64)}`;
   const policy = (image: string) => {
     const result: core.Pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image }] } };
-    pod(result, defaultGates);
+    setPodDefaults(result, defaultGates);
     return result.spec.containers[0]!.imagePullPolicy;
   };
   const images = ["a", "localhost:5000/a", "a:latest", `a:latest@${digest}`, "a:1", `a@${digest}`, "NO IMAGE"];

@@ -105,7 +105,7 @@ function addresses(status: core.PodStatus | undefined): void {
   else if (status.podIPs?.length) status.podIP = status.podIPs[0]!.ip;
 }
 
-export function pod(p: core.Pod, gates: FeatureGates): void {
+export function setPodDefaults(p: core.Pod, gates: FeatureGates): void {
   addresses(p.status);
   podSpec(p.spec);
   p.spec.enableServiceLinks ??= true;

@@ -6,9 +6,9 @@ import type * as metaV1 from "../gen/meta/v1.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { storageVersionOf } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
-import { STORED_IN, V1_GROUP } from "../rules/calico-groups.ts";
+import { CALICO_V1_GROUP, STORAGE_GROUP_ANNOTATION } from "../rules/calico-groups.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
-import { aggregateRemote, customPriority, type RemoteVersion } from "./remote-discovery.ts";
+import { aggregateRemote, crdPriority, type RemoteVersion } from "./remote-discovery.ts";
 
 const createOnly = ["create"];
 const readWrite = ["get", "patch", "update"];
@@ -41,7 +41,7 @@ const subresources: Record<string, Subresource> = {
 /** The verbs and the response kind of a subresource. */
 export function subresourceOf(info: Kind, name: string): { verbs: readonly string[]; kind: GroupVersionKind } {
   const s = subresources[name] ?? { verbs: readWrite };
-  return { verbs: s.verbs, kind: info.bodies[name] ?? s.kind ?? { group: info.group, version: info.version, kind: info.kind } };
+  return { verbs: s.verbs, kind: info.subresourceKinds[name] ?? s.kind ?? { group: info.group, version: info.version, kind: info.kind } };
 }
 
 /** The order of groups in discovery. If two groups have a kind of the same name, clients use the first. Unlisted groups come last. */
@@ -118,7 +118,7 @@ export class Discovery {
       return g;
     };
     for (const kind of resources) {
-      const { versions } = groupOf(kind.group, customPriority.group - Number(isCalicoAliasGroup(kind)));
+      const { versions } = groupOf(kind.group, crdPriority.group - Number(isCalicoAliasGroup(kind)));
       versions.set(kind.version, [...(versions.get(kind.version) ?? []), kind]);
     }
     for (const served of remote) {
@@ -127,7 +127,7 @@ export class Discovery {
       g.remote.set(served.version, served);
     }
     for (const g of groups.values()) {
-      const priority = (version: string) => g.remote.get(version)?.priority.version ?? customPriority.version;
+      const priority = (version: string) => g.remote.get(version)?.priority.version ?? crdPriority.version;
       g.versions = new Map([...g.versions].sort(([a], [b]) => priority(b) - priority(a) || compareVersions(a, b)));
     }
     this.#groups = [...groups.values()].sort((a, b) => rank(a.name) - rank(b.name) || b.priority - a.priority || byName(a, b));
@@ -248,4 +248,4 @@ function aggregate(info: Kind) {
 
 /** Calico's alias group gets a lower priority: `kubectl get ippools` uses the first matching group, which should be the documented one. */
 const isCalicoAliasGroup = ({ group, definition }: Kind): boolean =>
-  group === V1_GROUP && definition?.metadata.annotations?.[STORED_IN] !== undefined;
+  group === CALICO_V1_GROUP && definition?.metadata.annotations?.[STORAGE_GROUP_ANNOTATION] !== undefined;

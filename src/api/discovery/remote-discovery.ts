@@ -16,7 +16,7 @@ export interface RemoteVersion {
 }
 
 /** The discovery priorities of groups and versions that CRDs define. */
-export const customPriority = { group: 1000, version: 100 } as const;
+export const crdPriority = { group: 1000, version: 100 } as const;
 
 interface ResourceDiscovery {
   readonly resource: string;

@@ -1,6 +1,6 @@
 // The metrics that every Kubernetes component has (k8s.io/component-base/metrics).
 
-import { family, type Histogram } from "../../platform/metrics.ts";
+import { type Histogram, metricFamily } from "../../platform/metrics.ts";
 import { processField, processMetrics } from "../../platform/process-metrics.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type KubernetesVersion, versionInfo } from "../version.ts";
@@ -10,16 +10,16 @@ function buildInfoMetric(version: KubernetesVersion): string {
   const { buildDate, compiler, gitCommit, gitTreeState, gitVersion, goVersion, major, minor, platform } = versionInfo(version);
   const git = { git_commit: gitCommit, git_tree_state: gitTreeState, git_version: gitVersion };
   const labels = { build_date: buildDate, compiler, ...git, go_version: goVersion, major, minor, platform };
-  return family("kubernetes_build_info", "Always 1, with the component's version in its labels.", "gauge", [[labels, 1]]);
+  return metricFamily("kubernetes_build_info", "Always 1, with the component's version in its labels.", "gauge", [[labels, 1]]);
 }
 
 /** The Go runtime metrics that have a counterpart here. go_goroutines has none. */
 function runtimeMetrics(): string {
-  const heap = family("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
+  const heap = metricFamily("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
     [{}, process.memoryUsage().heapUsed],
   ]);
   if (!isLinux) return heap;
-  return heap + family("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
+  return heap + metricFamily("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
 }
 
 export const componentMetrics = (gates: FeatureGates): string =>
@@ -29,7 +29,7 @@ export const componentMetrics = (gates: FeatureGates): string =>
  * Enables Prometheus native buckets on all histograms of `parts`, and returns the histograms. Returns undefined if the
  * NativeHistograms gate is off. Call this function before any histogram records a value.
  */
-export function nativeHistograms(
+export function enableNativeHistograms(
   gates: FeatureGates,
   ...parts: ({ histograms: readonly Histogram[] } | undefined)[]
 ): Histogram[] | undefined {

@@ -5,7 +5,7 @@ import type * as coreV1 from "../gen/core/v1.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 import type { FeatureGates } from "./gates.ts";
 import { dropFromPodSpec, hasDisabledPodFeatures } from "./pod-spec.ts";
-import { unimplemented } from "./table.ts";
+import { unimplementedGates } from "./table.ts";
 
 type Json = Record<string, unknown>;
 
@@ -42,12 +42,12 @@ const onlyIn: Readonly<Record<string, string>> = {
 /** Returns a field's name with its message's name as a prefix, such as "ContainerStatus.stopSignal". */
 export const fieldName = (message: MessageSchema, field: FieldSchema): string => `${message.name.split(".").at(-1)}.${field.json}`;
 
-/** The fields of a message to visit: `off` lists its disabled fields, and `into` the fields that have nested disabled fields. */
+/** The fields of a message to visit: `disabled` lists its own disabled fields, and `nested` the fields that have nested disabled fields. */
 interface Plan {
   /** Custom logic for messages in which a disabled feature spans several fields. */
-  readonly whole?: (object: Json, old: Json | undefined) => void;
-  readonly off: readonly { readonly field: FieldSchema; readonly parent?: "always" | "empty" }[];
-  readonly into: readonly { readonly field: FieldSchema; readonly plan: Plan }[];
+  readonly customDrop?: (object: Json, old: Json | undefined) => void;
+  readonly disabled: readonly { readonly field: FieldSchema; readonly dropParent?: "always" | "empty" }[];
+  readonly nested: readonly { readonly field: FieldSchema; readonly plan: Plan }[];
 }
 
 const POD_SPEC = "k8s.io.api.core.v1.PodSpec";
@@ -56,57 +56,57 @@ const POD_SPEC = "k8s.io.api.core.v1.PodSpec";
 interface FieldsInUse {
   /** Fields of features that are off now. */
   readonly fields: Set<FieldSchema>;
-  /** The old value to pass to `whole`. A kind has at most one pod spec. */
-  whole?: Json;
+  /** The old value to pass to `customDrop`. A kind has at most one pod spec. */
+  podSpec?: Json;
 }
 
 /** All messages that are reachable from `schema`, starting with itself. Messages can be recursive. */
-export function reachable(schema: MessageSchema): Set<MessageSchema> {
+export function reachableMessages(schema: MessageSchema): Set<MessageSchema> {
   const found = new Set([schema]);
   for (const message of found) for (const { message: inner } of message.jsonFields) if (inner) found.add(inner);
   return found;
 }
 
 /** Selects the direct fields of a message to check. */
-type Select = (message: MessageSchema, gates: FeatureGates, root: MessageSchema) => Pick<Plan, "off" | "whole">;
+type Select = (message: MessageSchema, gates: FeatureGates, root: MessageSchema) => Pick<Plan, "disabled" | "customDrop">;
 
 const selectDisabled: Select = (message, gates, root) => ({
-  off: message.jsonFields.flatMap((field) => {
+  disabled: message.jsonFields.flatMap((field) => {
     if (!field.featureGate || gates.allEnabled(field.featureGate)) return [];
     const name = fieldName(message, field);
     if (name in keptFields || (onlyIn[name] ?? root.name) !== root.name) return [];
-    return [{ field, ...(parents[name] ? { parent: parents[name] } : {}) }];
+    return [{ field, ...(parents[name] ? { dropParent: parents[name] } : {}) }];
   }),
-  whole:
+  customDrop:
     message.name === POD_SPEC && hasDisabledPodFeatures(gates)
       ? (spec, old) => dropFromPodSpec(spec as unknown as coreV1.PodSpec, old as coreV1.PodSpec | undefined, gates)
       : undefined,
 });
 
 const selectUnimplemented: Select = (message, gates) => ({
-  off: message.jsonFields
-    .filter(({ featureGate = "" }) => unimplemented.has(featureGate) && gates.allEnabled(featureGate))
+  disabled: message.jsonFields
+    .filter(({ featureGate = "" }) => unimplementedGates.has(featureGate) && gates.allEnabled(featureGate))
     .map((field) => ({ field })),
 });
 
 function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): Plan | undefined {
-  const all = reachable(schema);
-  const plans = new Map<MessageSchema, Pick<Plan, "off" | "whole"> & { into: { field: FieldSchema; plan: Plan }[] }>();
+  const all = reachableMessages(schema);
+  const plans = new Map<MessageSchema, Pick<Plan, "disabled" | "customDrop"> & { nested: { field: FieldSchema; plan: Plan }[] }>();
   for (const message of all) {
-    const { whole, off } = select(message, gates, schema);
-    if (whole || off.length > 0) plans.set(message, { whole, off, into: [] });
+    const { customDrop, disabled } = select(message, gates, schema);
+    if (customDrop || disabled.length > 0) plans.set(message, { customDrop, disabled, nested: [] });
   }
   // Add the enclosing messages until nothing changes.
-  for (let before = -1; before !== plans.size; ) {
-    before = plans.size;
+  for (let previousSize = -1; previousSize !== plans.size; ) {
+    previousSize = plans.size;
     for (const message of all)
       if (!plans.has(message) && message.jsonFields.some((f) => f.message && plans.has(f.message)))
-        plans.set(message, { off: [], into: [] });
+        plans.set(message, { disabled: [], nested: [] });
   }
   for (const [message, plan] of plans)
     for (const field of message.jsonFields) {
       const inner = field.message && plans.get(field.message);
-      if (inner) plan.into.push({ field, plan: inner });
+      if (inner) plan.nested.push({ field, plan: inner });
     }
   return plans.get(schema);
 }
@@ -133,31 +133,31 @@ function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {
   return (list ? (value as Json[]) : map ? Object.values(value as Json) : [value]) as Json[];
 }
 
-function collect(object: Json, { whole, off, into }: Plan, found: FieldsInUse): void {
-  if (whole) found.whole = object;
-  for (const { field } of off) if (object[field.json] !== undefined) found.fields.add(field);
-  for (const { field, plan } of into) for (const inner of messagesIn(field, object[field.json])) collect(inner, plan, found);
+function collect(object: Json, { customDrop, disabled, nested }: Plan, found: FieldsInUse): void {
+  if (customDrop) found.podSpec = object;
+  for (const { field } of disabled) if (object[field.json] !== undefined) found.fields.add(field);
+  for (const { field, plan } of nested) for (const inner of messagesIn(field, object[field.json])) collect(inner, plan, found);
 }
 
 /**
  * Returns whether the object itself must be dropped too.
  * @param old the previous value; parts that both share are skipped
  */
-function drop(object: Json, { whole, off, into }: Plan, before: () => FieldsInUse, old?: Json): boolean {
+function drop(object: Json, { customDrop, disabled, nested }: Plan, usedByOld: () => FieldsInUse, old?: Json): boolean {
   let dropsParent = false;
-  whole?.(object, before().whole);
-  for (const { field, parent } of off) {
-    if (object[field.json] === undefined || before().fields.has(field)) continue;
+  customDrop?.(object, usedByOld().podSpec);
+  for (const { field, dropParent } of disabled) {
+    if (object[field.json] === undefined || usedByOld().fields.has(field)) continue;
     // An empty namespace means the object's own namespace, so the reference does not use the feature. A stored reference is never dropped.
-    if (parent === "always" && (object[field.json] === "" || old)) continue;
+    if (dropParent === "always" && (object[field.json] === "" || old)) continue;
     delete object[field.json];
-    dropsParent ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);
+    dropsParent ||= dropParent === "always" || (dropParent === "empty" && Object.keys(object).length === 0);
   }
-  for (const { field, plan } of into) {
-    const [value, was] = [object[field.json], old?.[field.json]];
-    if (value === undefined || value === null || value === was) continue;
-    if (field.list || field.map) for (const inner of messagesIn(field, value)) drop(inner, plan, before);
-    else if (typeof value === "object" && drop(value as Json, plan, before, was as Json | undefined)) delete object[field.json];
+  for (const { field, plan } of nested) {
+    const [value, oldValue] = [object[field.json], old?.[field.json]];
+    if (value === undefined || value === null || value === oldValue) continue;
+    if (field.list || field.map) for (const inner of messagesIn(field, value)) drop(inner, plan, usedByOld);
+    else if (typeof value === "object" && drop(value as Json, plan, usedByOld, oldValue as Json | undefined)) delete object[field.json];
   }
   return dropsParent;
 }
@@ -167,23 +167,25 @@ export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object:
   const plan = planOf(schema, gates);
   if (!plan) return;
   let found: FieldsInUse | undefined;
-  const before = () => {
+  const usedByOld = () => {
     if (found) return found;
     found = { fields: new Set() };
     if (old) collect(old as Json, plan, found);
     return found;
   };
-  drop(object as Json, plan, before, old as Json | undefined);
+  drop(object as Json, plan, usedByOld, old as Json | undefined);
 }
 
 /** A warning for each field of a feature that kubun lacks, unless `old` has that field already. */
 export function unimplementedWarnings(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): string[] {
   const plan = warningPlanOf(schema, gates);
   if (!plan) return [];
-  const [now, before] = [object, old ?? {}].map((one) => {
+  const [usedByNew, usedByOld] = [object, old ?? {}].map((one) => {
     const found: FieldsInUse = { fields: new Set() };
     collect(one as Json, plan, found);
     return found.fields;
   });
-  return [...now!.difference(before!)].map((f) => `the field "${f.json}" has no effect: kubun does not implement ${f.featureGate}`);
+  return [...usedByNew!.difference(usedByOld!)].map(
+    (f) => `the field "${f.json}" has no effect: kubun does not implement ${f.featureGate}`,
+  );
 }

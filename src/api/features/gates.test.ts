@@ -3,9 +3,9 @@
 import { describe, expect, test } from "bun:test";
 import { kubernetesVersions } from "../version.ts";
 import { defaultGates, FeatureGates } from "./gates.ts";
-import { controlPlaneGates, nodeGates } from "./option.ts";
+import { controlPlaneGatesOption, nodeGatesOption } from "./option.ts";
 
-const gatesOf = (text: string, option = nodeGates) => new FeatureGates(option.parse(text));
+const gatesOf = (text: string, option = nodeGatesOption) => new FeatureGates(option.parse(text));
 
 describe("--feature-gates", () => {
   const refused: [given: string, says: string][] = [
@@ -38,9 +38,9 @@ describe("--feature-gates", () => {
     test(`takes ${given || "nothing"}: ${gate} is ${on ? "on" : "off"}`, () => expect(gatesOf(given).allEnabled(gate)).toBe(on));
 
   test("may name the component in a control plane, for all gates or none", () => {
-    expect(gatesOf("kube:HPAScaleToZero=true", controlPlaneGates).enabled("HPAScaleToZero")).toBe(true);
-    expect(() => controlPlaneGates.parse("etcd:HPAScaleToZero=true")).toThrow("component not registered: etcd");
-    expect(() => controlPlaneGates.parse("kube:HPAScaleToZero=true,ImageVolume=true")).toThrow("do not mix use");
+    expect(gatesOf("kube:HPAScaleToZero=true", controlPlaneGatesOption).enabled("HPAScaleToZero")).toBe(true);
+    expect(() => controlPlaneGatesOption.parse("etcd:HPAScaleToZero=true")).toThrow("component not registered: etcd");
+    expect(() => controlPlaneGatesOption.parse("kube:HPAScaleToZero=true,ImageVolume=true")).toThrow("do not mix use");
   });
 
   test("warns about gates that will be removed", () => {

@@ -25,15 +25,16 @@ const groups: ReadonlyMap<string, Stage> = new Map([
 const aggregateError = (errors: readonly string[]) => new Error(errors.length === 1 ? errors[0] : `[${errors.join(", ")}]`);
 
 /** Validates each gate in isolation. */
-function check(gates: ReadonlyMap<string, Gate>, given: Iterable<[name: string, on: boolean]>): void {
+function check(gates: ReadonlyMap<string, Gate>, overrides: Iterable<[name: string, on: boolean]>): void {
   const errors: string[] = [];
-  for (const [name, on] of given) {
+  for (const [name, on] of overrides) {
     const gate = gates.get(name);
     if ((!gate || gate.removed) && !groups.has(name)) {
       errors.push(`unrecognized feature gate: ${name}`);
       break;
     }
-    if (gate?.locked && gate.on !== on) errors.push(`cannot set feature gate ${name} to ${on}, feature is locked to ${gate.on}`);
+    if (gate?.locked && gate.enabledByDefault !== on)
+      errors.push(`cannot set feature gate ${name} to ${on}, feature is locked to ${gate.enabledByDefault}`);
   }
   if (errors.length > 0) throw aggregateError(errors);
 }
@@ -45,23 +46,24 @@ export class FeatureGates {
   readonly #gates: ReadonlyMap<string, Gate>;
   readonly #overrides: ReadonlyMap<string, boolean>;
   readonly #changes: ReadonlySet<string>;
-  readonly #on = new Set<string>();
+  readonly #enabledGates = new Set<string>();
 
   /** Throws upstream's error for an unknown gate or a forbidden value. */
-  constructor(given: Readonly<Record<string, boolean>> = {}, version: KubernetesVersion = DEFAULT_VERSION) {
+  constructor(overrides: Readonly<Record<string, boolean>> = {}, version: KubernetesVersion = DEFAULT_VERSION) {
     this.version = version;
     this.#changes = changesIn(version);
     if (!tables.has(version)) tables.set(version, gatesIn(version));
     const gates = tables.get(version)!;
     this.#gates = gates;
-    this.#overrides = new Map(Object.entries(given));
+    this.#overrides = new Map(Object.entries(overrides));
     check(gates, this.#overrides);
     const stageOverrides = new Map([...groups].map(([group, stage]) => [stage, this.#overrides.get(group)]));
-    for (const [name, { stage, on, removed }] of gates)
-      if (removed ? on : (this.#overrides.get(name) ?? stageOverrides.get(stage) ?? on)) this.#on.add(name);
+    for (const [name, { stage, enabledByDefault, removed }] of gates)
+      if (removed ? enabledByDefault : (this.#overrides.get(name) ?? stageOverrides.get(stage) ?? enabledByDefault))
+        this.#enabledGates.add(name);
     const errors: string[] = [];
-    for (const name of this.#on) {
-      const off = (gates.get(name)?.needs ?? []).filter((other) => !this.#on.has(other));
+    for (const name of this.#enabledGates) {
+      const off = (gates.get(name)?.dependsOn ?? []).filter((other) => !this.#enabledGates.has(other));
       if (off.length > 0) errors.push(`${name} is enabled, but depends on features that are disabled: [${off.join(" ")}]`);
     }
     if (errors.length > 0) throw aggregateError(errors);
@@ -79,22 +81,22 @@ export class FeatureGates {
 
   /** Whether a gate is on. It is off in versions before it existed, and keeps its last default after its removal. */
   enabled(feature: ComponentGate): boolean {
-    return this.#on.has(feature);
+    return this.#enabledGates.has(feature);
   }
 
   /** Whether the user enabled the gate explicitly. */
-  requested(feature: Feature): boolean {
-    return this.#on.has(feature) && (this.#overrides.has(feature) || !this.#gates.get(feature)!.on);
+  explicitlyEnabled(feature: Feature): boolean {
+    return this.#enabledGates.has(feature) && (this.#overrides.has(feature) || !this.#gates.get(feature)!.enabledByDefault);
   }
 
   /** Whether all gates in a field's comma-separated list are enabled. */
   allEnabled(features: string): boolean {
-    return features.split(",").every((name) => this.#on.has(name));
+    return features.split(",").every((name) => this.#enabledGates.has(name));
   }
 
   /** Gates that were given another value than their default. */
-  get changed(): string[] {
-    return [...this.#overrides].flatMap(([name, on]) => (this.#gates.get(name)?.on === !on ? [name] : []));
+  get nonDefaultGates(): string[] {
+    return [...this.#overrides].flatMap(([name, on]) => (this.#gates.get(name)?.enabledByDefault === !on ? [name] : []));
   }
 
   /** Warnings for explicitly set gates that will be removed. */
@@ -110,7 +112,7 @@ export class FeatureGates {
     const set = new MetricSet();
     const value = set.gauge("kubernetes_feature_enabled", "Whether a feature gate is enabled, by name and stage.");
     for (const name of groups.keys()) value.set(this.#overrides.get(name) ? 1 : 0, { name, stage: groups.get(name)! });
-    for (const [name, { stage, removed }] of this.#gates) if (!removed) value.set(this.#on.has(name) ? 1 : 0, { name, stage });
+    for (const [name, { stage, removed }] of this.#gates) if (!removed) value.set(this.#enabledGates.has(name) ? 1 : 0, { name, stage });
     return set.text();
   }
 }

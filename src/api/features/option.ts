@@ -1,11 +1,11 @@
 // --kubernetes-version, --feature-gates, and featureGates of configuration files.
 
 import type { Option } from "../options/option.ts";
-import { parseSwitch } from "../options/switch.ts";
+import { parseNamedBool } from "../options/switch.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, parseKubernetesVersion } from "../version.ts";
 
 /** Gates as the user set them. FeatureGates validates the combination. */
-export type GivenGates = Readonly<Record<string, boolean>>;
+export type GateOverrides = Readonly<Record<string, boolean>>;
 
 /** Strips the component prefix. Only "kube" is valid. */
 function withoutComponent(pairs: readonly string[]): string[] {
@@ -19,7 +19,7 @@ function withoutComponent(pairs: readonly string[]): string[] {
   return pairs.map((pair) => pair.slice(pair.indexOf(":") + 1));
 }
 
-const gates = (help: string, read: (pairs: readonly string[]) => readonly string[] = (pairs) => pairs): Option<GivenGates> => ({
+const gatesOption = (help: string, read: (pairs: readonly string[]) => readonly string[] = (pairs) => pairs): Option<GateOverrides> => ({
   placeholder: "GATE=BOOL,…",
   fallback: {},
   help,
@@ -30,7 +30,7 @@ const gates = (help: string, read: (pairs: readonly string[]) => readonly string
         const at = pair.indexOf("=");
         const name = (at < 0 ? pair : pair.slice(0, at)).trim();
         if (at < 0) throw new Error(`missing bool value for ${name}`);
-        return [name, parseSwitch(name, pair.slice(at + 1).trim())];
+        return [name, parseNamedBool(name, pair.slice(at + 1).trim())];
       }),
     ),
   merge: (before, next) => ({ ...before, ...next }),
@@ -39,9 +39,9 @@ const gates = (help: string, read: (pairs: readonly string[]) => readonly string
 const HELP = "feature gates to enable or disable";
 
 /** The flag of the kubelet and kube-proxy. */
-export const nodeGates = gates(HELP);
+export const nodeGatesOption = gatesOption(HELP);
 /** The control plane's flag, in which a gate may name its component: "kube:GATE=BOOL". */
-export const controlPlaneGates = gates(`${HELP}; each may have the prefix "kube:"`, withoutComponent);
+export const controlPlaneGatesOption = gatesOption(`${HELP}; each may have the prefix "kube:"`, withoutComponent);
 
 export const kubernetesVersion: Option<KubernetesVersion> = {
   placeholder: "VERSION",

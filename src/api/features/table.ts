@@ -9,29 +9,34 @@ export type Stage = "ALPHA" | "BETA" | "" | "DEPRECATED";
 /** A gate in one version. */
 export interface Gate {
   readonly stage: Stage;
-  readonly on: boolean;
+  readonly enabledByDefault: boolean;
   /** The version of Kubernetes that brought it into this stage. */
   readonly since: string;
   /** The gate is locked to its default. */
   readonly locked?: boolean;
   /** The gates that this one depends on. Later stages inherit them. */
-  readonly needs?: readonly string[];
+  readonly dependsOn?: readonly string[];
   /** The gate no longer exists, and the feature keeps its last default. */
   readonly removed?: boolean;
 }
 
-type Step = Pick<Gate, "since"> & Partial<Gate>;
+type StageChange = Pick<Gate, "since"> & Partial<Gate>;
 
-const alpha = (since: string): Gate => ({ stage: "ALPHA", on: false, since });
-const beta = (since: string): Gate => ({ stage: "BETA", on: true, since });
-const betaOff = (since: string): Gate => ({ stage: "BETA", on: false, since });
-const ga = (since: string): Gate => ({ stage: "", on: true, since, locked: true });
-const gaUnlocked = (since: string): Gate => ({ stage: "", on: true, since, locked: false });
-const deprecated = (since: string, on: boolean, locked = false): Gate => ({ stage: "DEPRECATED", on, since, locked });
-const removed = (since: string): Step => ({ since, removed: true });
-const needs = (gate: Gate, ...others: string[]): Gate => ({ ...gate, needs: others });
+const alpha = (since: string): Gate => ({ stage: "ALPHA", enabledByDefault: false, since });
+const beta = (since: string): Gate => ({ stage: "BETA", enabledByDefault: true, since });
+const betaOff = (since: string): Gate => ({ stage: "BETA", enabledByDefault: false, since });
+const ga = (since: string): Gate => ({ stage: "", enabledByDefault: true, since, locked: true });
+const gaUnlocked = (since: string): Gate => ({ stage: "", enabledByDefault: true, since, locked: false });
+const deprecated = (since: string, enabledByDefault: boolean, locked = false): Gate => ({
+  stage: "DEPRECATED",
+  enabledByDefault,
+  since,
+  locked,
+});
+const removed = (since: string): StageChange => ({ since, removed: true });
+const needs = (gate: Gate, ...others: string[]): Gate => ({ ...gate, dependsOn: others });
 
-export const table = {
+export const featureGateTable = {
   APIResponseCompression: [beta("1.16")],
   APIServerIdentity: [beta("1.26")],
   APIServerTracing: [ga("1.34"), removed("1.37")],
@@ -364,19 +369,19 @@ export const table = {
   WorkloadControlledSwap: [alpha("1.38")],
   WorkloadWithDeployment: [needs(alpha("1.38"), "GenericWorkload")],
   WorkloadWithJob: [needs(alpha("1.36"), "GenericWorkload"), betaOff("1.38")],
-} satisfies Record<string, readonly [Gate, ...Step[]]>;
+} satisfies Record<string, readonly [Gate, ...StageChange[]]>;
 
 /** The gates that a version has or once had. */
 export function gatesIn(version: KubernetesVersion): Map<string, Gate> {
   const found = new Map<string, Gate>();
-  for (const [name, history] of Object.entries<readonly Step[]>(table)) {
+  for (const [name, history] of Object.entries<readonly StageChange[]>(featureGateTable)) {
     const reached = history.filter(({ since }) => minorOf(since) <= minorOf(version));
-    if (reached.length > 0) found.set(name, Object.assign({}, ...reached, { needs: reached.flatMap((step) => step.needs ?? []) }));
+    if (reached.length > 0) found.set(name, Object.assign({}, ...reached, { dependsOn: reached.flatMap((step) => step.dependsOn ?? []) }));
   }
   return found;
 }
 
-export type Feature = keyof typeof table;
+export type Feature = keyof typeof featureGateTable;
 
 const componentBase = ["ComponentFlagz", "ComponentStatusz", "NativeHistograms"] as const;
 
@@ -496,7 +501,7 @@ export const gatesByComponent = {
 export type ComponentGate = (typeof gatesByComponent)[keyof typeof gatesByComponent][number];
 
 /** Gates whose fields are stored while the gate is on, but whose behavior kubun does not implement. */
-export const unimplemented: ReadonlySet<string> = new Set<Feature>([
+export const unimplementedGates: ReadonlySet<string> = new Set<Feature>([
   "CSIControllerGetNodeInfo",
   "CSIVolumeHealth",
   "CgroupNamespacesSupport",

@@ -1,7 +1,7 @@
 // Finds feature gates that have no effect on the components that they were passed to, so that they can be reported.
 import { allMessages } from "../schema.ts";
 import { fieldName, keptFields } from "./fields.ts";
-import { gatesByComponent, unimplemented } from "./table.ts";
+import { gatesByComponent, unimplementedGates } from "./table.ts";
 
 /** The gates that guard API fields. */
 export function gatesOfFields(): Set<string> {
@@ -17,6 +17,6 @@ export function unusedGates(components: readonly string[], given: readonly strin
   const componentGates = new Set<string>(
     Object.entries(gatesByComponent).flatMap(([name, gates]) => (components.includes(name) ? gates : [])),
   );
-  const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(unimplemented) : new Set();
+  const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(unimplementedGates) : new Set();
   return given.filter((name) => !componentGates.has(name) && !fields.has(name));
 }

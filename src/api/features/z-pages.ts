@@ -16,7 +16,7 @@ export interface ComponentInfo {
 }
 
 /** @param settings /flagz shows `settings.flags`, the command-line flags. If absent, flag values are derived from the settings. */
-export const describe = (
+export const componentInfo = (
   name: string,
   table: Options,
   settings: Features & { flags?: FlagValues },
@@ -41,7 +41,7 @@ const WARNING =
   "Warning: This endpoint is not meant to be machine parseable, has no formatting compatibility guarantees and is for debugging purposes only.";
 
 /** The pages whose gates are on. */
-export const zPaths = (gates: FeatureGates): string[] => [
+export const enabledZPagePaths = (gates: FeatureGates): string[] => [
   ...(gates.enabled("ComponentFlagz") ? ["/flagz"] : []),
   ...(gates.enabled("ComponentStatusz") ? ["/statusz"] : []),
 ];
@@ -55,7 +55,7 @@ interface Content {
 function statusz({ gates, paths: others }: ComponentInfo): Content {
   const seconds = Math.floor(process.uptime());
   const startTime = timestamp(performance.timeOrigin);
-  const paths = [...others, ...zPaths(gates)].sort();
+  const paths = [...others, ...enabledZPagePaths(gates)].sort();
   const binaryVersion = releaseOf(gates.version).slice(1);
   const twoDigits = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
   return {
@@ -80,9 +80,9 @@ function flagz(component: ComponentInfo): Content {
 /**
  * Renders /statusz or /flagz, as plain text by default. For JSON or YAML, the Accept header must give the version, group and kind:
  * `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
- * @param path one of {@link zPaths}
+ * @param path one of {@link enabledZPagePaths}
  */
-export async function zPage(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Page> {
+export async function renderZPage(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Page> {
   const { kind, fields, lines } = path === "/flagz" ? flagz(component) : statusz(component);
   const hasBeta = component.gates.has("ZPagesV1beta1");
   for (const { type, parameters } of parseAccept(accept?.trim() || TEXT)) {
@@ -102,8 +102,8 @@ export async function zPage(component: ComponentInfo, path: string, accept: stri
   return { status: 406, headers: { "content-type": mediaTypes.json }, body: JSON.stringify(status) };
 }
 
-/** {@link zPage} for servers that answer with a Response. */
-export async function zResponse(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Response> {
-  const page = await zPage(component, path, accept);
+/** {@link renderZPage} for servers that answer with a Response. */
+export async function zPageResponse(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Response> {
+  const page = await renderZPage(component, path, accept);
   return new Response(page.body, page);
 }

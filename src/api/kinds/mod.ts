@@ -1,7 +1,7 @@
 // The built-in kinds. Their names and schemas come from proto/, and their rules from one file per kind. Start at model/kind.ts.
 
 import type { Kinds } from "../gen/kinds.ts";
-import { kindRows, rowName } from "../kind-rows.ts";
+import { kindRowKey, kindRows } from "../kind-rows.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import { messageSchema } from "../schema.ts";
 import { rules } from "./gen/rules.ts";
@@ -26,7 +26,7 @@ function lookUpKind(name: string): Kind | undefined {
 /** A built-in kind by its name, such as "apps/v1/Deployment". */
 export const kindNamed = (name: keyof Kinds): Kind => lookUpKind(name)!;
 
-export const kindOf = (gvk: GroupVersionKind): Kind | undefined => lookUpKind(rowName(gvk));
+export const kindOf = (gvk: GroupVersionKind): Kind | undefined => lookUpKind(kindRowKey(gvk));
 
 /** Kinds that can be served as resources. */
 export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { plural }]) => (plural === "" ? [] : [lookUpKind(name)!]));

@@ -1,18 +1,18 @@
 // Upstream's OpenAPI markers (+required, +optional, +enum) that cannot be derived from proto/.
 // The markers affect only the OpenAPI documents, not encoding or validation.
 import type { FieldSchema } from "../schema.ts";
-import { existsIn, type KubernetesVersion, type Lifetime } from "../version.ts";
+import { existsIn, type KubernetesVersion, type VersionRange } from "../version.ts";
 
-const always: Lifetime = {};
-const since136: Lifetime = { since: "1.36" };
-const since137: Lifetime = { since: "1.37" };
-const since138: Lifetime = { since: "1.38" };
-const until136: Lifetime = { until: "1.36" };
-const until137: Lifetime = { until: "1.37" };
-const until138: Lifetime = { until: "1.38" };
+const always: VersionRange = {};
+const since136: VersionRange = { since: "1.36" };
+const since137: VersionRange = { since: "1.37" };
+const since138: VersionRange = { since: "1.38" };
+const until136: VersionRange = { until: "1.36" };
+const until137: VersionRange = { until: "1.37" };
+const until138: VersionRange = { until: "1.38" };
 
 /** The versions in which a field is listed as required. */
-const required: Readonly<Record<string, Lifetime>> = {
+const required: Readonly<Record<string, VersionRange>> = {
   "admissionregistration.v1.ParamRef.parameterNotFoundAction": since138,
   "admissionregistration.v1.ValidatingAdmissionPolicyBinding.spec": since136,
   "admissionregistration.v1.ValidatingAdmissionPolicyBindingSpec.policyName": since136,

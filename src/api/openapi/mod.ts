@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
-import { type MessageSchema, schemaIn, schemaText } from "../schema.ts";
+import { type MessageSchema, schemaForVersion, schemaText } from "../schema.ts";
 import { type KubernetesVersion, releaseOf } from "../version.ts";
 import { annotationsText } from "./annotations.ts";
 import { docsText } from "./docs.ts";
@@ -64,8 +64,8 @@ class Builder {
       return { part: format.paths(all), schemas: [...new Set(bodies.filter((body) => typeof body === "object"))] };
     });
     const define = definitionBuilder(format.dialect, kinds, version);
-    const schemas = [...reachableMessages(paths.flatMap((p) => p.schemas.map((schema) => schemaIn(version, schema))))].sort((a, b) =>
-      a.name < b.name ? -1 : 1,
+    const schemas = [...reachableMessages(paths.flatMap((p) => p.schemas.map((schema) => schemaForVersion(version, schema))))].sort(
+      (a, b) => (a.name < b.name ? -1 : 1),
     );
     // Deduplicate by definition name, because a custom kind can have the same name as a built-in schema.
     const schemasByName = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));
@@ -102,7 +102,7 @@ export class OpenApi {
 
   #kindHashes(kinds: readonly Kind[]): Promise<string[]> {
     return cachedMap(kinds, kindHashes, (kind) =>
-      sha(JSON.stringify({ ...kind, definition: kind.definition?.spec ?? kind.schema.own?.document(3) })),
+      sha(JSON.stringify({ ...kind, definition: kind.definition?.spec ?? kind.schema.customShape?.openApiSchema(3) })),
     );
   }
 

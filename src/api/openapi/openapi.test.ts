@@ -47,8 +47,8 @@ test("every group version has a document whose references all resolve", async ()
 
 test("a changed kind changes the hash of its own group only, and no other part is built again", async () => {
   const custom = (group: string, description: string) => {
-    const own = { document: () => ({ type: "object", description }) } as unknown as CustomShape;
-    const schema = new MessageSchema(`${group}.v1.Widget`, () => ({ kind: true, fields: [], own }));
+    const customShape = { openApiSchema: () => ({ type: "object", description }) } as unknown as CustomShape;
+    const schema = new MessageSchema(`${group}.v1.Widget`, () => ({ kind: true, fields: [], customShape }));
     const names = { kind: "Widget", listKind: "WidgetList", plural: "widgets", singular: "widget", shortNames: [], categories: [] };
     return definedKind({ ...names, group, version: "v1", namespaced: true, subresources: [], schema });
   };

@@ -28,14 +28,14 @@ export interface Operation {
   /** The response formats. */
   formats: readonly Format[];
   /** Media types of patches. */
-  patches: readonly string[];
+  patchMediaTypes: readonly string[];
   parameters: Parameter[];
   /** Shape of the request's body; "patch" for any of the patch types. */
   body?: MessageSchema | "patch";
   /** The response's schema; "string" for plain text. */
   response: MessageSchema | "string";
   /** Success codes. */
-  codes: number[];
+  successCodes: number[];
   /** The response may be a watch stream. */
   stream?: boolean;
 }
@@ -157,7 +157,7 @@ const common = (info: Kind, kind: GroupVersionKind) => ({
   tag: `${groupName(info.group)}_${info.version}`,
   kind: { group: kind.group, version: kind.version, kind: kind.kind },
   formats: info.formats,
-  patches: patchTypesOf(info),
+  patchMediaTypes: patchTypesOf(info),
 });
 
 const list = (info: Kind, suffix: string): Operation => ({
@@ -168,7 +168,7 @@ const list = (info: Kind, suffix: string): Operation => ({
   description: `list or watch objects of kind ${info.kind}`,
   parameters: listParameters,
   response: info.listSchema,
-  codes: [200],
+  successCodes: [200],
   stream: true,
 });
 
@@ -181,7 +181,7 @@ const create = (info: Kind): Operation => ({
   parameters: writeParameters,
   body: info.schema,
   response: info.schema,
-  codes: [200, 201, 202],
+  successCodes: [200, 201, 202],
 });
 
 const deleteCollection = (info: Kind): Operation => ({
@@ -193,7 +193,7 @@ const deleteCollection = (info: Kind): Operation => ({
   parameters: [...deleteParameters, ...listParameters.filter((p) => p.name !== "allowWatchBookmarks" && p.name !== "watch")],
   body: deleteOptionsSchema,
   response: statusSchema,
-  codes: [200],
+  successCodes: [200],
 });
 
 const read = (info: Kind, suffix: string, kind: GroupVersionKind): Operation => ({
@@ -204,7 +204,7 @@ const read = (info: Kind, suffix: string, kind: GroupVersionKind): Operation => 
   description: `read ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
   parameters: [],
   response: schemaOf(info, kind),
-  codes: [200],
+  successCodes: [200],
 });
 
 const replace = (info: Kind, suffix: string, kind: GroupVersionKind): Operation => ({
@@ -216,7 +216,7 @@ const replace = (info: Kind, suffix: string, kind: GroupVersionKind): Operation 
   parameters: writeParameters,
   body: schemaOf(info, kind),
   response: schemaOf(info, kind),
-  codes: [200, 201],
+  successCodes: [200, 201],
 });
 
 const patch = (info: Kind, suffix: string, kind: GroupVersionKind): Operation => ({
@@ -228,7 +228,7 @@ const patch = (info: Kind, suffix: string, kind: GroupVersionKind): Operation =>
   parameters: [...writeParameters, force],
   body: "patch",
   response: schemaOf(info, kind),
-  codes: [200, 201],
+  successCodes: [200, 201],
 });
 
 const remove = (info: Kind): Operation => ({
@@ -239,8 +239,8 @@ const remove = (info: Kind): Operation => ({
   description: `delete a ${info.kind}`,
   parameters: deleteParameters,
   body: deleteOptionsSchema,
-  response: info.returnsDeleted ? info.schema : statusSchema,
-  codes: [200, 202],
+  response: info.returnDeletedObject ? info.schema : statusSchema,
+  successCodes: [200, 202],
 });
 
 /** Subresources whose requests are upgraded to a stream or proxied. */
@@ -259,7 +259,7 @@ function subresource(info: Kind, name: string): Operation[] {
       description: `connect ${connectMethods[verb]!.toUpperCase()} requests to ${name} of ${info.kind}`,
       parameters: optionParameters(schemaOf(info, kind)),
       response: "string",
-      codes: [200],
+      successCodes: [200],
     }));
   }
   const operations: Operation[] = [];

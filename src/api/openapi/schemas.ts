@@ -22,7 +22,7 @@ export const definitionName = (message: string): string =>
 export const PATCH_NAME = "io.k8s.apimachinery.pkg.apis.meta.v1.Patch";
 
 const prefix = { 2: "#/definitions/", 3: "#/components/schemas/" } as const;
-export const reference = ({ name }: MessageSchema, dialect: Dialect): Json => ({ $ref: prefix[dialect] + definitionName(name) });
+export const schemaRef = ({ name }: MessageSchema, dialect: Dialect): Json => ({ $ref: prefix[dialect] + definitionName(name) });
 
 const scalars: Record<string, Json> = {
   string: { type: "string" },
@@ -35,7 +35,7 @@ const scalars: Record<string, Json> = {
 const zeros: Record<string, unknown> = { string: "", bool: false, int32: 0, int64: 0, double: 0 };
 
 /** Messages whose JSON form is not an object. */
-const forms: Record<string, (dialect: Dialect) => Json> = {
+const customJsonSchemas: Record<string, (dialect: Dialect) => Json> = {
   TIME: () => ({ type: "string", format: "date-time" }),
   MICRO_TIME: () => ({ type: "string", format: "date-time" }),
   DURATION: () => ({ type: "string" }),
@@ -56,13 +56,13 @@ function valueSchema(message: string, f: FieldSchema, dialect: Dialect): Json {
     const values = enumOf(message, f);
     return { ...scalars[f.type!]!, ...(values && { enum: values }) };
   }
-  return reference(f.message, dialect);
+  return schemaRef(f.message, dialect);
 }
 
 /** In v3, $ref cannot have siblings, so further keywords need a wrapper. */
-const withSiblings = (schema: Json, more: Json, dialect: Dialect): Json => {
-  if (Object.keys(more).length === 0) return schema;
-  return dialect === 3 && "$ref" in schema ? { allOf: [schema], ...more } : { ...schema, ...more };
+const withSiblings = (schema: Json, keywords: Json, dialect: Dialect): Json => {
+  if (Object.keys(keywords).length === 0) return schema;
+  return dialect === 3 && "$ref" in schema ? { allOf: [schema], ...keywords } : { ...schema, ...keywords };
 };
 
 function withDefault(f: FieldSchema, schema: Json, dialect: Dialect, inList: boolean): Json {
@@ -80,16 +80,16 @@ function property(message: string, f: FieldSchema, dialect: Dialect): Json {
   if (f.list) schema = { type: "array", items: withDefault(f, value, dialect, true) };
   else if (f.map) schema = { type: "object", additionalProperties: withDefault(f, value, dialect, true) };
   else schema = withDefault(f, value, dialect, false);
-  const more: Json = {};
+  const keywords: Json = {};
   const doc = docOf(message, f.json);
-  if (doc !== undefined) more.description = doc;
-  if (f.default !== undefined && dialect === 3 && !f.list && !f.map) more.default = f.default;
-  if (f.listMapKeys) more["x-kubernetes-list-map-keys"] = f.listMapKeys;
-  if (f.listType) more["x-kubernetes-list-type"] = f.listType;
-  if (f.mapType ?? f.structType) more["x-kubernetes-map-type"] = f.mapType ?? f.structType;
-  if (f.patchMergeKey) more["x-kubernetes-patch-merge-key"] = f.patchMergeKey;
-  if (f.patchStrategy) more["x-kubernetes-patch-strategy"] = f.patchStrategy.join(",");
-  return withSiblings(schema, more, dialect);
+  if (doc !== undefined) keywords.description = doc;
+  if (f.default !== undefined && dialect === 3 && !f.list && !f.map) keywords.default = f.default;
+  if (f.listMapKeys) keywords["x-kubernetes-list-map-keys"] = f.listMapKeys;
+  if (f.listType) keywords["x-kubernetes-list-type"] = f.listType;
+  if (f.mapType ?? f.structType) keywords["x-kubernetes-map-type"] = f.mapType ?? f.structType;
+  if (f.patchMergeKey) keywords["x-kubernetes-patch-merge-key"] = f.patchMergeKey;
+  if (f.patchStrategy) keywords["x-kubernetes-patch-strategy"] = f.patchStrategy.join(",");
+  return withSiblings(schema, keywords, dialect);
 }
 
 /** The TypeMeta fields: apiVersion and kind. */
@@ -108,7 +108,7 @@ type KindsOf = (schema: MessageSchema) => readonly GroupVersionKind[];
 
 let builtin: Map<MessageSchema, Kind[]> | undefined;
 
-function kindsAmong(served: readonly Kind[]): KindsOf {
+function kindLookup(served: readonly Kind[]): KindsOf {
   builtin ??= Map.groupBy(allKinds(), (k) => k.schema);
   const builtinKinds = builtin;
   const customKinds = served.filter((k) => !builtinKinds.has(k.schema));
@@ -126,16 +126,16 @@ function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
       return { group, kind: short, version };
     });
   }
-  return kindsOf(schema.whole ?? schema).map((k) => ({ group: k.group, kind: k.kind, version: k.version }));
+  return kindsOf(schema.unfilteredSchema ?? schema).map((k) => ({ group: k.group, kind: k.kind, version: k.version }));
 }
 
 /** The schema of one message. */
 function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf, version: KubernetesVersion): Json {
   const gvks = groupVersionKinds(schema, kindsOf);
   const kinds = gvks.length > 0 ? { "x-kubernetes-group-version-kind": gvks } : {};
-  if (schema.own) return { ...schema.own.document(dialect), ...kinds };
+  if (schema.customShape) return { ...schema.customShape.openApiSchema(dialect), ...kinds };
   const description = docOf(schema.name);
-  if (schema.json !== "OBJECT") return { ...forms[schema.json]!(dialect), ...(description ? { description } : {}) };
+  if (schema.json !== "OBJECT") return { ...customJsonSchemas[schema.json]!(dialect), ...(description ? { description } : {}) };
   const properties: Json = schema.isKind ? { ...typeMeta } : {};
   const required: string[] = [];
   const inlines = schema.fields.some((f) => f.inline);
@@ -179,6 +179,6 @@ export function reachableMessages(roots: Iterable<MessageSchema>): Set<MessageSc
 
 /** Returns a function that builds message schemas for a document with the `served` kinds. */
 export function definitionBuilder(dialect: Dialect, served: readonly Kind[], version: KubernetesVersion): (schema: MessageSchema) => Json {
-  const kindsOf = kindsAmong(served);
+  const kindsOf = kindLookup(served);
   return (schema) => definition(schema, dialect, kindsOf, version);
 }

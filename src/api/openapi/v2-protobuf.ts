@@ -1,24 +1,24 @@
 // An OpenAPI v2 document in the protobuf form of proto/openapi/v2.proto, which
 // client-go requires.
-import { BackWriter, Wire } from "../codec/wire.ts";
+import { ReverseWriter, Wire } from "../codec/wire.ts";
 import type { Json } from "./schemas.ts";
 
 /** How one JSON member is written: its field number and the writer of its value. */
-type Write = (w: BackWriter, value: unknown) => void;
+type Write = (w: ReverseWriter, value: unknown) => void;
 type Fields = Record<string, [number: number, write: Write]>;
 
 const text: Write = (w, v) => w.string(v as string);
 const any: Write = (w, v) => message(w, () => w.stringField(2, JSON.stringify(v)));
 
 /** Writes a length-prefixed message, whose content `write` writes. */
-function message(w: BackWriter, write: () => void): void {
+function message(w: ReverseWriter, write: () => void): void {
   const before = w.length;
   write();
   w.varint(w.length - before);
 }
 
 /** Writes an object's members. The writer goes backwards, so it starts with the highest field number. */
-function fields(w: BackWriter, object: Json, table: Fields, extensions?: number): void {
+function fields(w: ReverseWriter, object: Json, table: Fields, extensions?: number): void {
   if (extensions !== undefined)
     for (const key of Object.keys(object).reverse()) {
       if (!key.startsWith("x-")) continue;
@@ -150,7 +150,7 @@ const document: Fields = {
 
 /** The protobuf form of a document, or of some of its members. */
 export function encodeV2(value: Json): Uint8Array<ArrayBuffer> {
-  const w = new BackWriter();
+  const w = new ReverseWriter();
   fields(w, value, document);
   return w.finish();
 }

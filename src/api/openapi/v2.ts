@@ -1,6 +1,6 @@
 // The OpenAPI v2 (Swagger) document of all served resources (/openapi/v2).
 import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
-import { type Json, PATCH_NAME, reference } from "./schemas.ts";
+import { type Json, PATCH_NAME, schemaRef } from "./schemas.ts";
 
 const codes: Record<number, string> = { 200: "OK", 201: "Created", 202: "Accepted", 401: "Unauthorized" };
 
@@ -15,22 +15,25 @@ const parameter = (p: Parameter): Json => ({
 
 function body(o: Operation): Json | undefined {
   if (o.body === undefined) return undefined;
-  const schema = o.body === "patch" ? { $ref: `#/definitions/${PATCH_NAME}` } : reference(o.body, 2);
+  const schema = o.body === "patch" ? { $ref: `#/definitions/${PATCH_NAME}` } : schemaRef(o.body, 2);
   return { name: "body", in: "body", ...(o.body === deleteOptionsSchema ? {} : { required: true }), schema };
 }
 
 function operation(o: Operation): Json {
   const parameters = [body(o), ...o.parameters.map(parameter)].filter((p) => p !== undefined);
-  const schema = o.response === "string" ? { type: "string" } : reference(o.response, 2);
+  const schema = o.response === "string" ? { type: "string" } : schemaRef(o.response, 2);
   return {
     description: o.description,
-    consumes: o.body === "patch" ? o.patches : ["*/*"],
+    consumes: o.body === "patch" ? o.patchMediaTypes : ["*/*"],
     produces: responseTypes(o),
     schemes: ["https"],
     tags: [o.tag],
     operationId: o.id,
     ...(parameters.length > 0 ? { parameters } : {}),
-    responses: Object.fromEntries([...o.codes.map((c) => [c, { description: codes[c], schema }]), [401, { description: codes[401] }]]),
+    responses: Object.fromEntries([
+      ...o.successCodes.map((c) => [c, { description: codes[c], schema }]),
+      [401, { description: codes[401] }],
+    ]),
     "x-kubernetes-action": o.action,
     "x-kubernetes-group-version-kind": o.kind,
   };

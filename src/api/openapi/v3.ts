@@ -1,6 +1,6 @@
 // OpenAPI v3.0 of one group version (/openapi/v3/apis/GROUP/VERSION).
 import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
-import { type Json, PATCH_NAME, reference } from "./schemas.ts";
+import { type Json, PATCH_NAME, schemaRef } from "./schemas.ts";
 
 const codes: Record<number, string> = { 200: "OK", 201: "Created", 202: "Accepted", 401: "Unauthorized" };
 
@@ -15,7 +15,7 @@ const parameter = (p: Parameter): Json => ({
 const content = (types: readonly string[], schema: Json): Json => Object.fromEntries(types.map((t) => [t, { schema }]));
 
 function operation(o: Operation): Json {
-  const schema = o.response === "string" ? { type: "string" } : reference(o.response, 3);
+  const schema = o.response === "string" ? { type: "string" } : schemaRef(o.response, 3);
   const types = responseTypes(o);
   const out: Json = {
     tags: [o.tag],
@@ -23,11 +23,12 @@ function operation(o: Operation): Json {
     operationId: o.id,
     ...(o.parameters.length > 0 ? { parameters: o.parameters.map(parameter) } : {}),
   };
-  if (o.body === "patch") out.requestBody = { content: content(o.patches, { $ref: `#/components/schemas/${PATCH_NAME}` }), required: true };
+  if (o.body === "patch")
+    out.requestBody = { content: content(o.patchMediaTypes, { $ref: `#/components/schemas/${PATCH_NAME}` }), required: true };
   else if (o.body !== undefined)
-    out.requestBody = { content: content(["*/*"], reference(o.body, 3)), ...(o.body === deleteOptionsSchema ? {} : { required: true }) };
+    out.requestBody = { content: content(["*/*"], schemaRef(o.body, 3)), ...(o.body === deleteOptionsSchema ? {} : { required: true }) };
   out.responses = Object.fromEntries([
-    ...o.codes.map((c) => [c, { description: codes[c], content: content(types, schema) }]),
+    ...o.successCodes.map((c) => [c, { description: codes[c], content: content(types, schema) }]),
     [401, { description: codes[401] }],
   ]);
   out["x-kubernetes-action"] = o.action;

@@ -23,7 +23,7 @@ function distance(a: string, b: string): number {
 }
 
 /** The closest name that differs in at most a third of its letters or starts with the text, if any. */
-export function nearest(input: string, names: readonly string[]): string | undefined {
+export function closestMatch(input: string, names: readonly string[]): string | undefined {
   const ranked = names.map((name) => ({ name, edits: distance(input, name) })).sort((a, b) => a.edits - b.edits);
   const best = ranked[0];
   if (best && best.edits <= Math.max(1, Math.floor(best.name.length / 3))) return best.name;

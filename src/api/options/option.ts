@@ -11,6 +11,7 @@ export interface Option<T> {
   /** Shown in the help text: DIR, N, CIDR. Absent for booleans. */
   readonly placeholder?: string;
   readonly short?: string;
+  /** The default value. */
   readonly fallback: T;
   /** Formats the default for the help text. An empty string hides it. */
   // This is a method for the same reason as `merge`.

@@ -8,9 +8,9 @@ export type Options = Readonly<Record<string, Option<unknown>>>;
 export type Settings<O extends Options> = { readonly [K in keyof O]: O[K] extends Option<infer T> ? T : never };
 
 /** "maxPods" → "max-pods", "podCIDR" → "pod-cidr". */
-export const dashed = (name: string): string => name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
+export const kebabCase = (name: string): string => name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
 
-const flagOf = (name: string, option: Option<unknown>) => option.flag ?? dashed(name);
+const flagOf = (name: string, option: Option<unknown>) => option.flag ?? kebabCase(name);
 
 /** Returns the options keyed by flag name ("max-pods") instead of setting name ("maxPods"). */
 export const flagsOf = (options: Options): Record<string, Option<unknown>> =>

@@ -3,7 +3,7 @@
 const yes = ["1", "t", "T", "TRUE", "true", "True"];
 const no = ["0", "f", "F", "FALSE", "false", "False"];
 
-export function parseSwitch(name: string, value: string): boolean {
+export function parseNamedBool(name: string, value: string): boolean {
   if (!yes.includes(value) && !no.includes(value))
     throw new Error(`invalid value of ${name}=${value}, err: strconv.ParseBool: parsing ${JSON.stringify(value)}: invalid syntax`);
   return yes.includes(value);

@@ -15,7 +15,7 @@ interface Operation {
 const MAX_OPERATIONS = 10_000;
 
 const malformed = (message: string) => new PatchError("malformed", message);
-const failed = (message: string) => new PatchError("unprocessable", message);
+const unprocessable = (message: string) => new PatchError("unprocessable", message);
 
 function readOperations(patch: unknown): Operation[] {
   if (!Array.isArray(patch)) throw malformed("json: cannot unmarshal object into Go value of type jsonpatch.Patch");
@@ -74,11 +74,12 @@ function add(root: { value: unknown }, path: string, value: unknown): void {
   }
   const tokens = pointer(path);
   const parent = parentOf(root.value, tokens);
-  if (!parent) throw failed(`add operation does not apply: doc is missing path: "${path}": missing value`);
+  if (!parent) throw unprocessable(`add operation does not apply: doc is missing path: "${path}": missing value`);
   const key = tokens[tokens.length - 1]!;
   if (Array.isArray(parent)) {
     const i = index(key, parent.length, true);
-    if (i === undefined) throw failed(`error in add for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`);
+    if (i === undefined)
+      throw unprocessable(`error in add for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`);
     parent.splice(i, 0, value);
   } else setKey(parent, key, value);
 }
@@ -86,15 +87,16 @@ function add(root: { value: unknown }, path: string, value: unknown): void {
 function remove(root: { value: unknown }, path: string, op: string): unknown {
   const tokens = pointer(path);
   const parent = parentOf(root.value, tokens);
-  if (!parent) throw failed(`${op} operation does not apply: doc is missing path: "${path}": missing value`);
+  if (!parent) throw unprocessable(`${op} operation does not apply: doc is missing path: "${path}": missing value`);
   const key = tokens[tokens.length - 1]!;
   const value = child(parent, key);
   if (Array.isArray(parent)) {
     if (value === missing)
-      throw failed(`error in ${op} for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`);
+      throw unprocessable(`error in ${op} for path: '${path}': Unable to access invalid index: ${key}: invalid index referenced`);
     parent.splice(index(key, parent.length, false)!, 1);
   } else {
-    if (value === missing) throw failed(`error in ${op} for path: '${path}': Unable to remove nonexistent key: ${key}: missing value`);
+    if (value === missing)
+      throw unprocessable(`error in ${op} for path: '${path}': Unable to remove nonexistent key: ${key}: missing value`);
     delete parent[key];
   }
   return value;
@@ -116,22 +118,22 @@ function replace(root: { value: unknown }, path: string, value: unknown): void {
   }
   const tokens = pointer(path);
   const parent = parentOf(root.value, tokens);
-  if (!parent) throw failed(`replace operation does not apply: doc is missing path: ${path}: missing value`);
+  if (!parent) throw unprocessable(`replace operation does not apply: doc is missing path: ${path}: missing value`);
   const key = tokens[tokens.length - 1]!;
   // Contrary to RFC 6902, replacing an absent member sets it. Upstream's library does that, and controllers rely on it.
   if (!Array.isArray(parent)) return setKey(parent, key, value);
-  if (child(parent, key) === missing) throw failed(`replace operation does not apply: doc is missing key: ${path}: missing value`);
+  if (child(parent, key) === missing) throw unprocessable(`replace operation does not apply: doc is missing key: ${path}: missing value`);
   parent[index(key, parent.length, false)!] = value;
 }
 
 /** The value at an operation's `from` path. An absent member is null. */
-function from(root: { value: unknown }, o: Operation): unknown {
+function sourceValue(root: { value: unknown }, o: Operation): unknown {
   if (typeof o.from !== "string") throw malformed(`${o.op} operation failed to decode from`);
   const value = read(root, o.from);
   if (value !== missing) return value;
   const parent = parentOf(root.value, pointer(o.from));
   if (parent && !Array.isArray(parent)) return null;
-  throw failed(`${o.op} operation does not apply: doc is missing from path: ${o.from}: missing value`);
+  throw unprocessable(`${o.op} operation does not apply: doc is missing from path: ${o.from}: missing value`);
 }
 
 interface Document {
@@ -140,11 +142,11 @@ interface Document {
   copied: number;
 }
 
-function copied(root: Document, o: Operation): unknown {
-  const value = from(root, o);
+function copySourceValue(root: Document, o: Operation): unknown {
+  const value = sourceValue(root, o);
   root.copied += jsonSize(value, MAX_EXPANSION_BYTES);
   if (root.copied > MAX_EXPANSION_BYTES)
-    throw failed(
+    throw unprocessable(
       `Unable to complete the copy, the accumulated size increase of copy is ${root.copied}, exceeding the limit ${MAX_EXPANSION_BYTES}`,
     );
   return copy(value);
@@ -155,17 +157,17 @@ const operations: Record<string, (root: Document, o: Operation) => void> = {
   remove: (root, o) => void remove(root, o.path, "remove"),
   replace: (root, o) => replace(root, o.path, copy(o.value)),
   move: (root, o) => {
-    const value = from(root, o);
+    const value = sourceValue(root, o);
     remove(root, o.from!, "move");
     add(root, o.path, value);
   },
-  copy: (root, o) => add(root, o.path, copied(root, o)),
+  copy: (root, o) => add(root, o.path, copySourceValue(root, o)),
   test: (root, o) => {
     if (o.path !== "" && !parentOf(root.value, pointer(o.path)))
-      throw failed(`test operation does not apply: is missing path: ${o.path}: missing value`);
+      throw unprocessable(`test operation does not apply: is missing path: ${o.path}: missing value`);
     const found = read(root, o.path);
     // An absent member equals null.
-    if (!deepEqual(found === missing ? null : found, o.value ?? null)) throw failed(`testing value ${o.path} failed: test failed`);
+    if (!deepEqual(found === missing ? null : found, o.value ?? null)) throw unprocessable(`testing value ${o.path} failed: test failed`);
   },
 };
 
@@ -175,16 +177,16 @@ export function applyJsonPatch(original: unknown, patch: unknown): unknown {
   const list = readOperations(patch);
   for (const o of list) {
     const run = Object.hasOwn(operations, o.op) ? operations[o.op] : undefined;
-    if (!run) throw failed(`Unexpected kind: ${o.op}`);
+    if (!run) throw unprocessable(`Unexpected kind: ${o.op}`);
     run(root, o);
   }
   // The parsers limit the depth of the object and the patch, but combining the two can exceed the limit.
-  if (isDeeperThan(root.value, MAX_DEPTH)) throw failed(`exceeded max depth of ${MAX_DEPTH}`);
+  if (isDeeperThan(root.value, MAX_DEPTH)) throw unprocessable(`exceeded max depth of ${MAX_DEPTH}`);
   return root.value;
 }
 
 /** The values that a patch adds, each at its path, in the shape of a merge patch. List indexes become keys. */
-export function addedBy(patch: unknown): unknown {
+export function valuesAddedByPatch(patch: unknown): unknown {
   const root: Record<string, unknown> = {};
   // Tracks the objects created here. Only these may be mutated, because all other values belong to the patch.
   const created = new Set<unknown>();

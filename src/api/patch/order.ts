@@ -4,7 +4,7 @@ import { isObject } from "../equal.ts";
 import { goText } from "./errors.ts";
 
 /** Returns a Map key that identifies a list element: the value of its merge key, or the element itself if the list has no merge key. */
-export function identity(element: unknown, key: string): unknown {
+export function mergeKeyValue(element: unknown, key: string): unknown {
   const id = key !== "" && isObject(element) ? element[key] : element;
   return typeof id === "object" && id !== null ? `\0${goText(id)}` : id;
 }
@@ -14,8 +14,8 @@ type IndexOf = (element: unknown) => number;
 
 function indexer(list: readonly unknown[], key: string): IndexOf {
   const indexes = new Map<unknown, number>();
-  for (let i = list.length - 1; i >= 0; i--) indexes.set(identity(list[i], key), i);
-  return (element) => indexes.get(identity(element, key)) ?? -1;
+  for (let i = list.length - 1; i >= 0; i--) indexes.set(mergeKeyValue(list[i], key), i);
+  return (element) => indexes.get(mergeKeyValue(element, key)) ?? -1;
 }
 
 /** Stable sort. */

@@ -3,7 +3,7 @@
 import { isObject, setKey } from "../equal.ts";
 import type { MessageSchema } from "../schema.ts";
 import { goText, PatchError } from "./errors.ts";
-import { identity, orderByPatch, orderBySetElementOrder } from "./order.ts";
+import { mergeKeyValue, orderByPatch, orderBySetElementOrder } from "./order.ts";
 
 type Json = Record<string, unknown>;
 
@@ -24,11 +24,11 @@ interface Rule {
   replaceMap: boolean;
   mergeKey: string;
 }
-const plain: Rule = { mergeList: false, replaceMap: false, mergeKey: "" };
+const defaultRule: Rule = { mergeList: false, replaceMap: false, mergeKey: "" };
 
 const ruleOf = (schema: MessageSchema | undefined, key: string): Rule => {
   const f = schema?.byJsonName.get(key);
-  if (!f) return plain;
+  if (!f) return defaultRule;
   return {
     schema: f.message?.json === "OBJECT" && !f.map ? f.message : undefined,
     mergeList: f.list === true && f.patchStrategy?.includes("merge") === true,
@@ -49,7 +49,7 @@ function withoutDirectives(value: unknown): unknown {
   return out;
 }
 
-function keepOnly(original: Json, patch: Json): void {
+function applyRetainKeys(original: Json, patch: Json): void {
   const list = patch[RETAIN_KEYS];
   if (list === undefined) return;
   if (!Array.isArray(list)) throw malformed("invalid patch format of retainKeys");
@@ -69,7 +69,7 @@ function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined
     throw internalPatchError(`unknown patch type: ${goText(directive)} in map: ${goText(patch)}`);
   }
   const out: Json = { ...original };
-  keepOnly(out, patch);
+  applyRetainKeys(out, patch);
   const ordered = new Set<string>();
   for (const key in patch) {
     if (!key.startsWith(SET_ELEMENT_ORDER)) continue;
@@ -136,18 +136,18 @@ function mergeElements(original: unknown[], patch: unknown[], rule: Rule): unkno
       changes.push(element);
     } else if (directive === "delete") {
       if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
-      deleted.add(identity(element, key));
+      deleted.add(mergeKeyValue(element, key));
     } else if (directive === "replace") replace = true;
     else if (directive === "merge") throw internalPatchError("merging lists cannot yet be specified in the patch");
     else throw internalPatchError(`unknown patch type: ${goText(directive)} in map: ${goText(element)}`);
   }
   if (replace) return changes.map(withoutDirectives);
-  const out = original.filter((x) => !(isObject(x) && deleted.has(identity(x, key))));
+  const out = original.filter((x) => !(isObject(x) && deleted.has(mergeKeyValue(x, key))));
   const indexes = new Map<unknown, number>();
-  for (let i = out.length - 1; i >= 0; i--) if (isObject(out[i])) indexes.set(identity(out[i], key), i);
+  for (let i = out.length - 1; i >= 0; i--) if (isObject(out[i])) indexes.set(mergeKeyValue(out[i], key), i);
   for (const change of changes) {
-    const at = indexes.get(identity(change, key));
-    if (at === undefined) indexes.set(identity(change, key), out.push(withoutDirectives(change)) - 1);
+    const at = indexes.get(mergeKeyValue(change, key));
+    if (at === undefined) indexes.set(mergeKeyValue(change, key), out.push(withoutDirectives(change)) - 1);
     else out[at] = mergeMap(out[at] as Json, change, rule.schema);
   }
   return out;

@@ -17,7 +17,7 @@ export interface Printer<T = never> {
   readonly later?: readonly (readonly [since: KubernetesVersion, printer: Partial<Printer<T>>])[];
 }
 
-export function printerIn<T>(version: KubernetesVersion, printer: Printer<T>): Printer<T> {
+export function printerForVersion<T>(version: KubernetesVersion, printer: Printer<T>): Printer<T> {
   const reached = (printer.later ?? []).filter(([since]) => existsIn(version, { since }));
   return Object.assign({}, printer, ...reached.map(([, changes]) => changes));
 }
@@ -31,8 +31,8 @@ export const text = define("string", 0);
 export const number = define("integer", 0);
 export const quantity = define("string", 0, "quantity");
 /** A column with the name of another object. */
-export const named = define("string", 0, "name");
-export const flag = define("boolean", 0);
+export const objectNameColumn = define("string", 0, "name");
+export const booleanColumn = define("boolean", 0);
 /** A column that only `-o wide` shows. */
 export const wide = define("string", 1);
 export const nameColumn: Column = { ...define("string", 0, "name")("Name"), description: "Unique within its namespace." };
@@ -64,18 +64,18 @@ export function humanDuration(milliseconds: number): string {
 }
 
 /** The time elapsed since a timestamp; "<unknown>" without one. */
-export const since = (time: string | undefined): string => (time ? humanDuration(Date.now() - Date.parse(time)) : "<unknown>");
+export const timeSince = (time: string | undefined): string => (time ? humanDuration(Date.now() - Date.parse(time)) : "<unknown>");
 
-export const age = (o: { metadata: metaV1.ObjectMeta }): string => since(o.metadata.creationTimestamp);
+export const age = (o: { metadata: metaV1.ObjectMeta }): string => timeSince(o.metadata.creationTimestamp);
 export const name = (o: { metadata: metaV1.ObjectMeta }): string => o.metadata.name ?? "";
 
 /** Joins the non-empty values with commas, or returns "<none>" if there are none. */
-export const joined = (values: readonly (string | undefined)[] | undefined): string => values?.filter(Boolean).join(",") || "<none>";
+export const joinOrNone = (values: readonly (string | undefined)[] | undefined): string => values?.filter(Boolean).join(",") || "<none>";
 
-export const count = (o: object | undefined): number => (o ? Object.keys(o).length : 0);
+export const keyCount = (o: object | undefined): number => (o ? Object.keys(o).length : 0);
 
 /** Names and images of containers, as wide tables of workloads show them. */
-export const containers = (spec: { containers?: { name: string; image?: string }[] } | undefined): [string, string] => [
+export const containerCells = (spec: { containers?: { name: string; image?: string }[] } | undefined): [string, string] => [
   spec?.containers?.map((c) => c.name).join(",") ?? "",
   spec?.containers?.map((c) => c.image ?? "").join(",") ?? "",
 ];
@@ -94,14 +94,14 @@ export const listWithMore = (values: readonly string[], total = values.length): 
   values.length > MAX_LISTED ? `${values.slice(0, MAX_LISTED).join(",")} + ${total - MAX_LISTED} more...` : values.join(",");
 
 /** The distinct IPs and hostnames of a load balancer, sorted. */
-export const balancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>
+export const loadBalancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>
   [...new Set(ingress.map(({ ip, hostname }) => ip || hostname || ""))].filter(Boolean).sort();
 
 /** For kinds without a printer upstream. Shows the creation time instead of the age. */
-export const created: Printer<{ metadata: metaV1.ObjectMeta }> = {
+export const createdAtTable: Printer<{ metadata: metaV1.ObjectMeta }> = {
   columns: [nameColumn, { ...define("date", 0)("Created At"), description: "When the object was created." }],
   cells: (o) => [name(o), o.metadata.creationTimestamp ?? ""],
 };
 
 /** The default printer. */
-export const generic: Printer<{ metadata: metaV1.ObjectMeta }> = { columns: [nameColumn, ageColumn], cells: (o) => [name(o), age(o)] };
+export const defaultTable: Printer<{ metadata: metaV1.ObjectMeta }> = { columns: [nameColumn, ageColumn], cells: (o) => [name(o), age(o)] };

@@ -2,7 +2,7 @@
 import type * as core from "../gen/core/v1.ts";
 import { condition, isReady } from "../rules/conditions.ts";
 import { isTerminal, sidecarsOf } from "../rules/pods.ts";
-import { ageColumn, humanDuration, name, nameColumn, type Printer, since, text, wide } from "./column.ts";
+import { ageColumn, humanDuration, name, nameColumn, type Printer, text, timeSince, wide } from "./column.ts";
 
 interface Summary {
   reason: string;
@@ -28,13 +28,13 @@ function summarizeInitContainers(pod: core.Pod, s: Summary): string | undefined 
   for (const [i, c] of (pod.status?.initContainerStatuses ?? []).entries()) {
     addRestarts(c, s);
     const sidecar = isSidecar(pod, c.name);
-    const ended = c.state?.terminated;
-    if (ended?.exitCode === 0) continue;
+    const terminated = c.state?.terminated;
+    if (terminated?.exitCode === 0) continue;
     if (sidecar && c.started) {
       if (c.ready) s.ready++;
       continue;
     }
-    if (ended) return `Init:${terminatedReason(ended)}`;
+    if (terminated) return `Init:${terminatedReason(terminated)}`;
     const why = c.state?.waiting?.reason;
     return why && why !== "PodInitializing" ? `Init:${why}` : `Init:${i}/${pod.spec.initContainers?.length ?? 0}`;
   }
@@ -51,11 +51,11 @@ function summarizeContainers(pod: core.Pod, s: Summary): void {
   let failure = "";
   for (const c of [...(pod.status?.containerStatuses ?? [])].reverse()) {
     addRestarts(c, s);
-    const ended = c.state?.terminated;
+    const terminated = c.state?.terminated;
     if (c.state?.waiting?.reason) s.reason = c.state.waiting.reason;
-    else if (ended) {
-      s.reason = terminatedReason(ended);
-      if (ended.exitCode !== 0) failure = s.reason;
+    else if (terminated) {
+      s.reason = terminatedReason(terminated);
+      if (terminated.exitCode !== 0) failure = s.reason;
     } else if (c.ready && c.state?.running) {
       hasRunning = true;
       s.ready++;
@@ -67,7 +67,7 @@ function summarizeContainers(pod: core.Pod, s: Summary): void {
   else if (hasRunning) s.reason = "NotReady";
 }
 
-export function summary(pod: core.Pod): Summary {
+export function summarizePod(pod: core.Pod): Summary {
   const status = pod.status ?? {};
   const sidecars = sidecarsOf(pod.spec).length;
   const s: Summary = {
@@ -115,7 +115,7 @@ export const pod: Printer<core.Pod> = {
     wide("Readiness Gates"),
   ],
   cells(p) {
-    const s = summary(p);
+    const s = summarizePod(p);
     const restarts =
       s.restarts !== 0 && s.lastRestart > 0 ? `${s.restarts} (${humanDuration(Date.now() - s.lastRestart)} ago)` : String(s.restarts);
     return [
@@ -123,7 +123,7 @@ export const pod: Printer<core.Pod> = {
       `${s.ready}/${s.total}`,
       s.reason,
       restarts,
-      since(p.metadata.creationTimestamp),
+      timeSince(p.metadata.creationTimestamp),
       p.status?.podIP || "<none>",
       p.spec.nodeName || "<none>",
       p.status?.nominatedNodeName || "<none>",

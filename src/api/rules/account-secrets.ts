@@ -3,32 +3,32 @@
 import type * as core from "../gen/core/v1.ts";
 import type { ObjectMeta } from "../gen/meta/v1.ts";
 
-export const ACCOUNT_TOKEN = "kubernetes.io/service-account-token";
+export const SERVICE_ACCOUNT_TOKEN_TYPE = "kubernetes.io/service-account-token";
 
 /** Annotations that identify the Secret's service account. */
-export const ACCOUNT_NAME = "kubernetes.io/service-account.name";
-export const ACCOUNT_UID = "kubernetes.io/service-account.uid";
+export const SERVICE_ACCOUNT_NAME_KEY = "kubernetes.io/service-account.name";
+export const SERVICE_ACCOUNT_UID_KEY = "kubernetes.io/service-account.uid";
 
 /** Label with the day on which the token was last used. */
-export const LAST_USED = "kubernetes.io/legacy-token-last-used";
+export const LAST_USED_LABEL = "kubernetes.io/legacy-token-last-used";
 /** Label of a Secret whose token is not accepted any more. */
-export const INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since";
+export const INVALID_SINCE_LABEL = "kubernetes.io/legacy-token-invalid-since";
 
 /** The ConfigMap in kube-system that records when the API server began to track token use. */
-export const TOKEN_TRACKING = "kube-apiserver-legacy-service-account-token-tracking";
+export const TOKEN_TRACKING_CONFIG_MAP = "kube-apiserver-legacy-service-account-token-tracking";
 
 /** Distinguishes these tokens from those of the TokenRequest API. */
-export const SECRET_ISSUER = "kubernetes/serviceaccount";
+export const LEGACY_TOKEN_ISSUER = "kubernetes/serviceaccount";
 
 const CLAIM = "kubernetes.io/serviceaccount";
 
-export const accountUser = (namespace: string, name: string) => `system:serviceaccount:${namespace}:${name}`;
+export const serviceAccountUsername = (namespace: string, name: string) => `system:serviceaccount:${namespace}:${name}`;
 
 /** The claims of a legacy token, without the issuer. */
-export function secretClaims({ metadata }: core.ServiceAccount, secret: string): Record<string, string> {
+export function legacyTokenClaims({ metadata }: core.ServiceAccount, secret: string): Record<string, string> {
   const { namespace = "", name = "", uid = "" } = metadata;
   return {
-    sub: accountUser(namespace, name),
+    sub: serviceAccountUsername(namespace, name),
     [`${CLAIM}/namespace`]: namespace,
     [`${CLAIM}/secret.name`]: secret,
     [`${CLAIM}/service-account.name`]: name,
@@ -42,10 +42,10 @@ export interface SecretToken {
 }
 
 /** The service account and Secret that a legacy token names; undefined for other tokens. */
-export function readSecretClaims(claims: Readonly<Record<string, unknown>>): SecretToken | undefined {
+export function parseLegacyTokenClaims(claims: Readonly<Record<string, unknown>>): SecretToken | undefined {
   const read = (what: string) => String(claims[`${CLAIM}/${what}`] ?? "");
   const [namespace, name, uid] = [read("namespace"), read("service-account.name"), read("service-account.uid")];
   const secret = read("secret.name");
-  if (!namespace || !name || !uid || !secret || claims.sub !== accountUser(namespace, name)) return undefined;
+  if (!namespace || !name || !uid || !secret || claims.sub !== serviceAccountUsername(namespace, name)) return undefined;
   return { account: { namespace, name, uid }, secret };
 }

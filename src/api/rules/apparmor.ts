@@ -6,7 +6,7 @@ export const APP_ARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes
 export const APP_ARMOR_DEPRECATION = 'deprecated since v1.30; use the "appArmorProfile" field instead';
 
 /** Converts a legacy annotation value, such as "runtime/default", to an AppArmorProfile. Returns undefined for an unknown value. */
-export function profileOf(annotation: string): core.AppArmorProfile | undefined {
+export function appArmorProfileFromAnnotation(annotation: string): core.AppArmorProfile | undefined {
   if (annotation === "unconfined") return { type: "Unconfined" };
   if (annotation === "runtime/default") return { type: "RuntimeDefault" };
   const local = /^localhost\/(.+)$/s.exec(annotation)?.[1];

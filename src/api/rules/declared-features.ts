@@ -17,7 +17,8 @@ export const supportedFeatures = [
 
 /**
  * status.declaredFeatures of a node with these gates.
- * @param streamsWebSockets whether its runtime has the WebSocket protocols of exec, attach and port-forward, which the kubelet does not translate
+ * @param streamsWebSockets whether the container runtime supports WebSockets for exec, attach and port-forward. The kubelet
+ * does not translate between streaming protocols.
  */
 export function declaredFeatures(
   gates: { enabled(name: "NodeDeclaredFeatures" | "ExtendWebSocketsToKubelet" | (typeof supportedFeatures)[number]): boolean },
@@ -29,10 +30,11 @@ export function declaredFeatures(
 }
 
 /** What a node must declare to run the pod. */
-export const featuresToRun = (spec: core.PodSpec): string[] => (canRestartAll(spec) ? ["RestartAllContainersOnContainerExits"] : []);
+export const featuresRequiredByPod = (spec: core.PodSpec): string[] =>
+  canRestartAll(spec) ? ["RestartAllContainersOnContainerExits"] : [];
 
 /** The features that a node must declare to apply this update to a running pod. */
-export function featuresToUpdate(old: core.PodSpec, spec: core.PodSpec): string[] {
+export function featuresRequiredByUpdate(old: core.PodSpec, spec: core.PodSpec): string[] {
   const resizesInit = old.initContainers?.some(
     (c, i) => !isSidecar(c) && !deepEqual(c.resources ?? {}, spec.initContainers?.[i]?.resources ?? {}),
   );
@@ -44,8 +46,8 @@ export function featuresToUpdate(old: core.PodSpec, spec: core.PodSpec): string[
 }
 
 /** Whether a node's kubelet can use devices that list `skipNodeOperations`. */
-export const skipsNodeOperations = ({ status }: core.Node): boolean =>
+export const supportsOptionalNodeOperations = ({ status }: core.Node): boolean =>
   status?.declaredFeatures?.includes("DRAOptionalNodeOperations") ?? false;
 
-export const undeclared = (needed: readonly string[], declared: readonly string[] = []): string[] =>
+export const missingFeatures = (needed: readonly string[], declared: readonly string[] = []): string[] =>
   needed.filter((name) => !declared.includes(name));

@@ -19,9 +19,11 @@ export const untoleratedTaints = (
 /** Whether a DeviceTaintRule selects a device. A missing selector matches no device, and an empty selector matches all devices. */
 export function ruleSelects(
   { spec: { deviceSelector: selector } }: resource.DeviceTaintRule,
-  at: { driver: string; pool: string; device: string },
+  deviceId: { driver: string; pool: string; device: string },
 ): boolean {
-  return selector !== undefined && (["driver", "pool", "device"] as const).every((key) => (selector[key] ?? at[key]) === at[key]);
+  return (
+    selector !== undefined && (["driver", "pool", "device"] as const).every((key) => (selector[key] ?? deviceId[key]) === deviceId[key])
+  );
 }
 
 /** The slice with the taints of these rules added to its devices. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { serviceOf } from "./endpoint-slices.ts";
+import { serviceKeyOf } from "./endpoint-slices.ts";
 
 test("a slice belongs to the Service that its label names, in its namespace", () => {
   const slice = (labels?: Record<string, string>) => ({
@@ -7,6 +7,6 @@ test("a slice belongs to the Service that its label names, in its namespace", ()
     addressType: "IPv4" as const,
     endpoints: [],
   });
-  expect(serviceOf(slice({ "kubernetes.io/service-name": "web" }))).toBe("shop/web");
-  expect([slice(), slice({ "kubernetes.io/service-name": "" })].map(serviceOf)).toEqual([undefined, undefined]);
+  expect(serviceKeyOf(slice({ "kubernetes.io/service-name": "web" }))).toBe("shop/web");
+  expect([slice(), slice({ "kubernetes.io/service-name": "" })].map(serviceKeyOf)).toEqual([undefined, undefined]);
 });

@@ -5,7 +5,7 @@
 export const GENERATION_HEADER = "kubun-generation";
 
 /** Reads a response's cluster generation. A response proxied from another API server has the header twice; the first value is used. */
-export const generationOf = ({ headers }: Response): number => Number.parseInt(headers.get(GENERATION_HEADER) ?? "", 10) || 0;
+export const clusterGenerationOf = ({ headers }: Response): number => Number.parseInt(headers.get(GENERATION_HEADER) ?? "", 10) || 0;
 
 /**
  * The next generation is a timestamp rather than a counter, so that the later of two restores of one backup is newer.

@@ -9,13 +9,13 @@ export interface HostPort {
 }
 
 /** As upstream, "::" is not a wildcard. */
-const EVERY_ADDRESS = "0.0.0.0";
+const WILDCARD_IP = "0.0.0.0";
 
 /** With `hostNetwork`, defaulting has already set hostPort on each port. */
 export const hostPorts = (spec: coreV1.PodSpec): HostPort[] =>
   longRunningContainers(spec)
     .flatMap((c) => c.ports ?? [])
-    .flatMap((p) => (p.hostPort ? [{ ip: p.hostIP || EVERY_ADDRESS, protocol: p.protocol || "TCP", port: p.hostPort }] : []));
+    .flatMap((p) => (p.hostPort ? [{ ip: p.hostIP || WILDCARD_IP, protocol: p.protocol || "TCP", port: p.hostPort }] : []));
 
 export const portsConflict = (a: HostPort, b: HostPort): boolean =>
-  a.port === b.port && a.protocol === b.protocol && (a.ip === b.ip || a.ip === EVERY_ADDRESS || b.ip === EVERY_ADDRESS);
+  a.port === b.port && a.protocol === b.protocol && (a.ip === b.ip || a.ip === WILDCARD_IP || b.ip === WILDCARD_IP);

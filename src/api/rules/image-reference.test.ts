@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { normalise, parseReference, withDefaultTag } from "./image-reference.ts";
+import { normalizeReference, parseReference, withDefaultTag } from "./image-reference.ts";
 
 const hex = "a".repeat(64);
 const cases: [string, string][] = [
@@ -18,11 +18,11 @@ const cases: [string, string][] = [
 ];
 
 test.each(cases)("%s is %s", (text, full) => {
-  expect(normalise(text)).toBe(full);
+  expect(normalizeReference(text)).toBe(full);
 });
 
 test("normalization is idempotent", () => {
-  for (const [text] of cases) expect(normalise(normalise(text))).toBe(normalise(text));
+  for (const [text] of cases) expect(normalizeReference(normalizeReference(text))).toBe(normalizeReference(text));
 });
 
 test.each(["", "Foo", "a b", "a:", ":a", "a@sha256:1", "a/../b", "-/b", "a//b", "http://a/b"])("%j is refused", (text) => {

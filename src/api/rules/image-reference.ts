@@ -14,10 +14,10 @@ export interface Reference {
 export class InvalidReference extends Error {
   override name = "InvalidReference";
   /** The reason, with the wording of distribution/reference. */
-  readonly why: string;
+  readonly reason: string;
   constructor(text: string, why: string) {
     super(`failed to parse reference ${JSON.stringify(text)}: ${why}`);
-    this.why = why;
+    this.reason = why;
   }
 }
 
@@ -28,7 +28,7 @@ const DOMAIN = /^(?:[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?(?:\.[A-Za-z0-9](?:[
 /** The number of hex digits for each supported algorithm. */
 const digestLengths: Readonly<Record<string, number>> = { sha256: 64, sha384: 96, sha512: 128 };
 const MAX_PATH_LENGTH = 255;
-const FORMAT = "invalid reference format";
+const INVALID_FORMAT = "invalid reference format";
 
 /** Checks the algorithm, length and case of a digest that matches DIGEST. Returns opencontainers/go-digest's error message, if any. */
 function digestError(digest: string): string | undefined {
@@ -50,12 +50,12 @@ export function parseReference(text: string): Reference {
   if (domain === "index.docker.io") domain = "docker.io";
   if (domain === "docker.io" && !rest.includes("/")) rest = `library/${rest}`;
   const name = rest.split(":")[0]!;
-  if (name !== name.toLowerCase()) throw new InvalidReference(text, `${FORMAT}: repository name (${name}) must be lowercase`);
+  if (name !== name.toLowerCase()) throw new InvalidReference(text, `${INVALID_FORMAT}: repository name (${name}) must be lowercase`);
 
   const [, path = "", tag, digest] = /^([^:@]*)(?::([^@]*))?(?:@(.*))?$/s.exec(rest) ?? [];
   const isWellFormed =
     DOMAIN.test(domain) && PATH.test(path) && (tag === undefined || TAG.test(tag)) && (digest === undefined || DIGEST.test(digest));
-  if (!isWellFormed) throw new InvalidReference(text, FORMAT);
+  if (!isWellFormed) throw new InvalidReference(text, INVALID_FORMAT);
   if (path.length > MAX_PATH_LENGTH)
     throw new InvalidReference(text, `repository name must not be more than ${MAX_PATH_LENGTH} characters`);
   const why = digest && digestError(digest);
@@ -74,7 +74,7 @@ export const formatReference = (r: Reference): string =>
   `${repository(r)}${r.tag === undefined ? "" : `:${r.tag}`}${r.digest === undefined ? "" : `@${r.digest}`}`;
 
 /** Returns the fully qualified form of a reference. An image ID (64 hex digits, with an optional "sha256:") is returned as "sha256:…". */
-export function normalise(text: string): string {
+export function normalizeReference(text: string): string {
   if (/^(sha256:)?[0-9a-f]{64}$/.test(text)) return text.startsWith("sha256:") ? text : `sha256:${text}`;
   return formatReference(parseReference(text));
 }

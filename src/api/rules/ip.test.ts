@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import {
-  addressIn,
   bytesOf,
   contains,
   formatAddress,
   formatNetwork,
   nthAddress,
+  nthAddressInCidr,
   nthSubnet,
   overlaps,
   parseAddress,
@@ -41,7 +41,7 @@ test("a CIDR contains its own addresses, and no others", () => {
   const network = parseNetwork("10.244.1.7/23");
   expect(formatNetwork(network)).toBe("10.244.0.0/23");
   expect(formatAddress(nthAddress(network, 511))).toBe("10.244.1.255");
-  expect(addressIn("10.96.0.0/12", 10)).toBe("10.96.0.10");
+  expect(nthAddressInCidr("10.96.0.0/12", 10)).toBe("10.96.0.10");
   expect(() => nthAddress(network, 512)).toThrow("10.244.0.0/23 has no address 512");
   expect(["10.244.0.0", "10.244.1.255", "10.244.2.0", "::af4:1"].map((a) => contains(network, parseAddress(a)!))).toEqual([
     true,

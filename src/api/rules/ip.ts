@@ -15,7 +15,7 @@ export interface Network {
   readonly prefix: number;
 }
 
-export const widthOf = (family: Family): 32 | 128 => (family === "IPv4" ? 32 : 128);
+export const addressBits = (family: Family): 32 | 128 => (family === "IPv4" ? 32 : 128);
 
 /** The family of a valid address or CIDR. */
 export const familyOf = (text: string): Family => (text.includes(":") ? "IPv6" : "IPv4");
@@ -62,10 +62,10 @@ export function parseAddress(text: string): Address | undefined {
 }
 
 /** Whether an address is an IPv4-mapped IPv6 address, such as ::ffff:192.0.2.1. */
-export const isMapped = ({ family, value }: Address): boolean => family === "IPv6" && value >> 32n === 0xffffn;
+export const isIPv4Mapped = ({ family, value }: Address): boolean => family === "IPv6" && value >> 32n === 0xffffn;
 
-export const unmapped = (address: Address): Address =>
-  isMapped(address) ? { family: "IPv4", value: address.value & 0xffffffffn } : address;
+export const unmapIPv4 = (address: Address): Address =>
+  isIPv4Mapped(address) ? { family: "IPv4", value: address.value & 0xffffffffn } : address;
 
 /** Formats an address in its canonical form (RFC 5952). */
 export function formatAddress({ family, value }: Address): string {
@@ -83,7 +83,7 @@ export function formatAddress({ family, value }: Address): string {
 
 /** Returns the CIDR with the given prefix length that contains the address. */
 export function networkOf({ family, value }: Address, prefix: number): Network {
-  const host = BigInt(widthOf(family) - prefix);
+  const host = BigInt(addressBits(family) - prefix);
   return { family, base: (value >> host) << host, prefix };
 }
 
@@ -91,7 +91,7 @@ export function networkOf({ family, value }: Address, prefix: number): Network {
 export function parseNetwork(text: string): Network {
   const [ip = "", prefix = "", rest] = text.split("/");
   const address = parseAddress(ip);
-  if (!address || rest !== undefined || !/^(0|[1-9]\d{0,2})$/.test(prefix) || Number(prefix) > widthOf(address.family))
+  if (!address || rest !== undefined || !/^(0|[1-9]\d{0,2})$/.test(prefix) || Number(prefix) > addressBits(address.family))
     throw new RangeError(`invalid CIDR address: ${text}`);
   return networkOf(address, Number(prefix));
 }
@@ -99,32 +99,32 @@ export function parseNetwork(text: string): Network {
 export const formatNetwork = ({ family, base, prefix }: Network): string => `${formatAddress({ family, value: base })}/${prefix}`;
 
 /** The number of addresses in a CIDR. */
-export const sizeOf = ({ family, prefix }: Network): bigint => 1n << BigInt(widthOf(family) - prefix);
+export const addressCount = ({ family, prefix }: Network): bigint => 1n << BigInt(addressBits(family) - prefix);
 
 /** The n-th address, 0 being the first. Throws a RangeError past the last. */
 export function nthAddress(network: Network, n: bigint | number): Address {
   const offset = BigInt(n);
-  if (offset < 0n || offset >= sizeOf(network)) throw new RangeError(`${formatNetwork(network)} has no address ${n}`);
+  if (offset < 0n || offset >= addressCount(network)) throw new RangeError(`${formatNetwork(network)} has no address ${n}`);
   return { family: network.family, value: network.base + offset };
 }
 
 /** Like `nthAddress`, for strings: the 10th address of "10.96.0.0/12" is "10.96.0.10". Throws a RangeError. */
-export const addressIn = (network: string, n: number): string => formatAddress(nthAddress(parseNetwork(network), n));
+export const nthAddressInCidr = (network: string, n: number): string => formatAddress(nthAddress(parseNetwork(network), n));
 
 /** The n-th subnet with this prefix length. Throws a RangeError past the last. */
 export function nthSubnet(network: Network, prefix: number, n: bigint | number): Network {
-  const offset = BigInt(n) << BigInt(widthOf(network.family) - prefix);
-  if (prefix < network.prefix || offset < 0n || offset >= sizeOf(network))
+  const offset = BigInt(n) << BigInt(addressBits(network.family) - prefix);
+  if (prefix < network.prefix || offset < 0n || offset >= addressCount(network))
     throw new RangeError(`${formatNetwork(network)} has no /${prefix} number ${n}`);
   return { family: network.family, base: network.base + offset, prefix };
 }
 
 /** The 4 or 16 bytes of an address, in network order. */
 export const bytesOf = ({ family, value }: Address): Uint8Array =>
-  Uint8Array.from({ length: widthOf(family) / 8 }, (_, i) => Number((value >> BigInt(widthOf(family) - 8 - 8 * i)) & 255n));
+  Uint8Array.from({ length: addressBits(family) / 8 }, (_, i) => Number((value >> BigInt(addressBits(family) - 8 - 8 * i)) & 255n));
 
 export const contains = (network: Network, { family, value }: Address): boolean =>
-  family === network.family && value >= network.base && value < network.base + sizeOf(network);
+  family === network.family && value >= network.base && value < network.base + addressCount(network);
 
 export const overlaps = (a: Network, b: Network): boolean =>
   a.family === b.family &&

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../gen/core/v1.ts";
-import { matchesRequired, matchesTerm, preferredTermsScore } from "./node-affinity.ts";
+import { matchesNodeSelectorAndAffinity, matchesTerm, preferredTermsScore } from "./node-affinity.ts";
 
 const node: coreV1.Node = { metadata: { name: "n1", labels: { disk: "ssd", cores: "16", version: "4.5" } }, spec: {} };
 type Row = [key: string, operator: coreV1.NodeSelectorOperator, values: string[] | undefined, expected: boolean];
@@ -29,10 +29,12 @@ test("all requirements of one term must match, and an empty term matches nothing
     containers: [],
     affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
   });
-  expect(matchesRequired(pod({}, { matchFields: [byName], matchExpressions: [ssd] }), node)).toBe(true);
-  expect(matchesRequired(pod({}, { matchFields: [{ ...byName, operator: "NotIn" }], matchExpressions: [ssd] }), node)).toBe(false);
-  expect(matchesRequired(pod({}), node)).toBe(false);
-  expect(matchesRequired({ ...pod({ matchFields: [byName] }), nodeSelector: { disk: "hdd" } }, node)).toBe(false);
+  expect(matchesNodeSelectorAndAffinity(pod({}, { matchFields: [byName], matchExpressions: [ssd] }), node)).toBe(true);
+  expect(matchesNodeSelectorAndAffinity(pod({}, { matchFields: [{ ...byName, operator: "NotIn" }], matchExpressions: [ssd] }), node)).toBe(
+    false,
+  );
+  expect(matchesNodeSelectorAndAffinity(pod({}), node)).toBe(false);
+  expect(matchesNodeSelectorAndAffinity({ ...pod({ matchFields: [byName] }), nodeSelector: { disk: "hdd" } }, node)).toBe(false);
 });
 
 test("a node's score is the total weight of its matching terms, excluding empty ones", () => {

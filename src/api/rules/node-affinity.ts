@@ -1,12 +1,12 @@
 // Node selectors and node affinity (k8s.io/component-helpers/scheduling/corev1/nodeaffinity).
 import type * as coreV1 from "../gen/core/v1.ts";
-import { expressionOperators, meets, type Operator } from "./selectors.ts";
+import { expressionOperators, type Operator, satisfiesRequirement } from "./selectors.ts";
 
 const operators: Readonly<Record<string, Operator>> = { ...expressionOperators, Gt: "gt", Lt: "lt" };
 
 function matchesRequirement(r: coreV1.NodeSelectorRequirement, value: string | undefined): boolean {
   const operator = operators[r.operator];
-  return operator !== undefined && meets({ operator, values: r.values ?? [] }, value);
+  return operator !== undefined && satisfiesRequirement({ operator, values: r.values ?? [] }, value);
 }
 
 /** All requirements of a term hold. An empty term matches nothing. */
@@ -21,7 +21,7 @@ export function matchesTerm(term: coreV1.NodeSelectorTerm, node: coreV1.Node): b
 }
 
 /** The node has the labels of spec.nodeSelector, and one of the required terms matches. */
-export function matchesRequired(spec: coreV1.PodSpec, node: coreV1.Node): boolean {
+export function matchesNodeSelectorAndAffinity(spec: coreV1.PodSpec, node: coreV1.Node): boolean {
   for (const [key, value] of Object.entries(spec.nodeSelector ?? {})) if (node.metadata.labels?.[key] !== value) return false;
   return matchesAffinity(spec.affinity?.nodeAffinity, node);
 }
@@ -43,7 +43,7 @@ export function preferredTermsScore(affinity: coreV1.NodeAffinity | undefined, n
  * If every required node affinity term selects nodes by metadata.name, as for DaemonSet pods, returns the allowed node names.
  * Otherwise returns undefined. The set is empty if every term has contradictory requirements.
  */
-export function namedNodes(spec: coreV1.PodSpec): ReadonlySet<string> | undefined {
+export function requiredNodeNames(spec: coreV1.PodSpec): ReadonlySet<string> | undefined {
   const terms = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
   let all: ReadonlySet<string> | undefined;
   for (const { matchFields = [] } of terms) {
@@ -60,13 +60,13 @@ export function namedNodes(spec: coreV1.PodSpec): ReadonlySet<string> | undefine
 }
 
 /** A cache key for the pod's node constraints, equal for pods of one template; undefined if it has none. */
-export function requiredKey(spec: coreV1.PodSpec): string | undefined {
+export function requiredAffinityCacheKey(spec: coreV1.PodSpec): string | undefined {
   const required = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   const hasConstraints = required || (spec.nodeSelector && Object.keys(spec.nodeSelector).length > 0);
   return hasConstraints ? JSON.stringify([spec.nodeSelector, required]) : undefined;
 }
 
-export function preferredKey(affinity: coreV1.NodeAffinity | undefined): string | undefined {
+export function preferredAffinityCacheKey(affinity: coreV1.NodeAffinity | undefined): string | undefined {
   const preferred = affinity?.preferredDuringSchedulingIgnoredDuringExecution;
   return preferred?.length ? JSON.stringify(preferred) : undefined;
 }

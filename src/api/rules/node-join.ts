@@ -19,10 +19,10 @@ const BOUND_PREFIX = `${JOIN_GROUP}:node:`;
  * The additional group of a token that is valid only for this node, even if the Node already exists. Group names cannot contain dots, and
  * node names cannot contain colons.
  */
-export const boundGroup = (nodeName: string): string => BOUND_PREFIX + nodeName.replaceAll(".", ":");
+export const nodeBoundTokenGroup = (nodeName: string): string => BOUND_PREFIX + nodeName.replaceAll(".", ":");
 
 /** The node that a token with these groups is bound to, if any. */
-export const boundNode = (groups: readonly string[]): string | undefined =>
+export const boundNodeName = (groups: readonly string[]): string | undefined =>
   groups
     .find((group) => group.startsWith(BOUND_PREFIX))
     ?.slice(BOUND_PREFIX.length)
@@ -42,17 +42,17 @@ export const removedNodesConfigMap = { namespace: "kube-system", name: "kubun-de
 /** The key in `removedNodesConfigMap` for a node that has rejoined. The value is a time: the node's older certificates are revoked. */
 export const revokedBeforeKey = (nodeName: string): string => `revoked-before_${nodeName}`;
 
-/** A label that is set on Nodes with the MACHINE_ADDRESS annotation. */
+/** A label that is set on Nodes that have MACHINE_ADDRESS_ANNOTATION. */
 export const MACHINE_LABEL = "kubun.dev/machine";
 /**
  * A Node annotation with the IPv4 address at which other machines reach the node's machine, optionally followed by a comma and an IPv6
  * address.
  */
-export const MACHINE_ADDRESS = "kubun.dev/machine-address";
+export const MACHINE_ADDRESS_ANNOTATION = "kubun.dev/machine-address";
 /** The reason of the condition NetworkUnavailable on a Node whose pods do not reach the other machines. */
 export const POD_NETWORK_BROKEN = "PodNetworkBroken";
 /** Set on a Node that asks to be removed from the cluster. */
-export const LEAVING = "kubun.dev/leaving";
+export const LEAVING_ANNOTATION = "kubun.dev/leaving";
 
 /** Labels a CertificateSigningRequest from a kubun node. CSRs without this label are left for an administrator to approve. */
 export const NODE_REQUEST_LABEL = "kubun.dev/node-request";

@@ -6,7 +6,7 @@ import { hostname } from "node:os";
 export const MAX_NODE_NAME = 63;
 
 /** Truncates a name that is longer than `max`, and appends a hash of the full name to keep the result unique. */
-export function shortened(name: string, max: number = MAX_NODE_NAME): string {
+export function truncateWithHash(name: string, max: number = MAX_NODE_NAME): string {
   if (name.length <= max) return name;
   const hash = createHash("sha256").update(name).digest("hex").slice(0, 8);
   return `${name.slice(0, max - hash.length - 1).replace(/[.-]+$/, "")}-${hash}`;
@@ -14,7 +14,7 @@ export function shortened(name: string, max: number = MAX_NODE_NAME): string {
 
 /** A host name as an RFC 1123 subdomain that is also a valid label value. */
 export const nodeNameOf = (host: string = hostname()): string =>
-  shortened(
+  truncateWithHash(
     host
       .toLowerCase()
       .replace(/[^a-z0-9.-]+/g, "-")

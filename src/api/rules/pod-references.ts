@@ -44,12 +44,12 @@ export function configMapsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
 }
 
 /** The name of a volume's PVC. A generic ephemeral volume's PVC is named "<pod>-<volume>". */
-export const claimOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.Volume): string | undefined =>
+export const pvcNameOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.Volume): string | undefined =>
   volume.persistentVolumeClaim?.claimName ?? (volume.ephemeral ? `${metadata.name}-${volume.name}` : undefined);
 
 /** Names of the PersistentVolumeClaims in the pod's namespace. */
-export const claimsOf = (pod: Pick<core.Pod, "metadata" | "spec">): Set<string> =>
-  nonEmptyNames((pod.spec.volumes ?? []).map((volume) => claimOf(pod, volume)));
+export const pvcNamesOf = (pod: Pick<core.Pod, "metadata" | "spec">): Set<string> =>
+  nonEmptyNames((pod.spec.volumes ?? []).map((volume) => pvcNameOf(pod, volume)));
 
 /** The names of the pod's ResourceClaims, except those not yet created from their templates. */
 export function resourceClaimsOf({ spec, status }: Pick<core.Pod, "spec" | "status">): Set<string> {

@@ -11,7 +11,7 @@ export type Quantities = Map<string, Quantity>;
 /** By resource name: millicores for cpu, bytes or counts for the rest. */
 export type Amounts = Map<string, number>;
 
-export const amount = (name: string, quantity: string | number): number => (name === "cpu" ? toMilli(quantity) : toValue(quantity));
+export const resourceAmount = (name: string, quantity: string | number): number => (name === "cpu" ? toMilli(quantity) : toValue(quantity));
 
 const amounts = (exact: Quantities): Amounts =>
   new Map(Array.from(exact, ([name, quantity]) => [name, name === "cpu" ? milliOfQuantity(quantity) : valueOfQuantity(quantity)]));
@@ -56,19 +56,19 @@ function aggregate(spec: coreV1.PodSpec, resourcesOf: (container: coreV1.Contain
 }
 
 /** Whether a resource is native, as opposed to extended. */
-export const isNative = (name: string): boolean => !name.includes("/") || name.includes("kubernetes.io/");
+export const isNativeResource = (name: string): boolean => !name.includes("/") || name.includes("kubernetes.io/");
 
 /** Whether a resource can be set at the pod level. */
-export const isPodLevel = (name: string): boolean => name === "cpu" || name === "memory" || name.startsWith("hugepages-");
+export const isPodLevelResource = (name: string): boolean => name === "cpu" || name === "memory" || name.startsWith("hugepages-");
 
 /** Pod-level resources replace the containers' total. */
 function override(total: Quantities, podLevel: ResourceList): void {
-  for (const [name, quantity] of quantities(podLevel)) if (isPodLevel(name)) total.set(name, quantity);
+  for (const [name, quantity] of quantities(podLevel)) if (isPodLevelResource(name)) total.set(name, quantity);
 }
 
-/** The containers' total requests. `missing` has the values to assume for unset requests. */
-export const containerRequests = (spec: coreV1.PodSpec, missing?: Readonly<Record<string, string>>): Quantities =>
-  aggregate(spec, ({ resources }) => (missing ? { ...missing, ...resources?.requests } : resources?.requests));
+/** The containers' total requests. `defaultRequests` has the values to assume for unset requests. */
+export const containerRequests = (spec: coreV1.PodSpec, defaultRequests?: Readonly<Record<string, string>>): Quantities =>
+  aggregate(spec, ({ resources }) => (defaultRequests ? { ...defaultRequests, ...resources?.requests } : resources?.requests));
 
 export const containerLimits = (spec: coreV1.PodSpec): Quantities => aggregate(spec, ({ resources }) => resources?.limits);
 
@@ -91,8 +91,8 @@ function limitsOfPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
 }
 
 /** A defaulted pod's total requests, including overhead. */
-export const podRequests = (spec: coreV1.PodSpec, missing?: Readonly<Record<string, string>>): Amounts =>
-  amounts(requestsOfPod(containerRequests(spec, missing), spec));
+export const podRequests = (spec: coreV1.PodSpec, defaultRequests?: Readonly<Record<string, string>>): Amounts =>
+  amounts(requestsOfPod(containerRequests(spec, defaultRequests), spec));
 
 /** The sum of the limits that are set, even if some containers have none. */
 export const podLimits = (spec: coreV1.PodSpec): Amounts => amounts(limitsOfPod(containerLimits(spec), spec));
@@ -100,7 +100,7 @@ export const podLimits = (spec: coreV1.PodSpec): Amounts => amounts(limitsOfPod(
 /** A pod's usage during a resize: the maximum of each container's desired, allocated and actual resources (KEP-1287). */
 export function usageDuringResize(
   { spec, status }: coreV1.Pod,
-  missing?: Readonly<Record<string, string>>,
+  defaultRequests?: Readonly<Record<string, string>>,
 ): { requests: Quantities; limits: Quantities } {
   const isInfeasible = status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
   const longRunning = new Set([...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name));
@@ -115,7 +115,7 @@ export function usageDuringResize(
       what === "requests" ? containerStatus.allocatedResources : undefined,
     );
   };
-  const requests = aggregate(spec, (container) => ({ ...missing, ...max("requests")(container) }));
+  const requests = aggregate(spec, (container) => ({ ...defaultRequests, ...max("requests")(container) }));
   const podLevel = (what: "requests" | "limits") => {
     const desired = spec.resources?.[what];
     if (!desired || !status?.resources) return desired;
@@ -131,10 +131,10 @@ export function usageDuringResize(
 }
 
 /** The requests that count against the node. They can differ from the spec's requests only after an in-place resize. */
-export const effectiveRequests = (pod: coreV1.Pod, missing?: Readonly<Record<string, string>>): Amounts =>
+export const effectiveRequests = (pod: coreV1.Pod, defaultRequests?: Readonly<Record<string, string>>): Amounts =>
   (pod.metadata.generation ?? 0) === 1 || !pod.status?.containerStatuses
-    ? podRequests(pod.spec, missing)
-    : amounts(usageDuringResize(pod, missing).requests);
+    ? podRequests(pod.spec, defaultRequests)
+    : amounts(usageDuringResize(pod, defaultRequests).requests);
 
 function maxResourceList(...lists: readonly ResourceList[]): Record<string, string> {
   const max: Record<string, string> = {};

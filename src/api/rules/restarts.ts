@@ -12,7 +12,7 @@ export const canRestartAll = ({ containers, initContainers }: coreV1.PodSpec): b
   Boolean(containers?.some(hasRestartAllRule) || initContainers?.some(hasRestartAllRule));
 
 /** Whether the policies of a container and its pod restart it after an exit code. */
-export function restartsAfter(container: coreV1.Container, spec: coreV1.PodSpec, exitCode: number): boolean {
+export function shouldRestartAfterExit(container: coreV1.Container, spec: coreV1.PodSpec, exitCode: number): boolean {
   if (restartAction(container, exitCode)) return true;
   const policy = container.restartPolicy ?? spec.restartPolicy ?? "Always";
   return policy === "Always" || (policy === "OnFailure" && exitCode !== 0);
@@ -43,6 +43,6 @@ export function illegallyRestarted(
   return (old[list] ?? []).filter(({ name, state }) => {
     if (!state?.terminated || !next[list]?.some((now) => now.name === name && !now.state?.terminated)) return false;
     const container = key && (spec[key]?.find((c) => c.name === name) ?? { name });
-    return !container || !restartsAfter(container, spec, state.terminated.exitCode);
+    return !container || !shouldRestartAfterExit(container, spec, state.terminated.exitCode);
   });
 }

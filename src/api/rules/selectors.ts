@@ -51,7 +51,7 @@ function requirement(key: string, operator: Operator, values: string[]): Require
 }
 
 /** Whether a label's value, or its absence, satisfies a requirement. */
-export function meets({ operator, values }: Pick<Requirement, "operator" | "values">, value: string | undefined): boolean {
+export function satisfiesRequirement({ operator, values }: Pick<Requirement, "operator" | "values">, value: string | undefined): boolean {
   switch (operator) {
     case "=":
     case "==":
@@ -90,7 +90,7 @@ export class LabelSelector {
   }
   matches(labels: Labels): boolean {
     if (this.isNothing) return false;
-    for (const r of this.requirements) if (!meets(r, labelOf(labels, r.key))) return false;
+    for (const r of this.requirements) if (!satisfiesRequirement(r, labelOf(labels, r.key))) return false;
     return true;
   }
   /** The one value that the selector demands for a key, if there is one. */

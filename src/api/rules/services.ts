@@ -1,7 +1,7 @@
 import type * as coreV1 from "../gen/core/v1.ts";
 
-type Addressed = Pick<coreV1.ServiceSpec, "clusterIPs" | "clusterIP">;
+type ClusterIPFields = Pick<coreV1.ServiceSpec, "clusterIPs" | "clusterIP">;
 
 /** A Service's cluster IPs, the primary first. Empty if it is headless or has none allocated yet. */
-export const clusterIPsOf = ({ clusterIPs, clusterIP = "" }: Addressed = {}): string[] =>
+export const clusterIPsOf = ({ clusterIPs, clusterIP = "" }: ClusterIPFields = {}): string[] =>
   (clusterIPs?.length ? clusterIPs : [clusterIP]).filter((ip) => ip !== "" && ip !== "None");

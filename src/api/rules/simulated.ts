@@ -22,5 +22,5 @@ export function lacksKubelet(node: core.Node): boolean {
 type Topic = "simulate" | "logs";
 
 /** The annotation for a whole pod, or for one of its containers. */
-export const annotationFor = (topic: Topic, container?: string): string =>
+export const simulationAnnotationKey = (topic: Topic, container?: string): string =>
   container === undefined ? `kubun.dev/${topic}` : `${topic}.kubun.dev/${container}`;

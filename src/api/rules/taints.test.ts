@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../gen/core/v1.ts";
-import { countIntolerablePreferNoSchedule, tolerates, untolerated } from "./taints.ts";
+import { countIntolerablePreferNoSchedule, findUntoleratedTaint, tolerates } from "./taints.ts";
 
 const taint: coreV1.Taint = { key: "load", value: "950", effect: "NoExecute" };
 
@@ -25,8 +25,8 @@ test.each(cases)("whether %j tolerates load=950:NoExecute", (toleration, expecte
 
 test("a taint either excludes a node or lowers its score", () => {
   const soft: coreV1.Taint = { key: "old", effect: "PreferNoSchedule" };
-  expect(untolerated([soft, taint], [])).toBe(taint);
-  expect(untolerated([soft, taint], [{ key: "load", operator: "Exists" }])).toBeUndefined();
+  expect(findUntoleratedTaint([soft, taint], [])).toBe(taint);
+  expect(findUntoleratedTaint([soft, taint], [{ key: "load", operator: "Exists" }])).toBeUndefined();
   expect(countIntolerablePreferNoSchedule([soft, taint], [])).toBe(1);
   expect(countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists", effect: "NoExecute" }])).toBe(1);
   expect(countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists" }])).toBe(0);

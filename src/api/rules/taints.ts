@@ -35,7 +35,7 @@ function toleratesNumerically(toleration: coreV1.Toleration, taint: coreV1.Taint
 const tolerated = (tolerations: readonly coreV1.Toleration[], taint: coreV1.Taint) => tolerations.some((t) => tolerates(t, taint));
 
 /** The first taint that keeps the pod off the node. */
-export function untolerated(taints: readonly coreV1.Taint[], tolerations: readonly coreV1.Toleration[]): coreV1.Taint | undefined {
+export function findUntoleratedTaint(taints: readonly coreV1.Taint[], tolerations: readonly coreV1.Toleration[]): coreV1.Taint | undefined {
   return taints.find((t) => (t.effect === "NoSchedule" || t.effect === "NoExecute") && !tolerated(tolerations, t));
 }
 

@@ -51,7 +51,7 @@ export const volumeIndexes = {
 };
 
 /** The volumes that are pre-bound to the claim, and the unbound ones of its StorageClass. */
-export const volumesFor = (claim: Claim, volumes: { byIndex(index: string, value: string): Volume[] }): Volume[] => [
+export const candidateVolumes = (claim: Claim, volumes: { byIndex(index: string, value: string): Volume[] }): Volume[] => [
   ...volumes.byIndex("claim of volume" satisfies keyof typeof volumeIndexes, `${claim.metadata.namespace}/${claim.metadata.name}`),
   ...volumes.byIndex("class of free volume" satisfies keyof typeof volumeIndexes, storageClassOf(claim)),
 ];
@@ -65,7 +65,7 @@ const hasModes = (volume: Volume, claim: Claim) =>
   (claim.spec.accessModes ?? []).every((mode) => volume.spec.accessModes?.includes(mode) ?? false);
 
 /** Returns the reason why a PVC cannot bind to the PV in its spec.volumeName, or undefined if it can. */
-export function mismatch(volume: Volume, claim: Claim): string | undefined {
+export function volumeMismatchReason(volume: Volume, claim: Claim): string | undefined {
   if (volume.metadata.deletionTimestamp) return `the volume is marked for deletion ${JSON.stringify(volume.metadata.name)}`;
   if (toValue(capacity(volume)) < toValue(requested(claim))) return "requested PV is too small";
   if (storageClassOf(volume) !== storageClassOf(claim)) return "storageClassName does not match";
@@ -75,28 +75,32 @@ export function mismatch(volume: Volume, claim: Claim): string | undefined {
   return undefined;
 }
 
-export interface Search {
+export interface FindVolumeOptions {
   /** Restricts the search to volumes that pods on this node can use. */
   node?: core.Node;
   /** The names of volumes to skip, because they are already assigned. */
-  taken?: ReadonlySet<string>;
+  excludedVolumes?: ReadonlySet<string>;
   /** Only a volume that is pre-bound to the claim. */
-  reservedOnly?: boolean;
+  preBoundOnly?: boolean;
 }
 
 /** The pre-bound volume, or else the smallest matching one. */
-export function findVolume(claim: Claim, volumes: Iterable<Volume>, { node, taken, reservedOnly }: Search = {}): Volume | undefined {
+export function findVolume(
+  claim: Claim,
+  volumes: Iterable<Volume>,
+  { node, excludedVolumes, preBoundOnly }: FindVolumeOptions = {},
+): Volume | undefined {
   const matches = claim.spec.selector ? labelMatcher(claim.spec.selector) : () => true;
   let best: Volume | undefined;
   for (const volume of volumes) {
-    if (taken?.has(volume.metadata.name!) || volume.metadata.deletionTimestamp) continue;
+    if (excludedVolumes?.has(volume.metadata.name!) || volume.metadata.deletionTimestamp) continue;
     const reserved = isVolumeBoundToClaim(volume, claim);
     if (volume.spec.claimRef && !reserved) continue;
     if (compareQuantity(capacity(volume), requested(claim)) < 0 || !sameMode(volume, claim) || !sameAttributes(volume, claim)) continue;
     const reachable = !node || volumeMatchesNode(volume, node);
     // A pre-bound PV is the only candidate: binding the PVC to another PV would leave the pre-bound PV reserved forever.
     if (reserved) return reachable ? volume : undefined;
-    if (reservedOnly || !reachable) continue;
+    if (preBoundOnly || !reachable) continue;
     if (storageClassOf(volume) !== storageClassOf(claim) || !matches(volume.metadata.labels) || !hasModes(volume, claim)) continue;
     if (!best || compareQuantity(capacity(volume), capacity(best)) < 0) best = volume;
   }

@@ -1,7 +1,7 @@
 // Unusual input that upstream accepts, and that real programs send.
 
 import { expect, test } from "bun:test";
-import { newRequest } from "../../platform/crypto/certificate-request.ts";
+import { generateCsr } from "../../platform/crypto/certificate-request.ts";
 import { copy } from "../equal.ts";
 import { defaultGates } from "../features/gates.ts";
 import { kinds } from "../kinds/mod.ts";
@@ -52,7 +52,7 @@ test("another fsGroupPolicy for a CSIDriver", () => {
 });
 
 test("the name that a new kubelet gives its certificate request", () => {
-  const request = btoa(newRequest({ commonName: "system:node:a", organizations: [] }).request);
+  const request = btoa(generateCsr({ commonName: "system:node:a", organizations: [] }).request);
   const spec = { request, signerName: "kubernetes.io/kube-apiserver-client-kubelet", usages: ["client auth"] };
   expect(wrong("CertificateSigningRequest", { metadata: { name: "node-csr-Q_x3fJ9-Zb" }, spec })).toEqual([]);
 });

@@ -1,11 +1,11 @@
 // IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation, ip.go). Leading zeros are always rejected,
 // because programs disagree on whether they mean octal. Upstream accepts them without StrictIPCIDRValidation.
-import { contains, formatAddress, formatNetwork, isMapped, parseAddress, parseNetwork, unmapped } from "../rules/ip.ts";
+import { contains, formatAddress, formatNetwork, isIPv4Mapped, parseAddress, parseNetwork, unmapIPv4 } from "../rules/ip.ts";
 import type { Errors } from "./errors.ts";
 
 export const isAddress = (text: string): boolean => parseAddress(text) !== undefined;
 
-export function isRange(text: string): boolean {
+export function isCIDR(text: string): boolean {
   try {
     parseNetwork(text);
     return true;
@@ -18,7 +18,7 @@ export function isRange(text: string): boolean {
 /** Whether a list of IP addresses or CIDRs has exactly one IPv4 entry and one IPv6 entry. */
 export function isDualStack(texts: readonly string[]): boolean {
   const [first, second] = texts.map((text) => parseAddress(text.split("/")[0]!));
-  return texts.length === 2 && !!first && !!second && unmapped(first).family !== unmapped(second).family;
+  return texts.length === 2 && !!first && !!second && unmapIPv4(first).family !== unmapIPv4(second).family;
 }
 
 export const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
@@ -26,7 +26,7 @@ export const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(
 /** Returns upstream's error for an invalid IP address. */
 export function addressProblem(text: string, isStrict: boolean): string | undefined {
   const parsed = parseAddress(text);
-  if (parsed) return isStrict && isMapped(parsed) ? "must not be an IPv4-mapped IPv6 address" : undefined;
+  if (parsed) return isStrict && isIPv4Mapped(parsed) ? "must not be an IPv4-mapped IPv6 address" : undefined;
   return isAddress(withoutLeadingZeros(text))
     ? "must not have leading 0s"
     : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
@@ -40,14 +40,14 @@ export function canonicalAddressProblem(text: string): string | undefined {
   return canonical === text ? undefined : `must be in canonical form (${JSON.stringify(canonical)})`;
 }
 
-function rangeProblem(text: string, isStrict: boolean): string | undefined {
-  if (!isRange(text))
-    return isRange(withoutLeadingZeros(text))
+function cidrProblem(text: string, isStrict: boolean): string | undefined {
+  if (!isCIDR(text))
+    return isCIDR(withoutLeadingZeros(text))
       ? "must not have leading 0s in IP or prefix length"
       : "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
   if (!isStrict) return undefined;
   const first = parseAddress(text.split("/")[0]!)!;
-  if (isMapped(first)) return "must not have an IPv4-mapped IPv6 address";
+  if (isIPv4Mapped(first)) return "must not have an IPv4-mapped IPv6 address";
   return first.value === parseNetwork(text).base ? undefined : "must not have bits set beyond the prefix length";
 }
 
@@ -59,14 +59,14 @@ export function validateIP(value: string, field: string, errors: Errors): boolea
 }
 
 export function validateCIDR(value: string, field: string, errors: Errors): void {
-  const problem = rangeProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
+  const problem = cidrProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
   if (problem) errors.invalid(field, value, problem);
 }
 
 /** Validates an address with its prefix length, in canonical form: "192.0.2.7/24". */
 export function validateInterfaceAddress(value: string, field: string, errors: Errors): void {
   const problem =
-    isRange(value) && value.includes("/")
+    isCIDR(value) && value.includes("/")
       ? canonicalAddressProblem(value.split("/")[0]!)
       : "must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)";
   if (problem) errors.invalid(field, value, problem);
@@ -74,7 +74,7 @@ export function validateInterfaceAddress(value: string, field: string, errors: E
 
 /** Validates a CIDR in canonical form, without host bits. */
 export function validateCanonicalCIDR(value: string, field: string, errors: Errors): void {
-  const problem = rangeProblem(value, true);
+  const problem = cidrProblem(value, true);
   if (problem) return errors.invalid(field, value, problem);
   const canonical = formatNetwork(parseNetwork(value));
   if (canonical !== value) errors.invalid(field, value, `must be in canonical form (${JSON.stringify(canonical)})`);
@@ -90,7 +90,7 @@ const unroutableNetworks = unroutable.flatMap(([name, cidrs]) => cidrs.map((cidr
 /** Validates that an address is routable from other nodes. */
 export function validateEndpointIP(ip: string, field: string, errors: Errors): void {
   if (!validateIP(ip, field, errors)) return;
-  const parsed = unmapped(parseAddress(ip)!);
+  const parsed = unmapIPv4(parseAddress(ip)!);
   if (parsed.value === 0n) errors.invalid(field, ip, `may not be unspecified (${ip})`);
   for (const [name, network] of unroutableNetworks) if (contains(network, parsed)) errors.invalid(field, ip, `may not be in the ${name}`);
 }

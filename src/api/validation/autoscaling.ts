@@ -17,7 +17,7 @@ function validateReference(
   errors: Errors,
 ): void {
   for (const key of ["kind", "name"] as const)
-    if (ref?.[key]) errors.names(`${field}.${key}`, ref[key], pathSegment(ref[key]));
+    if (ref?.[key]) errors.invalidEach(`${field}.${key}`, ref[key], pathSegment(ref[key]));
     else errors.required(`${field}.${key}`);
   const version = ref?.apiVersion ?? "";
   if (version.split("/").length > 2) errors.invalid(`${field}.apiVersion`, version, `unexpected GroupVersion string: ${version}`);
@@ -25,7 +25,7 @@ function validateReference(
 }
 
 function validateMetric(id: autoscaling.MetricIdentifier | undefined, field: string, errors: Errors): void {
-  if (id?.name) errors.names(`${field}.name`, id.name, pathSegment(id.name));
+  if (id?.name) errors.invalidEach(`${field}.name`, id.name, pathSegment(id.name));
   else errors.required(`${field}.name`, "must specify a metric name");
 }
 
@@ -84,7 +84,7 @@ const sources = {
     if (name) validateContainerResourceName(name, `${field}.name`, errors);
     else errors.required(`${field}.name`, "must specify a resource name");
     if (!container) errors.required(`${field}.container`, "must specify a container");
-    else errors.names(`${field}.container`, container, dns1123Label(container));
+    else errors.invalidEach(`${field}.container`, container, dns1123Label(container));
     validateResourceTarget(target, `${field}.target`, errors);
   },
 };
@@ -134,9 +134,10 @@ export function validateAutoscalerSpec(
   const { minReplicas: min, maxReplicas: max = 0, metrics = [], behavior, scaleTargetRef } = h.spec ?? {};
   const minimum = errors.gates.enabled("HPAScaleToZero") || old?.spec.minReplicas === 0 ? 0 : 1;
   if (min !== undefined && min < minimum) errors.invalid("spec.minReplicas", min, `must be greater than or equal to ${minimum}`);
-  const isReworded = errors.gates.has("MaxReplicasRequired");
-  if (max === 0 && isReworded) errors.required("spec.maxReplicas", "must be set and greater than 0");
-  else if (max < 1) errors.invalid("spec.maxReplicas", max, isReworded ? "must be greater than or equal to 1" : "must be greater than 0");
+  const usesNewMessages = errors.gates.has("MaxReplicasRequired");
+  if (max === 0 && usesNewMessages) errors.required("spec.maxReplicas", "must be set and greater than 0");
+  else if (max < 1)
+    errors.invalid("spec.maxReplicas", max, usesNewMessages ? "must be greater than or equal to 1" : "must be greater than 0");
   if (min !== undefined && max < min) errors.invalid("spec.maxReplicas", max, "must be greater than or equal to `minReplicas`");
   // An unchanged scaleTargetRef need not have an API group, so that an existing HPA without one can still be updated.
   const before = old?.spec.scaleTargetRef;

@@ -5,8 +5,8 @@ import type { Errors } from "./errors.ts";
 
 const MAX_VALUES = 10;
 const MAX_INT64 = 9_223_372_036_854_775_807n;
-const MILLI = 1_000_000n;
-const WHOLE = 1_000_000_000n;
+const NANOS_PER_MILLI = 1_000_000n;
+const NANOS_PER_UNIT = 1_000_000_000n;
 
 const nano = (text: string): bigint => parseQuantity(text).nano;
 /** Divides a quantity by `unit`, which is given in billionths, and rounds up. */
@@ -17,7 +17,7 @@ function validateValues(list: readonly string[], defaultValue: string, capacity:
     if (i > 0 && nano(list[i - 1]!) > nano(value)) errors.invalid(`${field}[${i}]`, value, "values must be sorted in ascending order");
   });
   if (list.length > MAX_VALUES) return errors.tooMany(field, list.length, MAX_VALUES);
-  const unit = errors.gates.enabled("DRAFractionalCapacityRange") ? 1n : WHOLE;
+  const unit = errors.gates.enabled("DRAFractionalCapacityRange") ? 1n : NANOS_PER_UNIT;
   list.forEach((value, i) => {
     if (nano(value) > nano(capacity)) errors.invalid(`${field}[${i}]`, value, `option is larger than capacity value: ${capacity}`);
     if (list.findIndex((other) => inUnits(other, unit) === inUnits(value, unit)) < i) errors.duplicate(`${field}[${i}]`, value);
@@ -45,9 +45,9 @@ function validateRange(
   const given = Object.entries({ default: defaultValue, min, max, step }).filter(
     (entry): entry is [string, string] => entry[1] !== undefined,
   );
-  const isFractional = errors.gates.enabled("DRAFractionalCapacityRange") && given.some(([, value]) => nano(value) % WHOLE !== 0n);
-  const unit = isFractional ? MILLI : WHOLE;
-  const unsafe = given.filter(([, value]) => inUnits(value, unit) > MAX_INT64 || (isFractional && nano(value) % MILLI !== 0n));
+  const isFractional = errors.gates.enabled("DRAFractionalCapacityRange") && given.some(([, value]) => nano(value) % NANOS_PER_UNIT !== 0n);
+  const unit = isFractional ? NANOS_PER_MILLI : NANOS_PER_UNIT;
+  const unsafe = given.filter(([, value]) => inUnits(value, unit) > MAX_INT64 || (isFractional && nano(value) % NANOS_PER_MILLI !== 0n));
   if (isFractional || step !== undefined)
     for (const [name, value] of unsafe)
       invalid(name, value, isFractional ? "value cannot be represented as a milli value" : `must not be larger than ${MAX_INT64}`);

@@ -1,7 +1,7 @@
 // The exact set of causes, by field and reason, that upstream's API server gives for an invalid object.
 
 import { expect, test } from "bun:test";
-import { newRequest } from "../../platform/crypto/certificate-request.ts";
+import { generateCsr } from "../../platform/crypto/certificate-request.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
 import { decodeJson } from "../codec/json.ts";
 import { defaultGates } from "../features/gates.ts";
@@ -130,7 +130,7 @@ test("a Job whose selector stops being manual needs the generated labels", () =>
 });
 
 test("a certificate request must be signed with its own key", () => {
-  const { request } = newRequest({ commonName: "u", organizations: [] });
+  const { request } = generateCsr({ commonName: "u", organizations: [] });
   const of = (pem: string) =>
     causes("certificates.k8s.io/v1/CertificateSigningRequest", { spec: { request: btoa(pem), signerName: "a.b/c", usages: ["any"] } });
   expect(of(request)).toEqual([]);

@@ -1,8 +1,8 @@
 // The clusterTrustBundle and podCertificate sources of projected volumes.
 import type * as core from "../gen/core/v1.ts";
-import { type Errors, internal } from "./errors.ts";
+import { asGoStruct, type Errors } from "./errors.ts";
 import { validateLabelSelector } from "./meta.ts";
-import { expirationRange, trustBundleName, validateSignerName, validateUserAnnotations } from "./signers.ts";
+import { expirationRange, trustBundleNameErrors, validateSignerName, validateUserAnnotations } from "./signers.ts";
 
 /** Validates a file path in the projected volume, and records it so that duplicate paths are detected. */
 type AddPath = (path: string, field: string) => void;
@@ -15,11 +15,11 @@ export function validateTrustBundleProjection(
 ): void {
   const { name, signerName: signer, labelSelector: selector, path = "" } = source;
   if (name !== undefined && signer !== undefined) {
-    const shown = { ...internal(source, ["name", "signerName", "labelSelector", "optional"]), Path: path };
-    errors.invalid(field, shown, "only one of name and signerName may be used");
+    const badValue = { ...asGoStruct(source, ["name", "signerName", "labelSelector", "optional"]), Path: path };
+    errors.invalid(field, badValue, "only one of name and signerName may be used");
   } else if (name !== undefined) {
     if (!name) errors.required(`${field}.name`, "must be a valid object name");
-    for (const why of trustBundleName(name, name.split(":").slice(0, -1).join("/")))
+    for (const why of trustBundleNameErrors(name, name.split(":").slice(0, -1).join("/")))
       errors.invalid(`${field}.name`, name, `not a valid clustertrustbundlename: ${why}`);
     if (selector) errors.invalid(`${field}.labelSelector`, selector, "labelSelector must be unset if name is specified");
   } else if (signer !== undefined) {

@@ -27,8 +27,8 @@ const MAX_HARDWARE_ADDRESS = 128;
 const MAX_IPS = 16;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-type Named = Pick<resource.AllocatedDeviceStatus, "driver" | "pool" | "device" | "shareID">;
-const identity = ({ driver, pool, device, shareID }: Named) => [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
+type DeviceRef = Pick<resource.AllocatedDeviceStatus, "driver" | "pool" | "device" | "shareID">;
+const deviceId = ({ driver, pool, device, shareID }: DeviceRef) => [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
 
 function validateConsumers(status: resource.ResourceClaimStatus, errors: Errors): void {
   const { reservedFor = [] } = status;
@@ -42,10 +42,10 @@ function validateConsumers(status: resource.ResourceClaimStatus, errors: Errors)
   });
 }
 
-function validateDevice({ driver, pool, device: name, shareID }: Named, at: string, errors: Errors): void {
+function validateDevice({ driver, pool, device: name, shareID }: DeviceRef, at: string, errors: Errors): void {
   validateDriverName(driver ?? "", `${at}.driver`, errors);
   validatePoolName(pool ?? "", `${at}.pool`, errors);
-  errors.names(`${at}.device`, name, dns1123Label(name));
+  errors.invalidEach(`${at}.device`, name, dns1123Label(name));
   if (shareID !== undefined && !UUID.test(shareID))
     errors.invalid(`${at}.shareID`, shareID, "must be a lowercase UUID in 8-4-4-4-12 format");
 }
@@ -96,11 +96,11 @@ function validateAllocation(
 
 /** Validates the status that drivers report for allocated devices. */
 function validateDeviceStatuses({ devices = [], allocation: given }: resource.ResourceClaimStatus, errors: Errors): void {
-  const allocated = new Set((given?.devices?.results ?? []).map(identity));
+  const allocated = new Set((given?.devices?.results ?? []).map(deviceId));
   const seen = new Set<string>();
   devices.forEach((report, i) => {
     const at = `status.devices[${i}]`;
-    const id = identity(report);
+    const id = deviceId(report);
     validateDevice(report, at, errors);
     if (!allocated.has(id)) errors.invalid(at, id, "must be an allocated device in the claim");
     if (seen.has(id)) errors.duplicate(at, id);
@@ -113,7 +113,7 @@ function validateDeviceStatuses({ devices = [], allocation: given }: resource.Re
   });
 }
 
-export function allocationDefaults(given: resource.AllocationResult | undefined): void {
+export function setAllocationDefaults(given: resource.AllocationResult | undefined): void {
   for (const { tolerations = [] } of given?.devices?.results ?? []) for (const toleration of tolerations) toleration.operator ||= "Equal";
 }
 
@@ -133,7 +133,7 @@ export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: 
   if (!before.allocation) return validateAllocation(status.allocation, claim, errors);
   // Earlier releases stored allocations without defaults, so apply the defaults before comparing.
   const stored = copy(before.allocation);
-  allocationDefaults(stored);
+  setAllocationDefaults(stored);
   if (!deepEqual(stored, status.allocation)) {
     errors.invalid("status.allocation", status.allocation, IMMUTABLE);
     errors.skip("status.allocation");
@@ -141,10 +141,13 @@ export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: 
 }
 
 /** Drops the status of deallocated devices, because drivers do not remove it. */
-export function withoutStaleReports(next: resource.ResourceClaimStatus, old: resource.ResourceClaimStatus): resource.ResourceClaimStatus {
+export function dropDeallocatedDeviceStatuses(
+  next: resource.ResourceClaimStatus,
+  old: resource.ResourceClaimStatus,
+): resource.ResourceClaimStatus {
   const { devices, ...rest } = next;
-  const allocated = new Set((next.allocation?.devices?.results ?? []).map(identity));
-  const deallocated = new Set((old.allocation?.devices?.results ?? []).map(identity)).difference(allocated);
-  const remaining = (devices ?? []).filter((d) => !deallocated.has(identity(d)));
+  const allocated = new Set((next.allocation?.devices?.results ?? []).map(deviceId));
+  const deallocated = new Set((old.allocation?.devices?.results ?? []).map(deviceId)).difference(allocated);
+  const remaining = (devices ?? []).filter((d) => !deallocated.has(deviceId(d)));
   return { ...rest, ...(remaining.length > 0 ? { devices: remaining } : {}) };
 }

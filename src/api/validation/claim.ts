@@ -25,11 +25,11 @@ function validateDataSource(
 ): void {
   if (!ref.name) errors.required(`${at}.name`);
   if (!ref.kind) errors.required(`${at}.kind`);
-  if (ref.apiGroup && checksGroup) errors.names(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
+  if (ref.apiGroup && checksGroup) errors.invalidEach(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
   if (!ref.apiGroup && ref.kind !== "PersistentVolumeClaim")
     errors.invalid(at, ref.kind ?? "", "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
   const { namespace } = ref as core.TypedObjectReference;
-  if (namespace) errors.names(`${at}.namespace`, namespace, dns1123Label(namespace));
+  if (namespace) errors.invalidEach(`${at}.namespace`, namespace, dns1123Label(namespace));
 }
 
 export const isSameSource = (a: core.TypedLocalObjectReference, b: core.TypedObjectReference): boolean =>
@@ -48,7 +48,7 @@ export function validatePersistentVolumeClaimSpec(
   if (storage === undefined) errors.required(`${field}.resources[storage]`);
   else validatePositiveQuantity(storage, `${field}.resources[storage]`, errors);
   for (const key of ["storageClassName", "volumeAttributesClassName"] as const)
-    if (spec[key]) errors.names(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
+    if (spec[key]) errors.invalidEach(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
   const { dataSource, dataSourceRef } = spec;
   // Older Kubernetes versions did not validate apiGroup, so skip the check if the stored PVC already has an apiGroup.
   const checksGroup = typeof (old?.dataSource?.apiGroup ?? old?.dataSourceRef?.apiGroup) !== "string";

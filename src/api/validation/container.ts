@@ -3,7 +3,14 @@ import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";
 import type { Errors } from "./errors.ts";
 import { validateResourceRequirements } from "./quantities.ts";
-import { isVariable, VARIABLE, validateEnvFrom, validateFieldRef, validateKeyRef, validateResourceFieldRef } from "./references.ts";
+import {
+  INVALID_ENV_VAR_NAME_MESSAGE,
+  isEnvVarName,
+  validateEnvFrom,
+  validateFieldRef,
+  validateKeyRef,
+  validateResourceFieldRef,
+} from "./references.ts";
 import { validateContainerSecurityContext } from "./security-context.ts";
 import { validateVolumeDevices, validateVolumeMounts } from "./volume.ts";
 
@@ -19,8 +26,8 @@ function portName(name: string): string[] {
 }
 
 export function validatePortNumOrName(value: number | string | undefined, field: string, errors: Errors): void {
-  if (typeof value === "string") errors.names(field, value, portName(value));
-  else errors.port(field, value);
+  if (typeof value === "string") errors.invalidEach(field, value, portName(value));
+  else errors.checkPort(field, value);
 }
 
 function validatePorts(list: readonly core.ContainerPort[] | undefined, field: string, errors: Errors): void {
@@ -29,22 +36,22 @@ function validatePorts(list: readonly core.ContainerPort[] | undefined, field: s
     const at = `${field}[${i}]`;
     if (p.name) {
       const problems = portName(p.name);
-      errors.names(`${at}.name`, p.name, problems);
+      errors.invalidEach(`${at}.name`, p.name, problems);
       if (problems.length === 0 && names.has(p.name)) errors.duplicate(`${at}.name`, p.name);
       names.add(p.name);
     }
     if (!p.containerPort) errors.required(`${at}.containerPort`);
-    else errors.port(`${at}.containerPort`, p.containerPort);
-    if (p.hostPort) errors.port(`${at}.hostPort`, p.hostPort);
+    else errors.checkPort(`${at}.containerPort`, p.containerPort);
+    if (p.hostPort) errors.checkPort(`${at}.hostPort`, p.hostPort);
   });
 }
 
 /** Validates a fileKeyRef: a variable from a file that an earlier container has written. */
 function validateFileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   for (const key of ["key", "volumeName", "path"] as const) if (!ref[key]) errors.required(`${field}.${key}`);
-  if (ref.key && !isVariable(ref.key)) errors.invalid(`${field}.key`, ref.key, VARIABLE);
+  if (ref.key && !isEnvVarName(ref.key)) errors.invalid(`${field}.key`, ref.key, INVALID_ENV_VAR_NAME_MESSAGE);
   if (ref.path?.split("/").includes("..")) errors.invalid(`${field}.path`, ref.path, "must not contain '..'");
-  if (ref.volumeName) errors.names(`${field}.volumeName`, ref.volumeName, dns1123Label(ref.volumeName));
+  if (ref.volumeName) errors.invalidEach(`${field}.volumeName`, ref.volumeName, dns1123Label(ref.volumeName));
   const volume = volumes.get(ref.volumeName);
   if (!volume) errors.notFound(`${field}.volumeName`, ref.volumeName);
   else if (!volume.emptyDir) errors.invalid(`${field}.volumeName`, ref.volumeName, "referenced volume must be of type emptyDir");
@@ -59,7 +66,7 @@ function validateEnv(
   (list ?? []).forEach((e, i) => {
     const at = `${field}[${i}]`;
     if (!e.name) errors.required(`${at}.name`);
-    else if (!isVariable(e.name)) errors.invalid(`${at}.name`, e.name, VARIABLE);
+    else if (!isEnvVarName(e.name)) errors.invalid(`${at}.name`, e.name, INVALID_ENV_VAR_NAME_MESSAGE);
     const from = e.valueFrom;
     if (!from) return;
     const sources = Object.keys(from);
@@ -112,7 +119,7 @@ function validateAction(h: Handler, field: string, errors: Errors): void {
   }
   if (h.tcpSocket) validatePortNumOrName(h.tcpSocket.port, `${field}.tcpSocket.port`, errors);
   const grpc = (h as core.ProbeHandler).grpc;
-  if (grpc) errors.port(`${field}.grpc.port`, grpc.port);
+  if (grpc) errors.checkPort(`${field}.grpc.port`, grpc.port);
 }
 
 function validateProbe(p: core.Probe | undefined, field: string, errors: Errors, requiresSingleSuccess: boolean): void {
@@ -170,7 +177,7 @@ export interface ContainerContext {
 
 export function validateContainer(c: core.Container, field: string, context: ContainerContext, errors: Errors): void {
   if (!c.name) errors.required(`${field}.name`);
-  else errors.names(`${field}.name`, c.name, dns1123Label(c.name));
+  else errors.invalidEach(`${field}.name`, c.name, dns1123Label(c.name));
   if (context.names.has(c.name)) errors.duplicate(`${field}.name`, c.name);
   if (c.name || !field.includes(".initContainers[")) context.names.add(c.name);
   if (!c.image) errors.required(`${field}.image`);

@@ -2,14 +2,14 @@
 import { deepEqual } from "../equal.ts";
 import type { Errors } from "./errors.ts";
 
-export const MAX_DATA = 1024 * 1024;
+export const MAX_DATA_BYTES = 1024 * 1024;
 
-const KEY =
+const INVALID_KEY_MESSAGE =
   "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
 
 export function validateDataKey(key: string, field: string, errors: Errors): void {
   if (key.length > 253) errors.invalid(field, key, "must be no more than 253 characters");
-  if (!/^[-._a-zA-Z0-9]+$/.test(key)) errors.invalid(field, key, KEY);
+  if (!/^[-._a-zA-Z0-9]+$/.test(key)) errors.invalid(field, key, INVALID_KEY_MESSAGE);
   if (key === "." || key === "..") errors.invalid(field, key, `must not be '${key}'`);
   else if (key.startsWith("..")) errors.invalid(field, key, "must not start with '..'");
 }

@@ -39,7 +39,7 @@ const declarativeRules: Readonly<Record<string, Readonly<Record<string, readonly
 };
 
 /** Rewords and reorders a built-in kind's errors to match declarative validation, if the cluster's version and gates enable it. */
-export function declarative(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
+export function toDeclarativeErrors(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
   const fields = declarativeRules[kind];
   if (!fields || !gates.has("DeclarativeValidation") || !gates.enabled("DeclarativeValidationBeta")) return errors;
   const handwritten: FieldError[] = [];

@@ -21,9 +21,9 @@ const MAX_NAME_LENGTH = 32;
 const MAX_POOL_LENGTH = 253;
 const MAX_VALUE_LENGTH = 64;
 const IDENTIFIER = /^[A-Za-z_][A-Za-z0-9_]*$/;
-const PART = "(?:0|[1-9]\\d*|\\d*[a-zA-Z-][0-9a-zA-Z-]*)";
+const PRERELEASE_IDENTIFIER = "(?:0|[1-9]\\d*|\\d*[a-zA-Z-][0-9a-zA-Z-]*)";
 const semver = new RegExp(
-  `^(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)(?:-${PART}(?:\\.${PART})*)?(?:\\+[0-9a-zA-Z-]+(?:\\.[0-9a-zA-Z-]+)*)?$`,
+  `^(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)(?:-${PRERELEASE_IDENTIFIER}(?:\\.${PRERELEASE_IDENTIFIER})*)?(?:\\+[0-9a-zA-Z-]+(?:\\.[0-9a-zA-Z-]+)*)?$`,
 );
 /** A number of 19 or more digits in a valid version, before its build metadata. */
 const LONG_NUMBER = /^(?:[^+]*\.|[\d.]+-)?\d{19,}(?:$|[.+])|^\d+\.\d+\.\d{19,}/;
@@ -43,14 +43,14 @@ const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).
 export function validateDriverName(name: string, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   if (name.length > MAX_DOMAIN_LENGTH) errors.tooLong(field, MAX_DOMAIN_LENGTH);
-  errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
+  errors.invalidEach(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
 /** One or more DNS subdomains, separated by slashes. */
 export function validatePoolName(name: string, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   if (name.length > MAX_POOL_LENGTH) errors.tooLong(field, MAX_POOL_LENGTH);
-  for (const part of name.split("/")) errors.names(field, part, dns1123Subdomain(part));
+  for (const part of name.split("/")) errors.invalidEach(field, part, dns1123Subdomain(part));
 }
 
 /** Validates a name such as "size" or "example.com/size". */
@@ -115,7 +115,7 @@ function validateCounters(map: Record<string, resource.Counter> | undefined, fie
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
   if (names.length > MAX_COUNTERS) return errors.tooMany(field, names.length, MAX_COUNTERS);
-  for (const name of names) errors.names(keyPath(field, name, errors, 63), name, dns1123Label(name));
+  for (const name of names) errors.invalidEach(keyPath(field, name, errors, 63), name, dns1123Label(name));
   if (errors.gates.has("DeviceAmountsValidated"))
     for (const name of names) validateNonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
 }
@@ -146,7 +146,7 @@ function validateNodeSelection(selection: NodeSelection & { perDeviceNodeSelecti
   const setFields: string[] = [];
   if (selection.nodeName) {
     setFields.push("nodeName");
-    errors.names(`${field}.nodeName`, selection.nodeName, dns1123Subdomain(selection.nodeName));
+    errors.invalidEach(`${field}.nodeName`, selection.nodeName, dns1123Subdomain(selection.nodeName));
   } else if (selection.nodeName === "") errors.invalid(`${field}.nodeName`, "", "must be either unset or set to a non-empty string");
   if (selection.nodeSelector) {
     setFields.push("nodeSelector");
@@ -166,8 +166,8 @@ function validateSingleTermSelector({ nodeSelector: selector }: NodeSelection, f
 }
 
 export function validateTaint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
-  errors.names(`${field}.key`, key, qualifiedName(key));
-  if (value) errors.names(`${field}.value`, value, labelValue(value));
+  errors.invalidEach(`${field}.key`, key, qualifiedName(key));
+  if (value) errors.invalidEach(`${field}.value`, value, labelValue(value));
   const effects = ["NoExecute", "NoSchedule", "None"];
   if (!effect) errors.required(`${field}.effect`);
   else if (!effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
@@ -186,7 +186,7 @@ export function validateBindingConditions(
       (condition) => condition,
       `${field}.${name}`,
       errors,
-      (condition, at) => errors.names(at, condition, qualifiedName(condition)),
+      (condition, at) => errors.invalidEach(at, condition, qualifiedName(condition)),
     );
   failing.forEach((condition, i) => {
     if (binding.includes(condition))
@@ -203,7 +203,7 @@ export function validateBindingConditions(
 }
 
 function validateDevice(d: resource.Device, field: string, errors: Errors, perDeviceNodeSelection: boolean): void {
-  errors.names(`${field}.name`, d.name, dns1123Label(d.name));
+  errors.invalidEach(`${field}.name`, d.name, dns1123Label(d.name));
   const { attributes = {}, capacity = {} } = d;
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
   if (properties > MAX_PROPERTIES)
@@ -231,7 +231,7 @@ function validateDevice(d: resource.Device, field: string, errors: Errors, perDe
     errors,
     ({ counterSet, counters: used }, at) => {
       if (!counterSet) errors.required(`${at}.counterSet`);
-      else errors.names(`${at}.counterSet`, counterSet, dns1123Label(counterSet));
+      else errors.invalidEach(`${at}.counterSet`, counterSet, dns1123Label(counterSet));
       validateCounters(used, `${at}.counters`, errors);
     },
   );
@@ -283,7 +283,7 @@ export function validateResourceSliceSpec(spec: resource.ResourceSliceSpec, fiel
     errors,
     ({ name, counters: list }, at) => {
       if (!name) errors.required(`${at}.name`);
-      else errors.names(`${at}.name`, name, dns1123Label(name));
+      else errors.invalidEach(`${at}.name`, name, dns1123Label(name));
       validateCounters(list, `${at}.counters`, errors);
     },
   );

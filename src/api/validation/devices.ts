@@ -14,7 +14,7 @@ type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 const requestsOf = (claim: resource.DeviceClaim | undefined): readonly Request[] =>
   (claim?.requests ?? []).flatMap((r) => [...(r.exactly ? [r.exactly] : []), ...(r.firstAvailable ?? [])]);
 
-export function deviceDefaults(claim: resource.DeviceClaim | undefined): void {
+export function setDeviceClaimDefaults(claim: resource.DeviceClaim | undefined): void {
   for (const request of requestsOf(claim)) {
     request.allocationMode ||= "ExactCount";
     if (request.allocationMode === "ExactCount") request.count ||= 1;
@@ -52,7 +52,7 @@ export function validateRawObject(value: unknown, field: string, errors: Errors)
 function validateRequest(r: Request, field: string, errors: Errors): void {
   const { deviceClassName: name, allocationMode: mode = "", count = 0 } = r;
   if (!name) errors.required(`${field}.deviceClassName`);
-  else errors.names(`${field}.deviceClassName`, name, dns1123Subdomain(name));
+  else errors.invalidEach(`${field}.deviceClassName`, name, dns1123Subdomain(name));
   validateSelectors(r.selectors, `${field}.selectors`, errors);
   if (mode === "All") {
     if (count !== 0) errors.invalid(`${field}.count`, count, "must not be specified when allocationMode is 'All'");
@@ -75,8 +75,8 @@ function validateToleration(
   errors: Errors,
 ): void {
   const effects = ["NoExecute", "NoSchedule", "None"];
-  if (key) errors.names(`${field}.key`, key, qualifiedName(key));
-  if (operator === "Equal") errors.names(`${field}.value`, value, labelValue(value));
+  if (key) errors.invalidEach(`${field}.key`, key, qualifiedName(key));
+  if (operator === "Equal") errors.invalidEach(`${field}.value`, value, labelValue(value));
   else if (operator !== "Exists") errors.notSupported(`${field}.operator`, operator, ["Equal", "Exists"]);
   else if (value) errors.invalid(`${field}.value`, value, "must be empty for operator `Exists`");
   if (effect && !effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
@@ -104,10 +104,10 @@ export function requestNames(claim: resource.DeviceClaim | undefined): Set<strin
   return new Set([...byName].flatMap(([name, choices]) => [name, ...choices.map((choice) => `${name}/${choice.name}`)]));
 }
 
-/** @param names see `requestNames` */
+/** @param invalidEach see `requestNames` */
 export function validateRequestReference(name: string, names: ReadonlySet<string>, field: string, errors: Errors): void {
   const segments = name.split("/");
-  if (segments.length <= 2) for (const part of segments) errors.names(field, part, dns1123Label(part));
+  if (segments.length <= 2) for (const part of segments) errors.invalidEach(field, part, dns1123Label(part));
   if (!names.has(name) || segments.length > 2)
     errors.invalid(field, name, "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'");
 }
@@ -126,7 +126,7 @@ export function validateDeviceClaim(claim: resource.DeviceClaim | undefined, fie
   const names = requestNames(claim);
   const seen = new Set<string>();
   const validateUniqueName = (name: string, at: string, list: Set<string>) => {
-    errors.names(`${at}.name`, name, dns1123Label(name));
+    errors.invalidEach(`${at}.name`, name, dns1123Label(name));
     if (list.has(name)) errors.duplicate(at, name);
     list.add(name);
   };

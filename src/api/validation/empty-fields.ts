@@ -23,7 +23,7 @@ const isSignificant: Selector = (path, decoded) => decoded === undefined && sign
 const isSignificantOnWindows: Selector = (path, decoded) => isSignificant(path, decoded) || path.endsWith(".supplementalGroups");
 
 /** The only field that is restored even if it has a value, which defaulting set. Any other field's value is from the stored object. */
-const DEFAULTED = "policies";
+const DEFAULTED_FIELD = "policies";
 
 const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
 
@@ -60,7 +60,7 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
     const at = `${path}.${name}`;
     const isCollection = field.list || field.map;
     if (isCollection && Object.keys(given).length === 0)
-      return (!value || name === DEFAULTED) && selects(at, value === null ? null : undefined) ? given : value;
+      return (!value || name === DEFAULTED_FIELD) && selects(at, value === null ? null : undefined) ? given : value;
     const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
     if (!isCollection) return withEmptyFields(inner, value, given, selects, at);
@@ -77,8 +77,8 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
  * object owns those fields.
  * @param zero the zero value of the type, in which each such list or map is null
  */
-export function withEmptyForNull<T>(zero: unknown, object: T, sent: unknown): T {
+export function restoreNulledCollections<T>(zero: unknown, object: T, sent: unknown): T {
   if (zero === null && object === null && isComposite(sent)) return sent as T;
   if (!isComposite(zero) || !isComposite(object) || !isComposite(sent)) return object;
-  return mapMembers(object, Object.keys(zero), (name) => withEmptyForNull(zero[name], object[name], sent[name])) as T;
+  return mapMembers(object, Object.keys(zero), (name) => restoreNulledCollections(zero[name], object[name], sent[name])) as T;
 }

@@ -9,9 +9,9 @@ interface EnumField {
   map: boolean;
   /** An empty value differs from an absent one. */
   pointer: boolean;
-  /** An enum field has its allowed values in `values`. A message field has its nested enum fields in `below`. */
+  /** An enum field has its allowed values in `values`. A message field has its nested enum fields in `nestedFields`. */
   values?: StringType;
-  below?: readonly EnumField[];
+  nestedFields?: readonly EnumField[];
 }
 
 /** Enum fields that are left to the kind's own validator, because upstream's error has a non-standard path or message. */
@@ -84,10 +84,10 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
         map: f.map === true,
         pointer: f.pointer === true,
         values: undefined,
-        below: undefined,
+        nestedFields: undefined,
       };
       if (f.values?.closed) found.push({ ...field, values: f.values });
-      else if (f.message && enumFields(f.message).length > 0) found.push({ ...field, below: enumFields(f.message) });
+      else if (f.message && enumFields(f.message).length > 0) found.push({ ...field, nestedFields: enumFields(f.message) });
     }
   }
   cache.set(schema, found);
@@ -97,23 +97,23 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
 type Json = Record<string, unknown>;
 
 /** A possibly invalid enum value: it is either unknown, or valid only in some Kubernetes versions. */
-interface Unlisted {
+interface SuspectValue {
   path: string;
   readonly value: unknown;
   readonly type: StringType;
 }
 
 /** Prepends a path segment to the entries from index `from` on. Paths are built as the recursion returns, so valid values need none. */
-function prefix(found: Unlisted[], from: number, step: string): void {
+function prefix(found: SuspectValue[], from: number, step: string): void {
   for (let i = from; i < found.length; i++) found[i]!.path = step + found[i]!.path;
 }
 
-function checkValue({ values, below }: EnumField, value: unknown, found: Unlisted[], old?: unknown): void {
-  if (below) checkMessage(below, value, found, old);
+function checkValue({ values, nestedFields }: EnumField, value: unknown, found: SuspectValue[], old?: unknown): void {
+  if (nestedFields) checkMessage(nestedFields, value, found, old);
   else if (!values!.values.includes(value as string) || values!.since?.[value as string]) found.push({ path: "", value, type: values! });
 }
 
-function checkMessage(fields: readonly EnumField[], object: unknown, found: Unlisted[], old: unknown): void {
+function checkMessage(fields: readonly EnumField[], object: unknown, found: SuspectValue[], old: unknown): void {
   if (object === null || typeof object !== "object") return;
   for (const field of fields) {
     const value = (object as Json)[field.json];
@@ -139,7 +139,7 @@ function checkMessage(fields: readonly EnumField[], object: unknown, found: Unli
  * @param old the stored object; members that it shares with `object` are unchanged
  */
 export function validateEnums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
-  const found: Unlisted[] = [];
+  const found: SuspectValue[] = [];
   checkMessage(enumFields(schema), object, found, old);
   for (const { path, value, type } of found) {
     const ordered = orders[type.name.split(".").at(-1)!];

@@ -8,7 +8,7 @@ function formatValue(value: unknown): string {
 }
 
 /** A value as upstream prints its internal types: with all fields, under their Go names. */
-export const internal = <T extends object>(value: T | undefined, fields: readonly (keyof T & string)[]): object =>
+export const asGoStruct = <T extends object>(value: T | undefined, fields: readonly (keyof T & string)[]): object =>
   Object.fromEntries(fields.map((f) => [f[0]!.toUpperCase() + f.slice(1), value?.[f] ?? null]));
 
 /** The maximum total length of one validation's errors. Each error can quote a large value, so the total can exceed the object's size. */
@@ -89,14 +89,14 @@ export class Errors {
     this.skipped.add(field);
   }
   /** Adds one Invalid for each message that a name check returned. */
-  names(field: string, value: string, messages: readonly string[]): void {
+  invalidEach(field: string, value: string, messages: readonly string[]): void {
     for (const s of messages) this.invalid(field, value, s);
   }
   /** Adds an error unless the number is zero or more. */
   nonNegative(field: string, value: number | undefined): void {
     if (value !== undefined && value < 0) this.invalid(field, value, "must be greater than or equal to 0");
   }
-  port(field: string, value: number | undefined): void {
+  checkPort(field: string, value: number | undefined): void {
     if (value === undefined || !Number.isInteger(value) || value < 1 || value > 65535) {
       this.invalid(field, value ?? 0, "must be between 1 and 65535, inclusive");
     }

@@ -1,6 +1,6 @@
 // Validates FlowSchemas and PriorityLevelConfigurations (pkg/apis/flowcontrol/validation).
 
-import { deepEqual, repeatedIndexes } from "../equal.ts";
+import { deepEqual, duplicateIndexes } from "../equal.ts";
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
@@ -20,10 +20,11 @@ function validateSubject(s: flowcontrol.Subject, field: string, errors: Errors):
   const at = `${field}.${memberKey}`;
   if (!member) errors.required(at, `${memberKey} is required when subject kind is '${s.kind}'`);
   else if (!member.name) errors.required(`${at}.name`);
-  else if (memberKey === "serviceAccount" && member.name !== ALL) errors.names(`${at}.name`, member.name, dns1123Subdomain(member.name));
+  else if (memberKey === "serviceAccount" && member.name !== ALL)
+    errors.invalidEach(`${at}.name`, member.name, dns1123Subdomain(member.name));
   if (memberKey === "serviceAccount" && s.serviceAccount) {
     const { namespace } = s.serviceAccount;
-    if (namespace) errors.names(`${at}.namespace`, namespace, dns1123Label(namespace));
+    if (namespace) errors.invalidEach(`${at}.namespace`, namespace, dns1123Label(namespace));
     else errors.required(`${at}.namespace`, "must specify namespace for service account");
   }
   for (const [kind, other] of Object.entries(kinds))
@@ -101,7 +102,7 @@ export function validateFlowSchema({ metadata, spec }: flowcontrol.FlowSchema, e
   if (order === 1 && metadata.name !== "exempt") errors.invalid(at, order, "only the schema named 'exempt' may have matchingPrecedence 1");
   if (method && !["ByUser", "ByNamespace"].includes(method.type))
     errors.notSupported("spec.distinguisherMethod.type", method, ["ByNamespace", "ByUser"]);
-  if (level?.name) errors.names("spec.priorityLevelConfiguration.name", level.name, dns1123Subdomain(level.name));
+  if (level?.name) errors.invalidEach("spec.priorityLevelConfiguration.name", level.name, dns1123Subdomain(level.name));
   else errors.required("spec.priorityLevelConfiguration.name", "must reference a priority level");
   (rules ?? []).forEach((r, i) => validateRule(r, `spec.rules[${i}]`, errors));
   const mandatorySpec = mandatoryFlowSchemas.get(metadata.name ?? "");
@@ -189,7 +190,7 @@ function validateUnselectedMember(member: object | undefined, field: string, err
 
 /** Validates the status of a FlowSchema or a PriorityLevelConfiguration. */
 export function validateFlowControlStatus(conditions: readonly { type?: string }[] = [], errors: Errors): void {
-  const repeated = repeatedIndexes(conditions.map(({ type = "" }) => type));
+  const repeated = duplicateIndexes(conditions.map(({ type = "" }) => type));
   conditions.forEach(({ type }, i) => {
     if (repeated.has(i)) errors.duplicate(`status.conditions[${i}].type`, type);
     if (!type) errors.required(`status.conditions[${i}].type`);

@@ -3,7 +3,7 @@ import type { Errors } from "./errors.ts";
 
 type IntOrPercent = number | string;
 
-const PERCENT =
+const INVALID_PERCENT_MESSAGE =
   "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')";
 
 const percentOf = (value: IntOrPercent): number | undefined => {
@@ -12,13 +12,13 @@ const percentOf = (value: IntOrPercent): number | undefined => {
 };
 
 /** The number before the "%", or the count itself; 0 where it is neither. */
-export const numberOf = (value: IntOrPercent = 0): number =>
+export const intOrPercentValue = (value: IntOrPercent = 0): number =>
   typeof value === "number" ? value : (percentOf(value) ?? (/^[+-]?\d+$/.test(value) ? Number(value) : 0));
 
 /** Validates a non-negative count or percentage (upstream's ValidatePositiveIntOrPercent). */
 export function validatePositiveIntOrPercent(value: IntOrPercent | undefined, field: string, errors: Errors): void {
   if (typeof value === "number") errors.nonNegative(field, value);
-  else if (value !== undefined && percentOf(value) === undefined) errors.invalid(field, value, PERCENT);
+  else if (value !== undefined && percentOf(value) === undefined) errors.invalid(field, value, INVALID_PERCENT_MESSAGE);
 }
 
 /** Like `validatePositiveIntOrPercent`, but a percentage may not exceed 100 (upstream's IsNotMoreThan100Percent). */

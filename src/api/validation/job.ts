@@ -1,6 +1,6 @@
 // Validates the spec of Jobs and of CronJobs' templates (k8s.io/kubernetes/pkg/apis/batch/validation).
 
-import { repeatedIndexes } from "../equal.ts";
+import { duplicateIndexes } from "../equal.ts";
 import type * as batch from "../gen/batch/v1.ts";
 import { qualifiedName } from "../names.ts";
 import { conditionStatuses } from "./conditions.ts";
@@ -148,7 +148,7 @@ function validatePodFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, fi
     if (codes) validateExitCodes(codes, names, `${at}.onExitCodes`, errors);
     if (conditions.length > 20) errors.tooMany(`${at}.onPodConditions`, conditions.length, 20);
     for (const [j, c] of conditions.entries()) {
-      errors.names(`${at}.onPodConditions[${j}].type`, c.type, qualifiedName(c.type));
+      errors.invalidEach(`${at}.onPodConditions[${j}].type`, c.type, qualifiedName(c.type));
       if (c.status && !conditionStatuses.includes(c.status))
         errors.notSupported(`${at}.onPodConditions[${j}].status`, c.status, conditionStatuses);
     }
@@ -171,7 +171,7 @@ function validateExitCodes(
   const at = `${field}.values`;
   if (values.length === 0) errors.invalid(at, values, "at least one value is required");
   if (values.length > 255) errors.tooMany(at, values.length, 255);
-  const repeated = repeatedIndexes(values);
+  const repeated = duplicateIndexes(values);
   for (const [i, value] of values.entries()) {
     if (operator === "In" && value === 0) errors.invalid(`${at}[${i}]`, value, "must not be 0 for the In operator");
     if (repeated.has(i)) errors.duplicate(`${at}[${i}]`, value);

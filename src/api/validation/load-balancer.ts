@@ -18,7 +18,7 @@ export function validateLoadBalancerStatus(status: Status | undefined, errors: E
       else if (ipMode !== "VIP" && ipMode !== "Proxy") errors.notSupported(`${at}.ipMode`, ipMode, ["Proxy", "VIP"]);
     } else if (ip && requiresMode) errors.required(`${at}.ipMode`, "must be specified when `ip` is set");
     if (!hostname) return;
-    errors.names(`${at}.hostname`, hostname, dns1123Subdomain(hostname));
+    errors.invalidEach(`${at}.hostname`, hostname, dns1123Subdomain(hostname));
     if (isAddress(hostname)) errors.invalid(`${at}.hostname`, hostname, "must be a DNS name, not an IP address");
   });
 }

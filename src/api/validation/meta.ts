@@ -4,22 +4,22 @@ import type * as metaV1 from "../gen/meta/v1.ts";
 import { dns1123Label, labelValue, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
-export const ANNOTATION_BYTES = 256 * 1024;
+export const MAX_ANNOTATIONS_BYTES = 256 * 1024;
 
 export function validateLabels(map: Record<string, string> | undefined, field: string, errors: Errors): void {
   for (const key in map) {
-    errors.names(field, key, qualifiedName(key));
-    errors.names(field, map[key]!, labelValue(map[key]!));
+    errors.invalidEach(field, key, qualifiedName(key));
+    errors.invalidEach(field, map[key]!, labelValue(map[key]!));
   }
 }
 
 export function validateAnnotations(map: Record<string, string> | undefined, field: string, errors: Errors): void {
   let size = 0;
   for (const key in map) {
-    errors.names(field, key, qualifiedName(key.toLowerCase()));
+    errors.invalidEach(field, key, qualifiedName(key.toLowerCase()));
     size += Buffer.byteLength(key) + Buffer.byteLength(map[key]!);
   }
-  if (size > ANNOTATION_BYTES) errors.tooLong(field, ANNOTATION_BYTES);
+  if (size > MAX_ANNOTATIONS_BYTES) errors.tooLong(field, MAX_ANNOTATIONS_BYTES);
 }
 
 /** Whether an apiVersion has the form "VERSION" or "GROUP/VERSION". */
@@ -65,12 +65,12 @@ export function validateTemplateMeta(meta: metaV1.ObjectMeta | undefined, field:
 }
 
 /** Whether a finalizer has a domain prefix or is a standard one. */
-export const isQualified = (finalizer: string): boolean =>
+export const isQualifiedFinalizer = (finalizer: string): boolean =>
   finalizer.includes("/") || ["orphan", "foregroundDeletion", "kubernetes"].includes(finalizer);
 
 export function validateQualifiedFinalizers(finalizers: readonly string[] | undefined, errors: Errors): void {
   finalizers?.forEach((name, i) => {
-    if (!isQualified(name))
+    if (!isQualifiedFinalizer(name))
       errors.invalid(`metadata.finalizers[${i}]`, name, "name is neither a standard finalizer name nor is it fully qualified");
   });
 }
@@ -78,7 +78,8 @@ export function validateQualifiedFinalizers(finalizers: readonly string[] | unde
 /** A kind's rules for metadata. */
 export interface NamingRules {
   readonly namespaced: boolean;
-  readonly anyFinalizer?: boolean;
+  /** Allows finalizers without a domain prefix. */
+  readonly allowUnqualifiedFinalizers?: boolean;
   nameErrors(name: string, gates: FeatureGates): string[];
 }
 
@@ -86,13 +87,13 @@ export interface NamingRules {
 export function validateObjectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: Errors): void {
   if (meta.generateName) {
     const prefix = meta.generateName.endsWith("-") ? meta.generateName.replace(/-+$/, "a") : meta.generateName;
-    errors.names("metadata.generateName", meta.generateName, kind.nameErrors(prefix, errors.gates));
+    errors.invalidEach("metadata.generateName", meta.generateName, kind.nameErrors(prefix, errors.gates));
   }
   if (!meta.name) errors.required("metadata.name", "name or generateName is required");
-  else errors.names("metadata.name", meta.name, kind.nameErrors(meta.name, errors.gates));
+  else errors.invalidEach("metadata.name", meta.name, kind.nameErrors(meta.name, errors.gates));
   if (kind.namespaced) {
     if (!meta.namespace) errors.required("metadata.namespace");
-    else errors.names("metadata.namespace", meta.namespace, dns1123Label(meta.namespace));
+    else errors.invalidEach("metadata.namespace", meta.namespace, dns1123Label(meta.namespace));
   } else if (meta.namespace) {
     errors.forbidden("metadata.namespace", "not allowed on this type");
   }
@@ -102,8 +103,8 @@ export function validateObjectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, e
   validateOwnerReferences(meta.ownerReferences, errors);
   if (meta.finalizers?.includes("orphan") && meta.finalizers.includes("foregroundDeletion"))
     errors.invalid("metadata.finalizers", meta.finalizers, "finalizer orphan and foregroundDeletion cannot be both set");
-  for (const name of meta.finalizers ?? []) errors.names("metadata.finalizers", name, qualifiedName(name));
-  if (!kind.anyFinalizer) validateQualifiedFinalizers(meta.finalizers, errors);
+  for (const name of meta.finalizers ?? []) errors.invalidEach("metadata.finalizers", name, qualifiedName(name));
+  if (!kind.allowUnqualifiedFinalizers) validateQualifiedFinalizers(meta.finalizers, errors);
 }
 
 /** Checks what an update may not change. */
@@ -128,8 +129,8 @@ export function validateObjectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.Ob
 export function validateLabelSelector(selector: metaV1.LabelSelector | undefined, field: string, errors: Errors): void {
   if (!selector) return;
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
-    errors.names(`${field}.matchLabels`, key, qualifiedName(key));
-    errors.names(`${field}.matchLabels`, value, labelValue(value));
+    errors.invalidEach(`${field}.matchLabels`, key, qualifiedName(key));
+    errors.invalidEach(`${field}.matchLabels`, value, labelValue(value));
   }
   (selector.matchExpressions ?? []).forEach((e, i) => {
     const at = `${field}.matchExpressions[${i}]`;
@@ -139,7 +140,7 @@ export function validateLabelSelector(selector: metaV1.LabelSelector | undefined
       errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
     if (!["In", "NotIn", "Exists", "DoesNotExist"].includes(e.operator))
       errors.invalid(`${at}.operator`, e.operator, "not a valid selector operator");
-    errors.names(`${at}.key`, e.key, qualifiedName(e.key));
-    (e.values ?? []).forEach((v, j) => errors.names(`${at}.values[${j}]`, v, labelValue(v)));
+    errors.invalidEach(`${at}.key`, e.key, qualifiedName(e.key));
+    (e.values ?? []).forEach((v, j) => errors.invalidEach(`${at}.values[${j}]`, v, labelValue(v)));
   });
 }

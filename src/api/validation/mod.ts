@@ -15,7 +15,7 @@ interface ValidatedKind extends NamingRules {
   readonly schema: MessageSchema;
   readonly immutable: readonly string[];
   defaults?(object: object, gates: FeatureGates): void;
-  validatedAs?(object: KubeObject): KubeObject;
+  transformForValidation?(object: KubeObject): KubeObject;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
 }
 
@@ -47,14 +47,14 @@ function check(
     validateImmutable(kind, object, old, errors);
   }
   validateObjectMeta(kind, object.metadata, errors);
-  const validated = kind.validatedAs?.(object) ?? object;
-  const first = errors.list.length;
+  const validated = kind.transformForValidation?.(object) ?? object;
+  const enumErrorsStart = errors.list.length;
   // When the stored object itself is validated, no field is skipped as unchanged.
   validateEnums(kind.schema, validated, errors, old === object ? undefined : old);
-  const end = errors.list.length;
+  const enumErrorsEnd = errors.list.length;
   kind.validate?.(validated, errors, old, subresource);
-  if (first === end) return errors.list;
-  return errors.list.filter(({ field }, i) => i < first || i >= end || !isWithin(field, errors.skipped));
+  if (enumErrorsStart === enumErrorsEnd) return errors.list;
+  return errors.list.filter(({ field }, i) => i < enumErrorsStart || i >= enumErrorsEnd || !isWithin(field, errors.skipped));
 }
 
 const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;

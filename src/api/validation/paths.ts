@@ -22,6 +22,6 @@ export function validateDomainPrefixedPath(name: string | undefined, field: stri
   if (!name) return errors.required(field);
   const [host, path] = name.split(/\/(.*)/s);
   if (!host || !path) return errors.invalid(field, name, 'must be a domain-prefixed path (such as "acme.io/foo")');
-  errors.names(field, host, dns1123Subdomain(host));
+  errors.invalidEach(field, host, dns1123Subdomain(host));
   if (!httpPath.test(path)) errors.invalid(field, path, `Invalid path (regex used for validation is '${HTTP_PATH}')`);
 }

@@ -25,7 +25,7 @@ export function validatePersistentVolumeSpec(
   const attributes = spec.volumeAttributesClassName;
   if (attributes === undefined || name === undefined) return;
   if (attributes === "") errors.required(`${field}.volumeAttributesClassName`, "an empty string is disallowed");
-  else errors.names(`${field}.volumeAttributesClassName`, attributes, dns1123Subdomain(attributes));
+  else errors.invalidEach(`${field}.volumeAttributesClassName`, attributes, dns1123Subdomain(attributes));
   if (!spec.csi) errors.required(`${field}.csi`, "has to be specified when using volumeAttributesClassName");
 }
 
@@ -51,5 +51,6 @@ function validateStandaloneSpec(spec: core.PersistentVolumeSpec, field: string, 
   }
   if (spec.nodeAffinity?.required) validateNodeSelector(spec.nodeAffinity.required, `${field}.nodeAffinity.required`, errors);
   else if (spec.nodeAffinity) errors.required(`${field}.nodeAffinity.required`, "must specify required node constraints");
-  if (spec.storageClassName) errors.names(`${field}.storageClassName`, spec.storageClassName, dns1123Subdomain(spec.storageClassName));
+  if (spec.storageClassName)
+    errors.invalidEach(`${field}.storageClassName`, spec.storageClassName, dns1123Subdomain(spec.storageClassName));
 }

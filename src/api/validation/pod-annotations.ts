@@ -17,9 +17,9 @@ const profileValues = {
   seccomp: { Unconfined: ["unconfined"], RuntimeDefault: ["runtime/default", "docker/default"] },
   apparmor: { Unconfined: ["unconfined"], RuntimeDefault: ["runtime/default"] },
 };
-type Module = keyof typeof profileValues;
+type SecurityModule = keyof typeof profileValues;
 
-const isProfile = (module: Module, value: string): boolean =>
+const isProfile = (module: SecurityModule, value: string): boolean =>
   value.startsWith(LOCALHOST) || Object.values(profileValues[module]).some((values) => values.includes(value));
 
 export function validatePodAnnotations(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
@@ -41,7 +41,7 @@ export function validatePodAnnotations(annotations: Annotations, spec: core.PodS
 }
 
 function validateSameProfile(
-  module: Module,
+  module: SecurityModule,
   annotation: string | undefined,
   profile: core.SeccompProfile | undefined,
   field: string,

@@ -1,6 +1,6 @@
 // PodCertificateRequests (KEP-4317; pkg/apis/certificates/validation).
 import type { KeyObject } from "node:crypto";
-import { keyOfRequest } from "../../platform/crypto/certificate-request.ts";
+import { publicKeyOfCsr } from "../../platform/crypto/certificate-request.ts";
 import { spkiOf } from "../../platform/crypto/x509/certificate.ts";
 import { type PemBlock, pemBlocks } from "../../platform/crypto/x509/pem.ts";
 import { type CertificateFields, readCertificate } from "../../platform/crypto/x509/read.ts";
@@ -19,12 +19,12 @@ const MAX_UID = 128;
 const MAX_REQUEST_BYTES = 10 * 1024;
 const MAX_CHAIN_BYTES = 100 * 1024;
 const MINUTE = 60_000;
-const STUB = "spec.stubPKCS10Request";
-const CHAIN = "status.certificateChain";
+const STUB_REQUEST_FIELD = "spec.stubPKCS10Request";
+const CHAIN_FIELD = "status.certificateChain";
 const outcomes = ["Issued", "Denied", "Failed"];
 
 /** Returns the request's terminal condition, if any: Issued, Denied or Failed. */
-export const outcomeOf = (status: Status | undefined): metaV1.Condition | undefined =>
+export const terminalConditionOf = (status: Status | undefined): metaV1.Condition | undefined =>
   status?.conditions?.find((c) => outcomes.includes(c.type) && c.status === "True");
 
 function isSupportedKey({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject, errors: Errors): boolean {
@@ -34,25 +34,27 @@ function isSupportedKey({ asymmetricKeyType: type, asymmetricKeyDetails: details
   if (type === "ec") {
     if (!["prime256v1", "secp384r1", "secp521r1"].includes(namedCurve))
       errors.invalid(
-        STUB,
+        STUB_REQUEST_FIELD,
         `curve ${namedCurve.replace(/^secp(\d+)r1$/, "P-$1")}`,
         "elliptic public keys must use curve P256, P384, or P521",
       );
   } else if (type === "rsa") {
-    if (bits !== 3072 && bits !== 4096) errors.invalid(STUB, `${bits}-bit modulus`, "RSA keys must have modulus size 3072 or 4096");
-  } else if (type !== "ed25519") errors.invalidOmitted(STUB, "unknown public key type; supported types are Ed25519, ECDSA, and RSA");
+    if (bits !== 3072 && bits !== 4096)
+      errors.invalid(STUB_REQUEST_FIELD, `${bits}-bit modulus`, "RSA keys must have modulus size 3072 or 4096");
+  } else if (type !== "ed25519")
+    errors.invalidOmitted(STUB_REQUEST_FIELD, "unknown public key type; supported types are Ed25519, ECDSA, and RSA");
   return errors.list.length === before;
 }
 
 function validateStubRequest(der: Buffer, errors: Errors): void {
-  if (der.length > MAX_REQUEST_BYTES) return errors.tooLong(STUB, MAX_REQUEST_BYTES);
-  let request: ReturnType<typeof keyOfRequest>;
+  if (der.length > MAX_REQUEST_BYTES) return errors.tooLong(STUB_REQUEST_FIELD, MAX_REQUEST_BYTES);
+  let request: ReturnType<typeof publicKeyOfCsr>;
   try {
-    request = keyOfRequest(der);
+    request = publicKeyOfCsr(der);
   } catch {
-    return errors.invalidOmitted(STUB, "must be a valid PKCS#10 CSR");
+    return errors.invalidOmitted(STUB_REQUEST_FIELD, "must be a valid PKCS#10 CSR");
   }
-  if (isSupportedKey(request.key, errors) && !request.isSelfSigned()) errors.invalidOmitted(STUB, "invalid signature");
+  if (isSupportedKey(request.key, errors) && !request.isSelfSigned()) errors.invalidOmitted(STUB_REQUEST_FIELD, "invalid signature");
 }
 
 export function validateRequestSpec(spec: Partial<Spec>, errors: Errors): void {
@@ -60,7 +62,7 @@ export function validateRequestSpec(spec: Partial<Spec>, errors: Errors): void {
   validateUserAnnotations(spec.unverifiedUserAnnotations, "spec.unverifiedUserAnnotations", errors);
   for (const subject of ["pod", "serviceAccount", "node"] as const) {
     const [name, uid] = [spec[`${subject}Name`] ?? "", spec[`${subject}UID`] ?? ""];
-    errors.names(`spec.${subject}Name`, name, dns1123Subdomain(name));
+    errors.invalidEach(`spec.${subject}Name`, name, dns1123Subdomain(name));
     if (!uid) errors.invalid(`spec.${subject}UID`, uid, "must not be empty");
     if (Buffer.byteLength(uid) > MAX_UID) errors.tooLong(`spec.${subject}UID`, MAX_UID);
   }
@@ -82,12 +84,13 @@ function tryParseCertificate({ bytes }: PemBlock): CertificateFields | undefined
 
 function validateLeafNames({ names }: CertificateFields, errors: Errors): void {
   for (const name of names?.dnsNames ?? []) {
-    if (!name) errors.invalid(CHAIN, name, "leaf certificate should not contain empty DNSName");
-    if (name.includes("..")) errors.invalid(CHAIN, name, "leaf certificate's DNSName should not contain '..'");
-    if (/^\.|\.$/.test(name)) errors.invalid(CHAIN, name, "leaf certificate's DNSName should not start or end with '.'");
+    if (!name) errors.invalid(CHAIN_FIELD, name, "leaf certificate should not contain empty DNSName");
+    if (name.includes("..")) errors.invalid(CHAIN_FIELD, name, "leaf certificate's DNSName should not contain '..'");
+    if (/^\.|\.$/.test(name)) errors.invalid(CHAIN_FIELD, name, "leaf certificate's DNSName should not start or end with '.'");
   }
   for (const address of names?.emailAddresses ?? [])
-    if (!/^[^\s@]+@[^\s@]+$/.test(address)) errors.invalid(CHAIN, address, "leaf certificate should not contain invalid EmailAddress");
+    if (!/^[^\s@]+@[^\s@]+$/.test(address))
+      errors.invalid(CHAIN_FIELD, address, "leaf certificate should not contain invalid EmailAddress");
 }
 
 /** Validates notBefore, notAfter and beginRefreshAt against the leaf certificate, and its lifetime. Reports only the first error. */
@@ -101,9 +104,9 @@ function validateTimes(status: Status, { notBefore, notAfter }: CertificateField
     invalid("notBefore", "must be set to within 5 minutes of kube-apiserver's current time");
   else if (Date.parse(status.notAfter!) !== notAfter)
     invalid("notAfter", "must be set to the NotAfter time encoded in the leaf certificate");
-  else if (lifetime < 60 * MINUTE) errors.invalid(CHAIN, lifetime * 1e6, "leaf certificate lifetime must be >= 1 hour");
+  else if (lifetime < 60 * MINUTE) errors.invalid(CHAIN_FIELD, lifetime * 1e6, "leaf certificate lifetime must be >= 1 hour");
   else if (lifetime > maxSeconds * 1000)
-    errors.invalid(CHAIN, lifetime * 1e6, `leaf certificate lifetime must be <= spec.maxExpirationSeconds (${maxSeconds})`);
+    errors.invalid(CHAIN_FIELD, lifetime * 1e6, `leaf certificate lifetime must be <= spec.maxExpirationSeconds (${maxSeconds})`);
   else if (refresh < notBefore + 10 * MINUTE) invalid("beginRefreshAt", "must be at least 10 minutes after status.notBefore");
   else if (refresh > notAfter - 10 * MINUTE) invalid("beginRefreshAt", "must be at least 10 minutes before status.notAfter");
 }
@@ -111,8 +114,8 @@ function validateTimes(status: Status, { notBefore, notAfter }: CertificateField
 function validateIssuedCertificate(status: Status, spec: Spec, now: number, errors: Errors): void {
   const { certificateChain: chain = "" } = status;
   const before = errors.list.length;
-  const invalid = (why: string) => errors.invalid(CHAIN, chain, why);
-  if (Buffer.byteLength(chain) > MAX_CHAIN_BYTES) return errors.tooLong(CHAIN, MAX_CHAIN_BYTES);
+  const invalid = (why: string) => errors.invalid(CHAIN_FIELD, chain, why);
+  if (Buffer.byteLength(chain) > MAX_CHAIN_BYTES) return errors.tooLong(CHAIN_FIELD, MAX_CHAIN_BYTES);
   const blocks = pemBlocks(chain);
   if (blocks.length === 0) return invalid("issued certificate chain must contain at least one certificate");
   if (blocks.some(({ type }) => type !== "CERTIFICATE"))
@@ -120,7 +123,7 @@ function validateIssuedCertificate(status: Status, spec: Spec, now: number, erro
   const [leaf, ...intermediates] = blocks.map(tryParseCertificate);
   if (!leaf) return invalid("leaf certificate does not parse as valid X.509");
   validateLeafNames(leaf, errors);
-  if (!spkiOf(keyOfRequest(Buffer.from(spec.stubPKCS10Request!, "base64")).key).equals(leaf.publicKey))
+  if (!spkiOf(publicKeyOfCsr(Buffer.from(spec.stubPKCS10Request!, "base64")).key).equals(leaf.publicKey))
     return invalid("leaf certificate was not issued to the requested public key");
   for (const field of ["notBefore", "notAfter"] as const)
     if (!status[field]) errors.required(`status.${field}`, "must be present and consistent with the issued certificate");
@@ -146,8 +149,8 @@ export function validateRequestStatus(status: Status, old: certificates.PodCerti
   const mustEqual = (wanted: Status | undefined, why: string) => {
     if (!deepEqual(status, wanted ?? {})) errors.invalidOmitted("status", why);
   };
-  const outcome = outcomeOf(status)?.type;
-  if (outcomeOf(old.status)) mustEqual(old.status, "immutable after PodCertificateRequest is issued, denied, or failed");
+  const outcome = terminalConditionOf(status)?.type;
+  if (terminalConditionOf(old.status)) mustEqual(old.status, "immutable after PodCertificateRequest is issued, denied, or failed");
   else if (outcome === "Issued") validateIssuedCertificate(status, old.spec, now, errors);
   else if (outcome)
     mustEqual(

@@ -1,7 +1,7 @@
 // Validates pod-level resources against the containers' (KEP-2837; pkg/apis/core/validation, validatePodResources).
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, formatQuantity, type Quantity } from "../quantity.ts";
-import { containerLimits, containerRequests, isPodLevel, type Quantities } from "../rules/resources.ts";
+import { containerLimits, containerRequests, isPodLevelResource, type Quantities } from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
 import { validateResourceRequirements } from "./quantities.ts";
 import { isHugePages, validateResourceName } from "./resource-names.ts";
@@ -9,7 +9,7 @@ import { isHugePages, validateResourceName } from "./resource-names.ts";
 function validatePodResourceName(name: string, field: string, errors: Errors): void {
   const before = errors.list.length;
   validateResourceName(name, field, errors);
-  if (errors.list.length === before && !isPodLevel(name)) errors.notSupported(field, name, ["cpu", "hugepages-", "memory"]);
+  if (errors.list.length === before && !isPodLevelResource(name)) errors.notSupported(field, name, ["cpu", "hugepages-", "memory"]);
 }
 
 /** Each pod-level amount must cover the containers' total. */

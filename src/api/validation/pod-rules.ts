@@ -40,10 +40,10 @@ function validateClaims(spec: core.PodSpec, field: string, errors: Errors): void
     const at = `${field}.resourceClaims[${i}]`;
     if (!c.name) errors.required(`${at}.name`);
     else if (declared.has(c.name)) errors.duplicate(`${at}.name`, c.name);
-    else errors.names(`${at}.name`, c.name, dns1123Label(c.name));
+    else errors.invalidEach(`${at}.name`, c.name, dns1123Label(c.name));
     if (c.name) declared.add(c.name);
     for (const key of ["resourceClaimName", "resourceClaimTemplateName"] as const)
-      if (c[key] !== undefined) errors.names(`${at}.${key}`, c[key], dns1123Subdomain(c[key]));
+      if (c[key] !== undefined) errors.invalidEach(`${at}.${key}`, c[key], dns1123Subdomain(c[key]));
     if (c.resourceClaimName === undefined && c.resourceClaimTemplateName === undefined)
       errors.invalid(at, c, "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`");
     if (c.resourceClaimName !== undefined && c.resourceClaimTemplateName !== undefined)
@@ -69,7 +69,7 @@ function validateUsedClaims(
     const key = request ? `${name}/${request}` : name;
     if (used.has(name)) errors.duplicate(at, name);
     else {
-      if (request) errors.names(`${at}.request`, request, dns1123Label(request));
+      if (request) errors.invalidEach(`${at}.request`, request, dns1123Label(request));
       if (used.has(key)) errors.duplicate(at, key);
       else if (!request) for (const other of used) if (other.startsWith(`${name}/`)) errors.duplicate(at, name);
       used.add(key);
@@ -103,7 +103,7 @@ function validateDns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, erro
   searches.forEach((search, i) => {
     // A trailing dot marks a fully qualified name, and a lone dot is the root.
     const name = search.replace(/\.$/, "");
-    if (search !== ".") errors.names(`${field}.searches[${i}]`, search, searchDomain(name));
+    if (search !== ".") errors.invalidEach(`${field}.searches[${i}]`, search, searchDomain(name));
   });
   options.forEach((option, i) => {
     if (!option.name) errors.required(`${field}.options[${i}]`, "must not be empty");
@@ -116,7 +116,7 @@ function validateScheduling(spec: core.PodSpec, field: string, errors: Errors): 
     const at = `${field}.schedulingGates[${i}]`;
     if (gates.has(g.name)) errors.duplicate(at, g.name);
     gates.add(g.name);
-    errors.names(at, g.name, qualifiedName(g.name));
+    errors.invalidEach(at, g.name, qualifiedName(g.name));
   });
   const constraints = (spec.topologySpreadConstraints ?? []).map((c) => `{${c.topologyKey}, ${c.whenUnsatisfiable}}`);
   const last = new Map(constraints.map((key, i) => [key, i]));
@@ -160,9 +160,11 @@ export function validatePodRules(spec: core.PodSpec, field: string, errors: Erro
   else if (spec.os && !["linux", "windows"].includes(spec.os.name)) errors.notSupported(`${field}.os`, spec.os.name, ["linux", "windows"]);
   (spec.hostAliases ?? []).forEach((a, i) => {
     validateIP(a.ip, `${field}.hostAliases[${i}].ip`, errors);
-    (a.hostnames ?? []).forEach((name, j) => errors.names(`${field}.hostAliases[${i}].hostnames[${j}]`, name, dns1123Subdomain(name)));
+    (a.hostnames ?? []).forEach((name, j) =>
+      errors.invalidEach(`${field}.hostAliases[${i}].hostnames[${j}]`, name, dns1123Subdomain(name)),
+    );
   });
   (spec.readinessGates ?? []).forEach((g, i) =>
-    errors.names(`${field}.readinessGates[${i}].conditionType`, g.conditionType, qualifiedName(g.conditionType)),
+    errors.invalidEach(`${field}.readinessGates[${i}].conditionType`, g.conditionType, qualifiedName(g.conditionType)),
   );
 }

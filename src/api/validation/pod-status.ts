@@ -14,14 +14,14 @@ function validateAddresses(list: readonly { ip?: string }[] | undefined, field: 
   if (!list) return;
   list.forEach(({ ip = "" }, i) => validateIP(ip, `${field}[${i}]`, errors));
   if (list.length < 2 || isDualStack(list.map(({ ip = "" }) => ip))) return;
-  const shown = list.map(({ ip = "" }) => ({ IP: ip }));
-  errors.invalid(field, shown, "may specify no more than one IP for each IP family");
+  const badValue = list.map(({ ip = "" }) => ({ IP: ip }));
+  errors.invalid(field, badValue, "may specify no more than one IP for each IP family");
 }
 
 function validateNominatedNodeName({ status }: core.Pod, old: core.Pod, errors: Errors): void {
   const name = status?.nominatedNodeName;
   if (!name || name === old.status?.nominatedNodeName) return;
-  errors.names("status.nominatedNodeName", name, dns1123Subdomain(name));
+  errors.invalidEach("status.nominatedNodeName", name, dns1123Subdomain(name));
   if (old.spec.nodeName && errors.gates.enabled("ClearingNominatedNodeNameAfterBinding"))
     errors.forbidden("status.nominatedNodeName", "may not be set on pods that are already bound to a node");
 }
@@ -33,7 +33,7 @@ function validateClaims({ spec, status }: core.Pod, errors: Errors): void {
       errors.invalid(at, name, "must match the name of an entry in `spec.resourceClaims`");
     if (all.findIndex((other) => other.name === name) < i) errors.duplicate(at, name);
     const claimField = errors.gates.has("ClaimStatusErrorPath") ? `status.resourceClaimStatuses[${i}].resourceClaimName` : at;
-    if (claim !== undefined) errors.names(claimField, claim, dns1123Subdomain(claim));
+    if (claim !== undefined) errors.invalidEach(claimField, claim, dns1123Subdomain(claim));
   });
 }
 
@@ -59,13 +59,13 @@ function validateExtendedResourceClaim({ spec, status }: core.Pod, errors: Error
         resourceName,
         "must match the extended resource name of an entry in spec.initContainers.resources.requests or spec.containers.resources.requests",
       );
-    errors.names(`${field}.requestName`, requestName, dns1123Label(requestName));
+    errors.invalidEach(`${field}.requestName`, requestName, dns1123Label(requestName));
     const key = JSON.stringify([containerName, resourceName, requestName]);
     if (seen.has(key))
       for (const [name, value] of Object.entries({ containerName, resourceName, requestName })) errors.duplicate(`${at}.${name}`, value);
     seen.add(key);
   });
-  if (claim) errors.names(`${field}.resourceClaimName`, claim, dns1123Subdomain(claim));
+  if (claim) errors.invalidEach(`${field}.resourceClaimName`, claim, dns1123Subdomain(claim));
   else errors.required(`${field}.resourceClaimName`);
 }
 
@@ -133,14 +133,14 @@ export function validatePodStatusUpdate(pod: core.Pod, old: core.Pod, errors: Er
   const [status, before] = [pod.status ?? {}, old.status ?? {}];
   status.conditions?.forEach(({ type, observedGeneration }, i) => {
     validateGeneration(observedGeneration, `status.conditions[${i}]`, errors);
-    errors.names(`status.conditions[${i}].Type`, type, qualifiedName(type));
+    errors.invalidEach(`status.conditions[${i}].Type`, type, qualifiedName(type));
   });
   validateNominatedNodeName(pod, old, errors);
   validateGeneration(status.observedGeneration, "status", errors);
   if (before.qosClass && status.qosClass !== before.qosClass) errors.invalid("status.qosClass", status.qosClass, IMMUTABLE);
   for (const list of statusLists)
-    for (const ended of before[list] ? illegallyRestarted(old.spec, list, before, status) : [])
-      errors.forbidden(`status.${list}[${before[list]!.indexOf(ended)}].state`, "may not be transitioned to non-terminated state");
+    for (const restarted of before[list] ? illegallyRestarted(old.spec, list, before, status) : [])
+      errors.forbidden(`status.${list}[${before[list]!.indexOf(restarted)}].state`, "may not be transitioned to non-terminated state");
   validateClaims(pod, errors);
   validateExtendedResourceClaim(pod, errors);
   validateUsers(pod, errors);

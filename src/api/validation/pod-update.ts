@@ -5,7 +5,7 @@ import type * as core from "../gen/core/v1.ts";
 import { isMirrorPod } from "../rules/pods.ts";
 import type { Errors } from "./errors.ts";
 
-const MUTABLE =
+const IMMUTABLE_SPEC_MESSAGE =
   "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 const ONLY_ADDITIONS = "only additions are allowed (no mutations or deletions)";
 
@@ -73,7 +73,8 @@ export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, e
     gated ? { ...withoutNodeConstraints(s), ...(keepsAffinity && { affinity: s.affinity }) } : s;
   const [period, before] = [spec.terminationGracePeriodSeconds, old.terminationGracePeriodSeconds];
   const changesGracePeriod = period !== before && !(before! < 0 && period === 1);
-  if (changesGracePeriod || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
+  if (changesGracePeriod || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old))))
+    errors.forbidden("spec", IMMUTABLE_SPEC_MESSAGE);
   for (const t of old.tolerations ?? []) {
     const { tolerationSeconds: _, ...key } = t;
     if (!(spec.tolerations ?? []).some(({ tolerationSeconds: __, ...k }) => deepEqual(k, key))) {

@@ -16,8 +16,8 @@ import { validateAffinity, validateTopologySpreadConstraints } from "./topology.
 import { validateVolumes } from "./volume.ts";
 import { validateWindows } from "./windows.ts";
 
-/** @param added ephemeral containers, which only existing pods can have */
-export function validatePodSpec(spec: core.PodSpec, field: string, errors: Errors, added?: readonly core.EphemeralContainer[]): void {
+/** @param ephemeral the ephemeral containers, which only existing pods can have */
+export function validatePodSpec(spec: core.PodSpec, field: string, errors: Errors, ephemeral?: readonly core.EphemeralContainer[]): void {
   const context: ContainerContext = {
     volumes: validateVolumes(spec.volumes, `${field}.volumes`, errors),
     allVolumes: new Map(spec.volumes?.map((volume) => [volume.name, volume])),
@@ -44,19 +44,20 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
   });
   // An unnamed ephemeral container is reported as a duplicate of an unnamed init container. Two unnamed init containers are not.
   if (spec.initContainers?.some(({ name }) => !name)) context.names.add("");
-  validateEphemeralContainers(added, `${field}.ephemeralContainers`, context, errors);
+  validateEphemeralContainers(ephemeral, `${field}.ephemeralContainers`, context, errors);
   if (spec.nodeSelector) validateLabels(spec.nodeSelector, `${field}.nodeSelector`, errors);
   if (spec.serviceAccountName)
-    errors.names(`${field}.serviceAccountName`, spec.serviceAccountName, dns1123Subdomain(spec.serviceAccountName));
-  if (spec.nodeName) errors.names(`${field}.nodeName`, spec.nodeName, dns1123Subdomain(spec.nodeName));
-  if (spec.hostname) errors.names(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
-  if (spec.subdomain) errors.names(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
+    errors.invalidEach(`${field}.serviceAccountName`, spec.serviceAccountName, dns1123Subdomain(spec.serviceAccountName));
+  if (spec.nodeName) errors.invalidEach(`${field}.nodeName`, spec.nodeName, dns1123Subdomain(spec.nodeName));
+  if (spec.hostname) errors.invalidEach(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
+  if (spec.subdomain) errors.invalidEach(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
   validateHostnameOverride(spec, `${field}.hostnameOverride`, errors);
   if (spec.podNetwork !== undefined && !errors.gates.allEnabled("NetworkIsolatedPods"))
     errors.forbidden(`${field}.podNetwork`, "the NetworkIsolatedPods feature gate is disabled");
   if (spec.runtimeClassName !== undefined)
-    errors.names(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123Subdomain(spec.runtimeClassName));
-  if (spec.priorityClassName) errors.names(`${field}.priorityClassName`, spec.priorityClassName, dns1123Subdomain(spec.priorityClassName));
+    errors.invalidEach(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123Subdomain(spec.runtimeClassName));
+  if (spec.priorityClassName)
+    errors.invalidEach(`${field}.priorityClassName`, spec.priorityClassName, dns1123Subdomain(spec.priorityClassName));
   if (spec.activeDeadlineSeconds !== undefined && (spec.activeDeadlineSeconds < 1 || spec.activeDeadlineSeconds > 2 ** 31 - 1)) {
     errors.invalid(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, "must be between 1 and 2147483647, inclusive");
   }
@@ -82,7 +83,7 @@ function validateHostnameOverride(
   if (setHostnameAsFQDN) errors.forbidden(field, "may not be specified when setHostnameAsFQDN is true");
   if (hostNetwork) errors.forbidden(field, "may not be specified when hostNetwork is true");
   if (Buffer.byteLength(name) > MAX_HOSTNAME) errors.tooLong(field, MAX_HOSTNAME);
-  errors.names(field, name, dns1123Subdomain(name));
+  errors.invalidEach(field, name, dns1123Subdomain(name));
 }
 
 export function validatePodTemplate(t: core.PodTemplateSpec | undefined, field: string, errors: Errors): void {

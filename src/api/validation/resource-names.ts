@@ -1,6 +1,6 @@
 // Validates resource names for containers and quotas (k8s.io/kubernetes/pkg/apis/core/helper).
 import { qualifiedName } from "../names.ts";
-import { isNative } from "../rules/resources.ts";
+import { isNativeResource } from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
 
 const standardContainerResources = ["cpu", "memory", "ephemeral-storage"];
@@ -17,17 +17,17 @@ const standardQuotaResources = new Set([
 
 export const isHugePages = (name: string): boolean => name.startsWith("hugepages-");
 /** Extended resources and huge pages cannot be overcommitted. */
-export const mayOvercommit = (name: string): boolean => isNative(name) && !isHugePages(name);
+export const mayOvercommit = (name: string): boolean => isNativeResource(name) && !isHugePages(name);
 
-export const isExtended = (name: string) =>
-  !isNative(name) && !name.startsWith("requests.") && qualifiedName(`requests.${name}`).length === 0;
+export const isExtendedResource = (name: string) =>
+  !isNativeResource(name) && !name.startsWith("requests.") && qualifiedName(`requests.${name}`).length === 0;
 
 export const isStandardForQuota = (name: string): boolean => standardQuotaResources.has(name) || /^(requests\.)?hugepages-/.test(name);
-export const isIntegerResource = (name: string): boolean => integerResources.includes(name) || isExtended(name);
+export const isIntegerResource = (name: string): boolean => integerResources.includes(name) || isExtendedResource(name);
 
 export function validateResourceName(name: string, field: string, errors: Errors): void {
   const messages = qualifiedName(name);
-  errors.names(field, name, messages);
+  errors.invalidEach(field, name, messages);
   if (messages.length === 0 && !name.includes("/") && !isStandardForQuota(name) && name !== "storage")
     errors.invalid(field, name, "must be a standard resource type or fully qualified");
 }
@@ -37,7 +37,8 @@ export function validateContainerResourceName(name: string, field: string, error
   if (!name.includes("/")) {
     if (!standardContainerResources.includes(name) && !isHugePages(name))
       errors.invalid(field, name, "must be a standard resource for containers");
-  } else if (!isNative(name) && !isExtended(name)) errors.invalid(field, name, "doesn't follow extended resource name standard");
+  } else if (!isNativeResource(name) && !isExtendedResource(name))
+    errors.invalid(field, name, "doesn't follow extended resource name standard");
 }
 
 export function validateQuotaResourceName(name: string, field: string, errors: Errors): void {

@@ -81,10 +81,14 @@ export function validatePodSecurityContext(spec: core.PodSpec, field: string, er
   if (policy !== undefined && !policies.includes(policy)) errors.notSupported(`${field}.seLinuxChangePolicy`, policy, policies);
 }
 
-/** @param ownUsers whether the pod has a user namespace of its own */
-export function validateContainerSecurityContext(context: core.SecurityContext, ownUsers: boolean, field: string, errors: Errors): void {
+export function validateContainerSecurityContext(
+  context: core.SecurityContext,
+  hasUserNamespace: boolean,
+  field: string,
+  errors: Errors,
+): void {
   validateCommonFields(context, field, errors);
-  if (context.procMount === "Unmasked" && !ownUsers)
+  if (context.procMount === "Unmasked" && !hasUserNamespace)
     errors.invalid(`${field}.procMount`, "Unmasked", "`hostUsers` must be false to use `Unmasked`");
   if (context.allowPrivilegeEscalation !== false) return;
   if (context.privileged) errors.invalid(field, context, "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");

@@ -1,7 +1,7 @@
 // Validates signer names, ClusterTrustBundle names and pod certificate settings (pkg/apis/core/validation/names.go).
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
-import { ANNOTATION_BYTES } from "./meta.ts";
+import { MAX_ANNOTATIONS_BYTES } from "./meta.ts";
 
 const MAX_DOMAIN = 253;
 /** Long enough for a signer name of the form "<domain>/<namespace>.<name>". */
@@ -28,7 +28,7 @@ export function validateSignerName(name: string | undefined, field: string, erro
 export const trustBundlePrefix = (signer: string): string => `${signer.replaceAll("/", ":")}:`;
 
 /** Validates a ClusterTrustBundle's name. `signer` is its signerName, or "" if it has no signer. */
-export function trustBundleName(name: string, signer: string): string[] {
+export function trustBundleNameErrors(name: string, signer: string): string[] {
   if (!signer)
     return name.includes(":") ? ['ClusterTrustBundle without signer name must not have ":" in its name'] : dns1123Subdomain(name);
   const prefix = trustBundlePrefix(signer);
@@ -49,9 +49,9 @@ export function validateUserAnnotations(map: Readonly<Record<string, string>> | 
     const key = given.toLowerCase();
     const problems = qualifiedName(key);
     if (!key) errors.required(field);
-    else if (problems.length > 0) errors.names(field, key, problems);
+    else if (problems.length > 0) errors.invalidEach(field, key, problems);
     else if (!key.includes("/")) errors.invalid(field, key, 'must be a domain-prefixed key (such as "acme.io/foo")');
     bytes += Buffer.byteLength(given) + Buffer.byteLength(value);
   }
-  if (bytes > ANNOTATION_BYTES) errors.tooLong(field, ANNOTATION_BYTES);
+  if (bytes > MAX_ANNOTATIONS_BYTES) errors.tooLong(field, MAX_ANNOTATIONS_BYTES);
 }

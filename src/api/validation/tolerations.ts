@@ -5,7 +5,7 @@ import type { Errors } from "./errors.ts";
 export function validateTolerations(list: readonly core.Toleration[] | undefined, field: string, errors: Errors): void {
   (list ?? []).forEach(({ key = "", operator = "", value = "", effect = "", tolerationSeconds }, i) => {
     const at = `${field}[${i}]`;
-    if (key) errors.names(`${at}.key`, key, qualifiedName(key));
+    if (key) errors.invalidEach(`${at}.key`, key, qualifiedName(key));
     else if (operator !== "Exists")
       errors.invalid(
         `${at}.operator`,

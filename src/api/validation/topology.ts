@@ -15,7 +15,7 @@ function validateLabelKeys(
 ): void {
   for (const [name, keys] of Object.entries({ matchLabelKeys, mismatchLabelKeys })) {
     if (keys.length > 0 && !selector) errors.forbidden(`${field}.${name}`, "must not be specified when labelSelector is not set");
-    else keys.forEach((key, i) => errors.names(`${field}.${name}[${i}]`, key, qualifiedName(key)));
+    else keys.forEach((key, i) => errors.invalidEach(`${field}.${name}[${i}]`, key, qualifiedName(key)));
   }
   const seen = new Set(Object.keys(selector?.matchLabels ?? {}));
   for (const { key } of selector?.matchExpressions ?? []) {
@@ -32,10 +32,10 @@ function validateLabelKeys(
 function validatePodAffinityTerm(term: core.PodAffinityTerm | undefined, field: string, errors: Errors): void {
   validateLabelSelector(term?.labelSelector, `${field}.labelSelector`, errors);
   validateLabelSelector(term?.namespaceSelector, `${field}.namespaceSelector`, errors);
-  for (const name of term?.namespaces ?? []) errors.names(`${field}.namespace`, name, dns1123Label(name));
+  for (const name of term?.namespaces ?? []) errors.invalidEach(`${field}.namespace`, name, dns1123Label(name));
   validateLabelKeys(term ?? {}, term?.labelSelector, field, errors);
   if (!term?.topologyKey) errors.required(`${field}.topologyKey`, "can not be empty");
-  errors.names(`${field}.topologyKey`, term?.topologyKey ?? "", qualifiedName(term?.topologyKey ?? ""));
+  errors.invalidEach(`${field}.topologyKey`, term?.topologyKey ?? "", qualifiedName(term?.topologyKey ?? ""));
 }
 
 export function validateAffinity(a: core.Affinity | undefined, field: string, errors: Errors): void {

@@ -70,7 +70,7 @@ const validateUnitNumber = (number: number | undefined, field: string, errors: E
 
 export function validateCsiDriverName(name: string, field: string, errors: Errors): void {
   if (name.length > 63) errors.tooLong(field, 63);
-  errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
+  errors.invalidEach(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
 const validatePartition = (s: { partition?: number }, field: string, errors: Errors) =>
@@ -91,9 +91,9 @@ function validatePersistentCsi(csi: core.CSIPersistentVolumeSource, field: strin
   for (const key of ["controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"] as const) {
     if (!csi[key]) continue;
     const { name, namespace } = csi[key];
-    if (name) errors.names(`${field}.${key}.name`, name, dns1123Subdomain(name));
+    if (name) errors.invalidEach(`${field}.${key}.name`, name, dns1123Subdomain(name));
     else errors.required(`${field}.${key}.name`);
-    if (namespace) errors.names(`${field}.${key}.namespace`, namespace, dns1123Label(namespace));
+    if (namespace) errors.invalidEach(`${field}.${key}.namespace`, namespace, dns1123Label(namespace));
     else errors.required(`${field}.${key}.namespace`);
   }
 }
@@ -115,7 +115,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     if (s.driver) validateCsiDriverName(s.driver, `${field}.driver`, errors);
     if (isPersistent) return validatePersistentCsi(s as core.CSIPersistentVolumeSource, field, errors);
     const name = s.nodePublishSecretRef?.name;
-    if (name) errors.names(`${field}.name`, name, dns1123Subdomain(name));
+    if (name) errors.invalidEach(`${field}.name`, name, dns1123Subdomain(name));
     else if (s.nodePublishSecretRef) errors.required(`${field}.nodePublishSecretRef.name`);
   },
   ephemeral(s, field, errors) {
@@ -149,7 +149,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   glusterfs({ endpointsNamespace: name }: core.GlusterfsPersistentVolumeSource, field, errors) {
     if (name === "")
       errors.invalid(`${field}.endpointsNamespace`, name, "if the endpointnamespace is set, it must be a valid namespace name");
-    else if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
+    else if (name !== undefined) errors.invalidEach(`${field}.endpointsNamespace`, name, dns1123Label(name));
   },
   hostPath(s, field, errors) {
     if (s.path) noBacksteps(s, field, errors, false);
@@ -178,7 +178,8 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
       errors.invalid(`${field}.registry`, s.registry, form);
   },
   storageos(s, field, errors, isPersistent) {
-    for (const key of ["volumeName", "volumeNamespace"] as const) if (s[key]) errors.names(`${field}.${key}`, s[key], dns1123Label(s[key]));
+    for (const key of ["volumeName", "volumeNamespace"] as const)
+      if (s[key]) errors.invalidEach(`${field}.${key}`, s[key], dns1123Label(s[key]));
     secretRef(s, field, errors, isPersistent);
   },
 };
@@ -215,7 +216,7 @@ function validateTypeFields(volume: object, type: string, types: readonly string
 }
 
 const MAX_ISCSI_INTERFACE = 64;
-const LONG_INTERFACE =
+const INTERFACE_TOO_LONG_MESSAGE =
   "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.";
 
 /** With initiatorName, the kubelet creates an iSCSI interface whose length-limited name combines the volume name and target portal. */
@@ -224,11 +225,11 @@ const isInterfaceTooLong = (name: string, iscsi: core.ISCSIVolumeSource | undefi
 
 export function validateInlineVolumeSource(volume: core.Volume, field: string, errors: Errors): void {
   validateSource(volume, inlineTypes, field, errors);
-  if (isInterfaceTooLong(volume.name, volume.iscsi)) errors.invalid(`${field}.name`, volume.name, LONG_INTERFACE);
+  if (isInterfaceTooLong(volume.name, volume.iscsi)) errors.invalid(`${field}.name`, volume.name, INTERFACE_TOO_LONG_MESSAGE);
 }
 
 export function validatePersistentVolumeSource(name: string, spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
   validateSource(spec, persistentTypes, field, errors);
   if (isInterfaceTooLong(name, spec.iscsi) && persistentVolumeType(spec) === "iscsi")
-    errors.invalid(`${field}.iscsi.targetportal`, spec.iscsi!.targetPortal, LONG_INTERFACE);
+    errors.invalid(`${field}.iscsi.targetportal`, spec.iscsi!.targetPortal, INTERFACE_TOO_LONG_MESSAGE);
 }

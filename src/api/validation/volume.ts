@@ -51,13 +51,13 @@ function validateProjected(source: core.ProjectedVolumeSource, field: string, er
   validateMode(source.defaultMode, `${field}.defaultMode`, errors);
   validateUnixId(source.defaultUser, `${field}.defaultUser`, errors);
   const paths = new Set<string>();
-  const claim = (path: string | undefined, shown = path) => {
-    if (path && paths.has(path)) errors.invalid(field, shown, "conflicting duplicate paths");
+  const checkUniquePath = (path: string | undefined, badValue = path) => {
+    if (path && paths.has(path)) errors.invalid(field, badValue, "conflicting duplicate paths");
     if (path) paths.add(path);
   };
   const addPath = (path: string, at: string) => {
     validateLocalNonReservedPath(path, at, errors);
-    claim(path);
+    checkUniquePath(path);
   };
   (source.sources ?? []).forEach((s, i) => {
     const at = `${field}.sources[${i}]`;
@@ -65,10 +65,10 @@ function validateProjected(source: core.ProjectedVolumeSource, field: string, er
       const keyed = s[type];
       if (keyed && !keyed.name) errors.required(`${at}.${type}.name`);
       validateItems(keyed?.items, `${at}.${type}.items`, errors);
-      for (const { path } of keyed?.items ?? []) claim(path, keyed?.name ?? "");
+      for (const { path } of keyed?.items ?? []) checkUniquePath(path, keyed?.name ?? "");
     }
     validateDownwardFiles(s.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
-    for (const { path } of s.downwardAPI?.items ?? []) claim(path);
+    for (const { path } of s.downwardAPI?.items ?? []) checkUniquePath(path);
     if (s.serviceAccountToken) {
       const { expirationSeconds: seconds, path } = s.serviceAccountToken;
       const invalid = (why: string) =>
@@ -116,7 +116,7 @@ export function validateVolumes(list: readonly core.Volume[] | undefined, field:
     const before = errors.list.length;
     if (!v.name) errors.required(`${at}.name`);
     else {
-      errors.names(`${at}.name`, v.name, dns1123Label(v.name));
+      errors.invalidEach(`${at}.name`, v.name, dns1123Label(v.name));
       if (names.has(v.name)) errors.duplicate(`${at}.name`, v.name);
     }
     validateInlineVolumeSource(v, at, errors);

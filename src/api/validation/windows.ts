@@ -40,11 +40,11 @@ function userNameProblems(name: string): string[] {
 
 export function validateWindowsOptions(options: core.WindowsSecurityContextOptions, field: string, errors: Errors): void {
   const { gmsaCredentialSpecName: name, gmsaCredentialSpec: spec, runAsUserName: user } = options;
-  if (name !== undefined) errors.names(`${field}.gmsaCredentialSpecName`, name, dns1123Subdomain(name));
+  if (name !== undefined) errors.invalidEach(`${field}.gmsaCredentialSpecName`, name, dns1123Subdomain(name));
   if (spec === "") errors.invalid(`${field}.gmsaCredentialSpec`, spec, "gmsaCredentialSpec cannot be an empty string");
   else if (Buffer.byteLength(spec ?? "") > MAX_CREDENTIAL_SPEC)
     errors.invalid(`${field}.gmsaCredentialSpec`, spec, "gmsaCredentialSpec size must be under 64 KiB");
-  if (user !== undefined) errors.names(`${field}.runAsUserName`, user, userNameProblems(user));
+  if (user !== undefined) errors.invalidEach(`${field}.runAsUserName`, user, userNameProblems(user));
 }
 
 type Containers = readonly (readonly [container: core.Container, field: string])[];

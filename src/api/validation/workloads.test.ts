@@ -192,7 +192,7 @@ test("a StatefulSet's containers mount its claims", () => {
   });
   const check = (s: apps.StatefulSet) => {
     const errors = new Errors();
-    statefulSet.validate!(statefulSet.validatedAs!(s), errors, undefined);
+    statefulSet.validate!(statefulSet.transformForValidation!(s), errors, undefined);
     return errors.list.map((e) => `${e.field}: ${e.message}`);
   };
   expect(check(set("data"))).toEqual([]);

@@ -17,19 +17,20 @@ const deprecated: Readonly<Record<string, string>> = {
 };
 
 /** A label's deprecation message, if it has one. */
-export const deprecatedLabel = (key: string): string | undefined => (Object.hasOwn(deprecated, key) ? deprecated[key] : undefined);
+export const labelDeprecationMessage = (key: string): string | undefined => (Object.hasOwn(deprecated, key) ? deprecated[key] : undefined);
 
 /** The name that has replaced a beta label; other labels are returned as they are. */
-export const stableLabel = (key: string): string => (key.includes("beta.") && /use "(.+)"/.exec(deprecatedLabel(key) ?? "")?.[1]) || key;
+export const stableLabel = (key: string): string =>
+  (key.includes("beta.") && /use "(.+)"/.exec(labelDeprecationMessage(key) ?? "")?.[1]) || key;
 
 const expressionWarnings = (list: readonly { key: string }[] | undefined, field: string): string[] =>
   (list ?? []).flatMap(({ key }, i) => {
-    const why = deprecatedLabel(key);
+    const why = labelDeprecationMessage(key);
     return why ? [`${field}.matchExpressions[${i}].key: ${key} is ${why}`] : [];
   });
 
 /** @param checksValues whether to warn about invalid values, which validation allows in preferred terms */
-export function nodeSelectorTerm(term: core.NodeSelectorTerm, field: string, checksValues = false): string[] {
+export function nodeSelectorTermWarnings(term: core.NodeSelectorTerm, field: string, checksValues = false): string[] {
   const found = expressionWarnings(term.matchExpressions, field);
   if (!checksValues) return found;
   const values = (term.matchExpressions ?? []).flatMap((e, i) =>
@@ -40,10 +41,10 @@ export function nodeSelectorTerm(term: core.NodeSelectorTerm, field: string, che
   return [...found, ...values];
 }
 
-export const nodeTopology = (selector: metaV1.LabelSelector | undefined, field: string): string[] => [
+export const nodeTopologyWarnings = (selector: metaV1.LabelSelector | undefined, field: string): string[] => [
   ...expressionWarnings(selector?.matchExpressions, field),
   ...Object.keys(selector?.matchLabels ?? {}).flatMap((key) => {
-    const why = deprecatedLabel(key);
+    const why = labelDeprecationMessage(key);
     return why ? [`${field}.matchLabels.${key}: ${why}`] : [];
   }),
 ];

@@ -54,7 +54,7 @@ function filesOf({ configMap, secret, downwardAPI, projected }: core.Volume): [f
   return downwardAPI?.items && [toFiles(downwardAPI.items), () => "DownwardAPI"];
 }
 
-export function overlappingPaths(volumes: readonly core.Volume[]): string[] {
+export function overlappingPathWarnings(volumes: readonly core.Volume[]): string[] {
   const found: string[] = [];
   for (const volume of volumes) {
     const name = () => JSON.stringify(volume.name);

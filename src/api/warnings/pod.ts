@@ -1,13 +1,13 @@
 // Warnings for pods and pod templates (k8s.io/kubernetes/pkg/api/pod/warnings.go).
 
-import { repeatedIndexes } from "../equal.ts";
+import { duplicateIndexes } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { toMilli } from "../quantity.ts";
-import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, profileOf } from "../rules/apparmor.ts";
+import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, appArmorProfileFromAnnotation } from "../rules/apparmor.ts";
 import { ipWarnings } from "./addresses.ts";
-import { deprecatedLabel, nodeSelectorTerm } from "./node-labels.ts";
-import { overlappingPaths } from "./paths.ts";
+import { labelDeprecationMessage, nodeSelectorTermWarnings } from "./node-labels.ts";
+import { overlappingPathWarnings } from "./paths.ts";
 
 type AnyContainer = core.Container | core.EphemeralContainer;
 /** A container and its field path. */
@@ -53,8 +53,8 @@ function addFractionalByteWarning(warnings: string[], amounts: Record<string, st
 
 const byteResources = ["memory", "ephemeral-storage"];
 
-const repeated = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
-  [...repeatedIndexes(values)].map((i) => warnAbout(i, values[i]!));
+const duplicateWarnings = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
+  [...duplicateIndexes(values)].map((i) => warnAbout(i, values[i]!));
 
 function containersOf(spec: core.PodSpec, field: string): ContainerWithPath[] {
   const all: ContainerWithPath[] = [];
@@ -110,7 +110,7 @@ function addPortWarnings(warnings: string[], containers: readonly ContainerWithP
   });
 }
 
-const matchesNothing = (field: string) => `${field}.labelSelector: a null labelSelector results in matching no pod`;
+const nullSelectorWarning = (field: string) => `${field}.labelSelector: a null labelSelector results in matching no pod`;
 
 function affinityWarnings({ affinity: a }: core.PodSpec, field: string): string[] {
   const [required, preferred] = [
@@ -119,10 +119,10 @@ function affinityWarnings({ affinity: a }: core.PodSpec, field: string): string[
   ] as const;
   const pods = (["podAffinity", "podAntiAffinity"] as const).flatMap((kind) => [
     ...(a?.[kind]?.[required] ?? []).flatMap((t, i) =>
-      t.labelSelector ? [] : [matchesNothing(`${field}.affinity.${kind}.${required}[${i}]`)],
+      t.labelSelector ? [] : [nullSelectorWarning(`${field}.affinity.${kind}.${required}[${i}]`)],
     ),
     ...(a?.[kind]?.[preferred] ?? []).flatMap((t, i) =>
-      t.podAffinityTerm?.labelSelector ? [] : [matchesNothing(`${field}.affinity.${kind}.${preferred}[${i}].podAffinityTerm`)],
+      t.podAffinityTerm?.labelSelector ? [] : [nullSelectorWarning(`${field}.affinity.${kind}.${preferred}[${i}].podAffinityTerm`)],
     ),
   ]);
   return pods;
@@ -136,19 +136,19 @@ function nodeConstraintWarnings(
   const n = a?.nodeAffinity;
   return [
     ...Object.keys(nodeSelector).flatMap((key) => {
-      const why = deprecatedLabel(key);
+      const why = labelDeprecationMessage(key);
       return why ? [`${field}.nodeSelector[${key}]: ${why}`] : [];
     }),
     ...(n?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []).flatMap((term, i) =>
-      nodeSelectorTerm(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${i}]`),
+      nodeSelectorTermWarnings(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${i}]`),
     ),
     ...(n?.preferredDuringSchedulingIgnoredDuringExecution ?? []).flatMap(({ preference }, i) =>
-      nodeSelectorTerm(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${i}].preference`, true),
+      nodeSelectorTermWarnings(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${i}].preference`, true),
     ),
     ...spread.flatMap(({ topologyKey, labelSelector }, i) => {
       const where = `${field}.topologySpreadConstraints[${i}]`;
-      const why = deprecatedLabel(topologyKey);
-      return [...(why ? [`${where}.topologyKey: ${topologyKey} is ${why}`] : []), ...(labelSelector ? [] : [matchesNothing(where)])];
+      const why = labelDeprecationMessage(topologyKey);
+      return [...(why ? [`${where}.topologyKey: ${topologyKey} is ${why}`] : []), ...(labelSelector ? [] : [nullSelectorWarning(where)])];
     }),
   ];
 }
@@ -172,7 +172,7 @@ function annotationWarnings(
   for (const [{ name, securityContext: containerContext = {} }] of all) {
     if (!containerContext.seccompProfile) warnAbout(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
     const appArmorKey = APP_ARMOR_ANNOTATION + name;
-    const matchesField = podProfile !== undefined && JSON.stringify(profileOf(given[appArmorKey] ?? "")) === podProfile;
+    const matchesField = podProfile !== undefined && JSON.stringify(appArmorProfileFromAnnotation(given[appArmorKey] ?? "")) === podProfile;
     if (!containerContext.appArmorProfile && !matchesField) warnAbout(appArmorKey, APP_ARMOR_DEPRECATION);
   }
 }
@@ -183,11 +183,11 @@ function addVolumeWarnings(warnings: string[], list: readonly core.Volume[], fie
     if (v.ephemeral)
       warnings.push(...claimWarnings(v.ephemeral.volumeClaimTemplate?.spec, `${field}[${i}].ephemeral.volumeClaimTemplate.spec`));
   });
-  for (const text of overlappingPaths(list)) warnings.push(text);
+  for (const text of overlappingPathWarnings(list)) warnings.push(text);
 }
 
 const pullSecretWarnings = (list: readonly core.LocalObjectReference[], field: string): string[] => [
-  ...repeated(
+  ...duplicateWarnings(
     list.map(({ name = "" }) => name),
     (i, name) => `${field}[${i}].name: duplicate name ${JSON.stringify(name)}`,
   ),
@@ -209,7 +209,7 @@ export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectM
   if (meta?.annotations) annotationWarnings(warnings, meta.annotations, spec, all, root);
   if (spec.volumes) addVolumeWarnings(warnings, spec.volumes, `${field}.volumes`);
   const ips = hostAliases?.map(({ ip }) => ip);
-  if (ips) add(repeated(ips, (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`));
+  if (ips) add(duplicateWarnings(ips, (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`));
   if (imagePullSecrets) add(pullSecretWarnings(imagePullSecrets, `${field}.imagePullSecrets`));
   if (overhead) for (const name of byteResources) addFractionalByteWarning(warnings, overhead, `${field}.overhead`, name);
   for (const [c, at] of all) {

@@ -3,10 +3,10 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { forbidden } from "../../api/status.ts";
-import { readRequest } from "../../platform/crypto/certificate-request.ts";
+import { parseCsr } from "../../platform/crypto/certificate-request.ts";
 import { isAllowedForSigner } from "../auth/signers.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import type { AdmissionSource, MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory, AdmissionSource } from "./model/admission.ts";
 
 type Request = certificates.CertificateSigningRequest;
 
@@ -16,22 +16,22 @@ const MASTERS = "system:masters";
 
 const isCsr = ({ kind }: AdmissionRequest): boolean => kind.group === GROUP && kind.kind === "CertificateSigningRequest";
 
-const refusal = ({ object }: AdmissionRequest, why: string) =>
+const forbiddenError = ({ object }: AdmissionRequest, why: string) =>
   forbidden({ group: GROUP, resource: "certificatesigningrequests" }, object.metadata.name ?? "", why);
 
 async function requireSignerPermission(verb: "approve" | "sign", request: AdmissionRequest, source: AdmissionSource): Promise<void> {
   const { signerName } = (request.old as Request).spec;
   if (await isAllowedForSigner(source.allowed, request.context.user, verb, signerName)) return;
-  throw refusal(request, `user not permitted to ${verb} requests with signerName ${JSON.stringify(signerName)}`);
+  throw forbiddenError(request, `user not permitted to ${verb} requests with signerName ${JSON.stringify(signerName)}`);
 }
 
-export const certificateApproval: MakePlugin = (source) => ({
+export const certificateApproval: AdmissionPluginFactory = (source) => ({
   validate(request) {
     if (isCsr(request) && request.subresource === "approval") return requireSignerPermission("approve", request, source);
   },
 });
 
-export const certificateSigning: MakePlugin = (source) => ({
+export const certificateSigning: AdmissionPluginFactory = (source) => ({
   validate(request) {
     if (!isCsr(request) || request.subresource !== "status") return;
     const signerFields = ({ status }: Request) => [status?.certificate, status?.conditions?.filter((c) => c.type === "Failed") ?? []];
@@ -46,7 +46,7 @@ function attestedFields({ metadata, spec }: certificates.ClusterTrustBundle): ob
   return { metadata: rest, spec };
 }
 
-export const clusterTrustBundleAttest: MakePlugin = (source) => {
+export const clusterTrustBundleAttest: AdmissionPluginFactory = (source) => {
   async function attest(bundle: certificates.ClusterTrustBundle, { old, context }: AdmissionRequest): Promise<void> {
     const { signerName } = bundle.spec;
     if (!signerName || (old && deepEqual(attestedFields(bundle), attestedFields(old as certificates.ClusterTrustBundle)))) return;
@@ -62,17 +62,18 @@ export const clusterTrustBundleAttest: MakePlugin = (source) => {
   };
 };
 
-export const certificateSubjectRestriction: MakePlugin = () => ({
+export const certificateSubjectRestriction: AdmissionPluginFactory = () => ({
   async validate(request) {
     if (!isCsr(request) || request.operation !== "create") return;
     const { signerName, request: pem } = (request.object as Request).spec;
     if (signerName !== CLIENT_SIGNER) return;
     let organizations: readonly string[];
     try {
-      ({ organizations } = readRequest(Buffer.from(pem, "base64").toString()));
+      ({ organizations } = parseCsr(Buffer.from(pem, "base64").toString()));
     } catch (error) {
-      throw refusal(request, `failed to parse CSR: ${(error as Error).message}`);
+      throw forbiddenError(request, `failed to parse CSR: ${(error as Error).message}`);
     }
-    if (organizations.includes(MASTERS)) throw refusal(request, `use of ${CLIENT_SIGNER} signer with ${MASTERS} group is not allowed`);
+    if (organizations.includes(MASTERS))
+      throw forbiddenError(request, `use of ${CLIENT_SIGNER} signer with ${MASTERS} group is not allowed`);
   },
 });

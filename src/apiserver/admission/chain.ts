@@ -5,12 +5,12 @@ import type { AdmissionPlugin } from "./model/admission.ts";
 
 export class Chain {
   readonly #phase: Phase;
-  readonly #links: readonly { plugin: AdmissionPlugin; observe: Observer }[];
+  readonly #plugins: readonly { plugin: AdmissionPlugin; observe: Observer }[];
   readonly #observe: Observer;
 
   constructor(phase: Phase, plugins: readonly (readonly [name: string, AdmissionPlugin])[], metrics: AdmissionMetrics) {
     this.#phase = phase;
-    this.#links = plugins
+    this.#plugins = plugins
       .filter(([, plugin]) => plugin[phase])
       .map(([name, plugin]) => ({ plugin, observe: metrics.observer(phase, name) }));
     this.#observe = metrics.observer(phase);
@@ -22,7 +22,7 @@ export class Chain {
     const started = performance.now();
     let last = started;
     for (let round = 0, rounds = 1; round < rounds; round++)
-      for (const { plugin, observe } of this.#links) {
+      for (const { plugin, observe } of this.#plugins) {
         try {
           const result = plugin[this.#phase]!(request);
           if (result && (await result) === "again") rounds = 2;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { readAdmissionConfig } from "./configuration.ts";
-import { Buckets } from "./event-rate-limit.ts";
+import { KeyedRateLimiter } from "./event-rate-limit.ts";
 
 /** The requests that the image policy webhook received. */
 const reviews: { containers: { image: string }[] }[] = [];
@@ -64,7 +64,7 @@ beforeAll(async () => {
   s = await startApiServer({
     enabledAdmission: ["EventRateLimit", "ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector"],
     disabledAdmission: ["ServiceAccount"],
-    configuredAdmission: await config(...all),
+    admissionConfig: await config(...all),
   });
 });
 afterAll(async () => {
@@ -99,11 +99,11 @@ test("events are rate limited per namespace", async () => {
 });
 
 test("a token bucket refills up to its burst, and an evicted one starts full", () => {
-  const buckets = new Buckets({ type: "User", qps: 2, burst: 2, cacheSize: 1 });
-  const takes = (...times: number[]) => times.map((now) => buckets.take("jane", now));
+  const buckets = new KeyedRateLimiter({ type: "User", qps: 2, burst: 2, cacheSize: 1 });
+  const takes = (...times: number[]) => times.map((now) => buckets.tryAccept("jane", now));
   expect(takes(0, 0, 0, 400, 500, 500)).toEqual([true, true, false, false, true, false]);
   expect(takes(60_000, 60_000, 60_000)).toEqual([true, true, false]);
-  buckets.take("john", 60_000);
+  buckets.tryAccept("john", 60_000);
   expect(takes(60_000)).toEqual([true]);
 });
 

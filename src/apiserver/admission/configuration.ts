@@ -5,7 +5,7 @@ import { dirname, isAbsolute, resolve } from "node:path";
 import type { Fields, Shape } from "../../api/config/shape.ts";
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { aggregated } from "../../api/status.ts";
+import { aggregateMessages } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
@@ -37,7 +37,7 @@ const tolerations: Shape = [{ key: "string", operator: "string", value: "string"
 /** Throws an Error that lists all validation errors. */
 function check(errors: Errors): void {
   const found = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (found.length) throw new Error(aggregated(found));
+  if (found.length) throw new Error(aggregateMessages(found));
 }
 
 function eventLimits(text: string): readonly EventLimit[] {
@@ -147,7 +147,7 @@ function limitedResources(text: string): readonly LimitedResource[] {
 type Reader = (text: string, baseDir: string, gates: FeatureGates) => unknown;
 
 /** Returns a reader for the plugin configuration `kind`, whose staticManifestsDir may contain manifests of the given `kinds`. */
-const manifests =
+const manifestsReader =
   (kind: string, ...kinds: ManifestKind[]): Reader =>
   async (text, _baseDir, gates) => {
     const fields: Fields = {
@@ -172,7 +172,7 @@ const manifests =
       throw new Error("staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig, which is on from Kubernetes 1.37");
     if (!isAbsolute(dir)) throw new Error(`staticManifestsDir: Invalid value: ${JSON.stringify(dir)}: must be an absolute file path`);
     const directory = new (await import("./manifests.ts")).ManifestDirectory(dir, kinds, gates);
-    return { of: (name) => directory.of(name), order } satisfies Manifests;
+    return { objectsOfKind: (name) => directory.objectsOfKind(name), order } satisfies Manifests;
   };
 
 const WEBHOOKS = "WebhookAdmissionConfiguration";
@@ -180,18 +180,22 @@ const WEBHOOKS = "WebhookAdmissionConfiguration";
 const readers: { readonly [K in keyof PluginConfigurations]-?: Reader } = {
   EventRateLimit: eventLimits,
   ImagePolicyWebhook: imagePolicy,
-  MutatingAdmissionPolicy: manifests("MutatingAdmissionPolicyConfiguration", "MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding"),
-  MutatingAdmissionWebhook: manifests(WEBHOOKS, "MutatingWebhookConfiguration"),
+  MutatingAdmissionPolicy: manifestsReader(
+    "MutatingAdmissionPolicyConfiguration",
+    "MutatingAdmissionPolicy",
+    "MutatingAdmissionPolicyBinding",
+  ),
+  MutatingAdmissionWebhook: manifestsReader(WEBHOOKS, "MutatingWebhookConfiguration"),
   PodNodeSelector: nodeSelectors,
   PodSecurity: podSecurity,
   PodTolerationRestriction: tolerationLists,
   ResourceQuota: limitedResources,
-  ValidatingAdmissionPolicy: manifests(
+  ValidatingAdmissionPolicy: manifestsReader(
     "ValidatingAdmissionPolicyConfiguration",
     "ValidatingAdmissionPolicy",
     "ValidatingAdmissionPolicyBinding",
   ),
-  ValidatingAdmissionWebhook: manifests(WEBHOOKS, "ValidatingWebhookConfiguration"),
+  ValidatingAdmissionWebhook: manifestsReader(WEBHOOKS, "ValidatingWebhookConfiguration"),
 };
 
 /**

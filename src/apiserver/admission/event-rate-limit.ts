@@ -1,10 +1,10 @@
 // The EventRateLimit plugin, which keeps floods of Events out of etcd.
 import type * as core from "../../api/gen/core/v1.ts";
-import { aggregated, tooManyRequests } from "../../api/status.ts";
+import { aggregateMessages, tooManyRequests } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 import type { EventLimit } from "./model/configuration.ts";
 
 const CACHE_SIZE = 4096;
@@ -24,7 +24,7 @@ const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => s
 };
 
 /** One token bucket per key. */
-export class Buckets {
+export class KeyedRateLimiter {
   readonly #limit: EventLimit;
   readonly #buckets: LruCache<TokenBucket>;
 
@@ -34,22 +34,22 @@ export class Buckets {
   }
 
   /** Takes a token from the key's bucket, and returns false if the bucket is empty. `now` is in milliseconds. */
-  take(key: string, now: number): boolean {
+  tryAccept(key: string, now: number): boolean {
     const { qps, burst } = this.#limit;
     return (this.#buckets.get(key) ?? this.#buckets.set(key, new TokenBucket(qps, burst))).tryTake(now);
   }
 }
 
-export const eventRateLimit: MakePlugin = (_source, _settings, { EventRateLimit: limits = [] }) => {
-  const limiters = limits.map((limit) => ({ type: limit.type, key: keys[limit.type], buckets: new Buckets(limit) }));
+export const eventRateLimit: AdmissionPluginFactory = (_source, _settings, { EventRateLimit: limits = [] }) => {
+  const limiters = limits.map((limit) => ({ type: limit.type, key: keys[limit.type], buckets: new KeyedRateLimiter(limit) }));
   return {
     validate(request) {
       if (request.kind.kind !== "Event" || request.operation === "delete" || request.context.dryRun) return;
-      const refusals = limiters.flatMap(({ type, key, buckets }) => {
+      const messages = limiters.flatMap(({ type, key, buckets }) => {
         const bucketKey = key(request);
-        return buckets.take(bucketKey, performance.now()) ? [] : [`limit reached on type ${type} for key ${bucketKey}`];
+        return buckets.tryAccept(bucketKey, performance.now()) ? [] : [`limit reached on type ${type} for key ${bucketKey}`];
       });
-      if (refusals.length) throw tooManyRequests(aggregated(refusals), RETRY_AFTER_SECONDS);
+      if (messages.length) throw tooManyRequests(aggregateMessages(messages), RETRY_AFTER_SECONDS);
     },
   };
 };

@@ -3,7 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 import type { ImagePolicy } from "./model/configuration.ts";
 
 const log = logger("kube-apiserver");
@@ -12,12 +12,12 @@ const MAX_CACHED = 1024;
 
 type Verdict = Awaited<ReturnType<ImagePolicy["review"]>>;
 
-export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicyWebhook: policy }) => {
+export const imagePolicyWebhook: AdmissionPluginFactory = (_source, _settings, { ImagePolicyWebhook: policy }) => {
   if (!policy) return {};
   const cache = new LruCache<Verdict>(MAX_CACHED);
 
   /** Returns undefined if the webhook fails and defaultAllow is set. */
-  async function verdictOn(spec: object): Promise<Verdict | undefined> {
+  async function reviewImages(spec: object): Promise<Verdict | undefined> {
     const key = JSON.stringify(spec);
     const cached = cache.get(key);
     if (cached) return cached;
@@ -42,18 +42,18 @@ export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicy
         ? (spec.ephemeralContainers ?? [])
         : [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
       const annotations = Object.entries(metadata.annotations ?? {}).filter(([key]) => key.includes(".image-policy.k8s.io/"));
-      const refuse = (why: string) => forbidden({ resource: "pods" }, metadata.name ?? "", why);
-      const verdict = await verdictOn({
+      const forbiddenError = (why: string) => forbidden({ resource: "pods" }, metadata.name ?? "", why);
+      const verdict = await reviewImages({
         containers: containers.map(({ image }) => ({ image })),
         ...(annotations.length && { annotations: Object.fromEntries(annotations) }),
         namespace: metadata.namespace,
       }).catch((error: Error) => {
-        throw refuse(error.message);
+        throw forbiddenError(error.message);
       });
       if (!verdict) return context.audit?.annotate(`${AUDIT_KEY_PREFIX}failed-open`, "true");
       for (const [key, value] of Object.entries(verdict.auditAnnotations ?? {})) context.audit?.annotate(AUDIT_KEY_PREFIX + key, value);
       if (verdict.allowed) return;
-      throw refuse(
+      throw forbiddenError(
         verdict.reason
           ? `image policy webhook backend denied one or more images: ${verdict.reason}`
           : "one or more images rejected by webhook backend",

@@ -1,11 +1,11 @@
 // Applies the defaults and constraints of LimitRanges to pods and PVCs (k8s.io/kubernetes/plugin/pkg/admission/limitranger).
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { formatQuantity, parseQuantity, thousandths } from "../../api/quantity.ts";
+import { exactMilliValue, formatQuantity, parseQuantity } from "../../api/quantity.ts";
 import { containerLimits, containerRequests, type Quantities, quantities } from "../../api/rules/resources.ts";
-import { aggregated, forbidden } from "../../api/status.ts";
+import { aggregateMessages, forbidden } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 
 const ANNOTATION = "kubernetes.io/limit-ranger";
 
@@ -16,7 +16,7 @@ function isLimited({ operation, kind, subresource, old }: AdmissionRequest): boo
   return kind.kind === "PersistentVolumeClaim" && !subresource;
 }
 
-export const limitRanger: MakePlugin = (source) => {
+export const limitRanger: AdmissionPluginFactory = (source) => {
   const rangesOf = ({ object }: AdmissionRequest) =>
     source.list("", "limitranges", object.metadata.namespace ?? "") as Iterable<core.LimitRange>;
   return {
@@ -33,7 +33,7 @@ export const limitRanger: MakePlugin = (source) => {
           kind.kind === "Pod" ? podViolations(object as core.Pod, limits) : claimViolations(object as core.PersistentVolumeClaim, limits);
         const messages = [...new Set(violations)];
         if (messages.length === 0) continue;
-        const why = aggregated(messages);
+        const why = aggregateMessages(messages);
         throw forbidden({ resource: kind.plural }, object.metadata.name ?? "", why);
       }
     },
@@ -51,10 +51,10 @@ function applyDefaults({ metadata, spec }: core.Pod, range: core.LimitRange): vo
   const set: string[] = [];
   const fill = (container: core.Container, containerType: string) => {
     for (const [field, word] of [["requests", "request"] as const, ["limits", "limit"] as const]) {
-      const own = container.resources?.[field];
-      const missing = Object.keys(defaults[field]).filter((name) => own?.[name] === undefined);
+      const specified = container.resources?.[field];
+      const missing = Object.keys(defaults[field]).filter((name) => specified?.[name] === undefined);
       if (missing.length === 0) continue;
-      container.resources = { ...container.resources, [field]: { ...defaults[field], ...own } };
+      container.resources = { ...container.resources, [field]: { ...defaults[field], ...specified } };
       set.push(`${missing.sort().join(", ")} ${word} for ${containerType} ${container.name}`);
     }
   };
@@ -80,8 +80,8 @@ function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem
 }
 
 /** Replaces the containers' total CPU and memory with the pod-level values, if set. LimitRanges ignore pod overhead. */
-function withPodLevel(sum: Quantities, own: Readonly<Record<string, string>> | undefined): Quantities {
-  for (const name of ["cpu", "memory"]) if (own?.[name] !== undefined) sum.set(name, parseQuantity(own[name]));
+function withPodLevel(sum: Quantities, specified: Readonly<Record<string, string>> | undefined): Quantities {
+  for (const name of ["cpu", "memory"]) if (specified?.[name] !== undefined) sum.set(name, parseQuantity(specified[name]));
   return sum;
 }
 
@@ -95,7 +95,8 @@ function* claimViolations({ spec }: core.PersistentVolumeClaim, limits: readonly
       const bound = `maximum ${name} usage per ${type} is ${maximum}`;
       const request = requests.get(name);
       if (!request) yield `${bound}.  No request is specified`;
-      else if (thousandths(request) > thousandths(parseQuantity(maximum))) yield `${bound}, but request is ${formatQuantity(request)}`;
+      else if (exactMilliValue(request) > exactMilliValue(parseQuantity(maximum)))
+        yield `${bound}, but request is ${formatQuantity(request)}`;
     }
   }
 }
@@ -105,10 +106,10 @@ function* limitViolations(item: core.LimitRangeItem, requests: Quantities, limit
   yield* minViolations(item, requests, limits);
   for (const [name, maximum] of byName(max)) {
     const bound = `maximum ${name} usage per ${type} is ${maximum}`;
-    const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(maximum))];
+    const [request, limit, enforced] = [requests.get(name), limits.get(name), exactMilliValue(parseQuantity(maximum))];
     if (!limit) yield `${bound}.  No limit is specified`;
-    else if (thousandths(limit) > enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
-    else if (request && thousandths(request) > enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
+    else if (exactMilliValue(limit) > enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
+    else if (request && exactMilliValue(request) > enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
   }
   for (const [name, maximum] of byName(maxLimitRequestRatio)) {
     const bound = `${name} max limit to request ratio per ${type} is ${maximum}`;
@@ -116,8 +117,8 @@ function* limitViolations(item: core.LimitRangeItem, requests: Quantities, limit
     if (!request?.nano) yield `${bound}, but no request is specified or request is 0`;
     else if (!limit?.nano) yield `${bound}, but no limit is specified or limit is 0`;
     else {
-      const ratio = Number(thousandths(limit)) / Number(thousandths(request));
-      if (ratio * 1000 > Number(thousandths(parseQuantity(maximum)))) yield `${bound}, but provided ratio is ${ratio.toFixed(6)}`;
+      const ratio = Number(exactMilliValue(limit)) / Number(exactMilliValue(request));
+      if (ratio * 1000 > Number(exactMilliValue(parseQuantity(maximum)))) yield `${bound}, but provided ratio is ${ratio.toFixed(6)}`;
     }
   }
 }
@@ -125,10 +126,10 @@ function* limitViolations(item: core.LimitRangeItem, requests: Quantities, limit
 function* minViolations({ type, min }: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
   for (const [name, minimum] of byName(min)) {
     const bound = `minimum ${name} usage per ${type} is ${minimum}`;
-    const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(minimum))];
+    const [request, limit, enforced] = [requests.get(name), limits.get(name), exactMilliValue(parseQuantity(minimum))];
     if (!request) yield `${bound}.  No request is specified`;
-    else if (thousandths(request) < enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
-    else if (limit && thousandths(limit) < enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
+    else if (exactMilliValue(request) < enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
+    else if (limit && exactMilliValue(limit) < enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
   }
 }
 

@@ -66,12 +66,12 @@ function configure(features: FeatureGates, ...plugins: [name: string, kind: stri
 test("webhooks and policies from files apply, also to admission configurations, and are not in the API", async () => {
   // The webhook does not speak TLS, so each call fails.
   await using peer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
-  const configuredAdmission = await configure(
+  const admissionConfig = await configure(
     gates,
     ["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyConfiguration", directory(policy(), binding)],
     ["ValidatingAdmissionWebhook", "WebhookAdmissionConfiguration", directory(webhooks({ url: `https://127.0.0.1:${peer.port}` }))],
   );
-  await using s = await startApiServer({ kubernetesVersion: "1.37", configuredAdmission });
+  await using s = await startApiServer({ kubernetesVersion: "1.37", admissionConfig });
   const policies = `/apis/${API_VERSION}/validatingadmissionpolicies`;
   expect((await s.call("POST", policies, policy("mine"))).body.message).toContain("with binding 'b.static.k8s.io' denied request: frozen");
   expect((await s.call("GET", policies)).body.items).toEqual([]);
@@ -107,7 +107,7 @@ test("changed files are loaded, and wrong ones leave the previous manifests in f
   const namesAfter = (...objects: object[]) => {
     write(dir, ...objects);
     now += 1000;
-    return manifests.of("ValidatingAdmissionPolicy").map(({ metadata }) => metadata.name);
+    return manifests.objectsOfKind("ValidatingAdmissionPolicy").map(({ metadata }) => metadata.name);
   };
   expect(namesAfter(policy("q.static.k8s.io"))).toEqual(["q.static.k8s.io"]);
   expect(namesAfter(policy("wrong"))).toEqual(["q.static.k8s.io"]);
@@ -122,8 +122,8 @@ test.each([
   await using peer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
   const own = { ...webhooks({ url: `https://127.0.0.1:${peer.port}` }), kind: "MutatingWebhookConfiguration" };
   const files = new ManifestDirectory(directory(own), ["MutatingWebhookConfiguration"], gates);
-  const configuredAdmission = { MutatingAdmissionWebhook: { of: (kind: string) => files.of(kind), order } };
-  await using s = await startApiServer({ kubernetesVersion: "1.38", configuredAdmission });
+  const admissionConfig = { MutatingAdmissionWebhook: { objectsOfKind: (kind: string) => files.objectsOfKind(kind), order } };
+  await using s = await startApiServer({ kubernetesVersion: "1.38", admissionConfig });
   const stored = { metadata: { name: "a" }, webhooks: [{ ...own.webhooks[0], name: "a.example.com" }] };
   await s.call("POST", `/apis/${API_VERSION}/mutatingwebhookconfigurations`, stored);
   const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "a" } });

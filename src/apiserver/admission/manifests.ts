@@ -12,7 +12,7 @@ import { type FieldError, invalid } from "../../api/status.ts";
 import { validate } from "../../api/validation/mod.ts";
 import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { loopback } from "../model/request.ts";
+import { loopbackUser } from "../model/request.ts";
 import { decodeBody } from "../registry/body.ts";
 import type { Manifests } from "./model/configuration.ts";
 import { STATIC_SUFFIX } from "./model/reserved.ts";
@@ -65,7 +65,7 @@ export class ManifestDirectory implements Manifests {
     this.#load();
   }
 
-  of(kind: string): readonly KubeObject[] {
+  objectsOfKind(kind: string): readonly KubeObject[] {
     if (this.#now() - this.#readAt >= RELOAD_INTERVAL) this.#reload();
     return this.#objects.get(kind) ?? [];
   }
@@ -127,17 +127,20 @@ function manifestOf(value: unknown, kinds: readonly ManifestKind[], gates: Featu
   if (!kind || given.apiVersion !== `${GROUP}/v1`)
     throw new Error(`unsupported resource type ${given.apiVersion} ${given.kind}: expected ${GROUP}/v1 ${kinds.join(" or ")}`);
   const info = kindOf({ group: GROUP, version: "v1", kind })!;
-  const object = { ...decodeBody({ info, gates, context: { user: loopback, fieldValidation: "Strict" } }, { value }), kind } as Manifest;
+  const object = {
+    ...decodeBody({ info, gates, context: { user: loopbackUser, fieldValidation: "Strict" } }, { value }),
+    kind,
+  } as Manifest;
   const { name = "" } = object.metadata;
-  const refuse = (why: string) => new Error(`${kind} ${JSON.stringify(name)}: ${why}`);
-  if (!name.endsWith(STATIC_SUFFIX)) throw refuse(`must have a name ending with "${STATIC_SUFFIX}"`);
+  const manifestError = (why: string) => new Error(`${kind} ${JSON.stringify(name)}: ${why}`);
+  if (!name.endsWith(STATIC_SUFFIX)) throw manifestError(`must have a name ending with "${STATIC_SUFFIX}"`);
   const errors = [...validate(info, object, undefined, "", gates), ...checks[kind](object as never, undefined, gates)];
   if (errors.length > 0) throw invalid(info, name, errors);
   // These fields would make the manifest depend on objects in the API.
   for (const field of ["paramKind", "paramRef"] as const)
-    if (object.spec?.[field]) throw refuse(`spec.${field} is not supported for static manifests`);
+    if (object.spec?.[field]) throw manifestError(`spec.${field} is not supported for static manifests`);
   if (object.webhooks?.some(({ clientConfig }) => clientConfig.service))
-    throw refuse("clientConfig.service is not supported for static manifests; use clientConfig.url instead");
+    throw manifestError("clientConfig.service is not supported for static manifests; use clientConfig.url instead");
   return object;
 }
 

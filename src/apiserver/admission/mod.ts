@@ -7,7 +7,7 @@ import { Chain } from "./chain.ts";
 import { eventRateLimit } from "./event-rate-limit.ts";
 import { imagePolicyWebhook } from "./image-policy.ts";
 import { limitRanger } from "./limit-ranger.ts";
-import type { AdmissionSource, MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory, AdmissionSource } from "./model/admission.ts";
 import type { PluginConfigurations } from "./model/configuration.ts";
 import { namespaceLifecycle } from "./namespace-lifecycle.ts";
 import { nodeRestriction } from "./node-restriction/mod.ts";
@@ -35,7 +35,7 @@ import { defaultIngressClass, podTopologyLabels } from "./topology.ts";
 import { mutatingAdmissionWebhook, validatingAdmissionWebhook } from "./webhooks/mod.ts";
 
 /** Every plugin by upstream's name, as --enable-admission-plugins takes it, and in upstream's order. */
-const table: Readonly<Record<string, MakePlugin>> = {
+const table: Readonly<Record<string, AdmissionPluginFactory>> = {
   AlwaysAdmit: () => ({}),
   NamespaceAutoProvision: namespaceAutoProvision,
   NamespaceLifecycle: namespaceLifecycle,
@@ -108,11 +108,11 @@ export class Admission {
 
   /** The mutating phase, which changes `request.object`. Throws a StatusError to refuse. */
   async admit(request: AdmissionRequest): Promise<void> {
-    if (!request.context.admitted) await this.#mutating.run(request);
+    if (!request.context.skipAdmission) await this.#mutating.run(request);
   }
 
   /** The validating phase, which sees the final object. Throws a StatusError to deny. */
   async validate(request: AdmissionRequest): Promise<void> {
-    if (!request.context.admitted) await this.#validating.run(request);
+    if (!request.context.skipAdmission) await this.#validating.run(request);
   }
 }

@@ -1,11 +1,11 @@
 // NamespaceLifecycle rejects new objects in missing or terminating namespaces, and the deletion of system namespaces.
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden, notFound, StatusError } from "../../api/status.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 
 const immortalNamespaces = new Set(["default", "kube-system", "kube-public"]);
 
-export const namespaceLifecycle: MakePlugin = (source) => ({
+export const namespaceLifecycle: AdmissionPluginFactory = (source) => ({
   async admit({ operation, kind, object }) {
     const name = object.metadata.name ?? "";
     if (kind.group === "" && kind.kind === "Namespace") {
@@ -20,15 +20,15 @@ export const namespaceLifecycle: MakePlugin = (source) => ({
     const found = (await source.get("", "namespaces", undefined, namespace)) as core.Namespace | undefined;
     if (!found) throw notFound({ resource: "namespaces" }, namespace);
     if (found.status?.phase !== "Terminating" && !found.metadata.deletionTimestamp) return;
-    const refusal = forbidden(
+    const error = forbidden(
       { group: kind.group, resource: kind.plural },
       name,
       `unable to create new content in namespace ${namespace} because it is being terminated`,
     );
     throw new StatusError({
-      ...refusal.status,
+      ...error.status,
       details: {
-        ...refusal.status.details,
+        ...error.status.details,
         causes: [{ reason: "NamespaceTerminating", message: `namespace ${namespace} is being terminated`, field: "metadata.namespace" }],
       },
     });

@@ -2,11 +2,11 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 
 const notReady: core.Taint = { key: nodeTaints.notReady, effect: "NoSchedule" };
 
-export const taintNodesByCondition: MakePlugin = () => ({
+export const taintNodesByCondition: AdmissionPluginFactory = () => ({
   admit({ operation, kind, object }) {
     if (operation !== "create" || kind.group !== "" || kind.kind !== "Node") return;
     const node = object as core.Node;

@@ -4,16 +4,16 @@ import { allContainers } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 import { forbidden, internalError } from "../../api/status.ts";
-import { isExtended } from "../../api/validation/resource-names.ts";
+import { isExtendedResource } from "../../api/validation/resource-names.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import { isPodCreate, type MakePlugin } from "./model/admission.ts";
+import { type AdmissionPluginFactory, isPodCreate } from "./model/admission.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
 
 const isPod = ({ kind, subresource }: AdmissionRequest) => kind.group === "" && kind.kind === "Pod" && !subresource;
-const refusal = (pod: core.Pod, why: string) => forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
+const forbiddenError = (pod: core.Pod, why: string) => forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
 
-export const alwaysDeny: MakePlugin = () => ({
+export const alwaysDeny: AdmissionPluginFactory = () => ({
   validate({ kind, object }) {
     throw forbidden(
       { group: kind.group, resource: kind.plural },
@@ -24,7 +24,7 @@ export const alwaysDeny: MakePlugin = () => ({
 });
 
 /** Keeps users from running cached images for which they have no pull credentials. */
-export const alwaysPullImages: MakePlugin = () => ({
+export const alwaysPullImages: AdmissionPluginFactory = () => ({
   admit(request) {
     if (!isPod(request) || request.operation === "delete") return;
     const pod = request.object as core.Pod;
@@ -35,7 +35,7 @@ export const alwaysPullImages: MakePlugin = () => ({
   },
 });
 
-export const limitPodHardAntiAffinityTopology: MakePlugin = () => ({
+export const limitPodHardAntiAffinityTopology: AdmissionPluginFactory = () => ({
   validate(request) {
     if (!isPod(request) || request.operation === "delete") return;
     const pod = request.object as core.Pod;
@@ -43,14 +43,14 @@ export const limitPodHardAntiAffinityTopology: MakePlugin = () => ({
       (term) => term.topologyKey !== HOSTNAME_LABEL,
     );
     if (other)
-      throw refusal(
+      throw forbiddenError(
         pod,
         `affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey ${other.topologyKey} but only key ${HOSTNAME_LABEL} is allowed`,
       );
   },
 });
 
-export const denyServiceExternalIPs: MakePlugin = () => ({
+export const denyServiceExternalIPs: AdmissionPluginFactory = () => ({
   validate({ kind, subresource, operation, object, old }) {
     if (kind.group !== "" || kind.kind !== "Service" || subresource || operation === "delete") return;
     const before = (old as core.Service | undefined)?.spec.externalIPs ?? [];
@@ -60,23 +60,23 @@ export const denyServiceExternalIPs: MakePlugin = () => ({
 });
 
 /** Tolerates taints that are named after the pod's extended resources. */
-export const extendedResourceToleration: MakePlugin = () => ({
+export const extendedResourceToleration: AdmissionPluginFactory = () => ({
   admit(request) {
     if (!isPod(request) || request.operation === "delete") return;
     const { spec } = request.object as core.Pod;
     const containers = [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
-    const names = new Set(containers.flatMap((c) => Object.keys(c.resources?.requests ?? {})).filter(isExtended));
-    const own = spec.tolerations ?? [];
+    const names = new Set(containers.flatMap((c) => Object.keys(c.resources?.requests ?? {})).filter(isExtendedResource));
+    const existing = spec.tolerations ?? [];
     const missing = [...names]
       .sort()
-      .filter((key) => !own.some((t) => t.key === key && t.operator === "Exists" && t.effect === "NoSchedule"));
+      .filter((key) => !existing.some((t) => t.key === key && t.operator === "Exists" && t.effect === "NoSchedule"));
     if (missing.length === 0) return;
-    spec.tolerations = [...own, ...missing.map((key) => ({ key, operator: "Exists" as const, effect: "NoSchedule" as const }))];
+    spec.tolerations = [...existing, ...missing.map((key) => ({ key, operator: "Exists" as const, effect: "NoSchedule" as const }))];
   },
 });
 
 /** Creates an object's namespace if it does not exist. */
-export const namespaceAutoProvision: MakePlugin = (source) => ({
+export const namespaceAutoProvision: AdmissionPluginFactory = (source) => ({
   async admit({ kind, operation, object, context }) {
     const { namespace } = object.metadata;
     if (operation !== "create" || !kind.namespaced || !namespace || context.dryRun) return;
@@ -84,7 +84,7 @@ export const namespaceAutoProvision: MakePlugin = (source) => ({
   },
 });
 
-export const namespaceExists: MakePlugin = (source) => ({
+export const namespaceExists: AdmissionPluginFactory = (source) => ({
   async validate({ kind, object }) {
     const { namespace } = object.metadata;
     if (!kind.namespaced || !namespace || (await source.get("", "namespaces", undefined, namespace))) return;
@@ -102,21 +102,21 @@ const labelsOf = (text: string) =>
   );
 
 /** Merges the namespace's node-selector annotation into a new pod's nodeSelector, and rejects a pod whose selector conflicts with it. */
-export const podNodeSelector: MakePlugin = (source, _settings, { PodNodeSelector: selectors = {} }) => ({
+export const podNodeSelector: AdmissionPluginFactory = (source, _settings, { PodNodeSelector: selectors = {} }) => ({
   async admit(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as core.Pod;
     const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);
     const annotation = namespace?.metadata.annotations?.["scheduler.alpha.kubernetes.io/node-selector"];
     const selector = labelsOf(annotation ?? selectors.clusterDefaultNodeSelector ?? "");
-    const own = pod.spec.nodeSelector ?? {};
-    if (Object.entries(selector).some(([key, value]) => own[key] !== undefined && own[key] !== value))
-      throw refusal(pod, "pod node label selector conflicts with its namespace node label selector");
+    const existing = pod.spec.nodeSelector ?? {};
+    if (Object.entries(selector).some(([key, value]) => existing[key] !== undefined && existing[key] !== value))
+      throw forbiddenError(pod, "pod node label selector conflicts with its namespace node label selector");
     const allowed = labelsOf(selectors[pod.metadata.namespace!] ?? "");
-    const all = Object.entries({ ...selector, ...own });
+    const all = Object.entries({ ...selector, ...existing });
     if (Object.keys(allowed).length && all.some(([key, value]) => allowed[key] !== value))
-      throw refusal(pod, "pod node label selector labels conflict with its namespace whitelist");
-    if (Object.keys(selector).length) pod.spec.nodeSelector = { ...selector, ...own };
+      throw forbiddenError(pod, "pod node label selector labels conflict with its namespace whitelist");
+    if (Object.keys(selector).length) pod.spec.nodeSelector = { ...selector, ...existing };
   },
 });
 
@@ -130,7 +130,7 @@ const isCoveredBy = (t: core.Toleration, by: core.Toleration): boolean =>
   (by.tolerationSeconds === undefined || (t.tolerationSeconds !== undefined && t.tolerationSeconds <= by.tolerationSeconds));
 
 /** Adds the namespace's default tolerations to pods, and enforces its allowlist. */
-export const podTolerationRestriction: MakePlugin = (source, _settings, { PodTolerationRestriction: clusterConfig }) => {
+export const podTolerationRestriction: AdmissionPluginFactory = (source, _settings, { PodTolerationRestriction: clusterConfig }) => {
   const namespaceTolerations = async (
     pod: core.Pod,
     key: string,
@@ -148,11 +148,11 @@ export const podTolerationRestriction: MakePlugin = (source, _settings, { PodTol
     async admit(request) {
       if (!isPod(request) || request.operation === "delete") return;
       const pod = request.object as core.Pod;
-      const own = pod.spec.tolerations ?? [];
+      const existing = pod.spec.tolerations ?? [];
       const additions = request.operation === "create" ? await namespaceTolerations(pod, DEFAULT_TOLERATIONS, clusterConfig?.default) : [];
       if (qosClass(pod.spec) !== "BestEffort") additions.push({ key: nodeTaints.memory, operator: "Exists", effect: "NoSchedule" });
-      const missing = additions.filter((t) => !own.some((o) => isCoveredBy(t, o)));
-      if (missing.length) pod.spec.tolerations = [...own, ...missing];
+      const missing = additions.filter((t) => !existing.some((o) => isCoveredBy(t, o)));
+      if (missing.length) pod.spec.tolerations = [...existing, ...missing];
     },
     async validate(request) {
       if (!isPod(request) || request.operation === "delete") return;

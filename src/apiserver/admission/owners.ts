@@ -3,7 +3,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 
 /** The references that newly set blockOwnerDeletion. */
 function newlyBlocking({ object, old }: AdmissionRequest): metaV1.OwnerReference[] {
@@ -11,7 +11,7 @@ function newlyBlocking({ object, old }: AdmissionRequest): metaV1.OwnerReference
   return (object.metadata.ownerReferences ?? []).filter((o) => o.blockOwnerDeletion && !before.has(o.uid));
 }
 
-export const ownerReferencesPermissionEnforcement: MakePlugin = (source) => ({
+export const ownerReferencesPermissionEnforcement: AdmissionPluginFactory = (source) => ({
   async validate(request) {
     const { operation, kind, object, old, subresource, context } = request;
     // pods/status is exempt, because it cannot change ownerReferences.

@@ -7,10 +7,10 @@ import type * as scheduling from "../../api/gen/scheduling/v1.ts";
 import { addQuantity } from "../../api/quantity.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 import { forbidden } from "../../api/status.ts";
-import { isPodCreate, isPodWrite, type MakePlugin } from "./model/admission.ts";
+import { type AdmissionPluginFactory, isPodCreate, isPodWrite } from "./model/admission.ts";
 
 /** Adds default tolerations for the not-ready and unreachable taints. */
-export const defaultTolerationSeconds: MakePlugin = (_, { notReadyToleration, unreachableToleration }) => ({
+export const defaultTolerationSeconds: AdmissionPluginFactory = (_, { notReadyToleration, unreachableToleration }) => ({
   admit(request) {
     if (!isPodWrite(request)) return;
     const { spec } = request.object as unknown as core.Pod;
@@ -25,7 +25,7 @@ export const defaultTolerationSeconds: MakePlugin = (_, { notReadyToleration, un
 });
 
 /** The default PriorityClass. If concurrent writes have left several defaults, returns the class with the lowest value. */
-function defaultClass(source: Parameters<MakePlugin>[0]): scheduling.PriorityClass | undefined {
+function defaultClass(source: Parameters<AdmissionPluginFactory>[0]): scheduling.PriorityClass | undefined {
   let found: scheduling.PriorityClass | undefined;
   for (const c of source.list("scheduling.k8s.io", "priorityclasses") as Iterable<scheduling.PriorityClass>)
     if (c.globalDefault && (!found || c.value < found.value)) found = c;
@@ -33,7 +33,7 @@ function defaultClass(source: Parameters<MakePlugin>[0]): scheduling.PriorityCla
 }
 
 /** Resolves a pod's priorityClassName to a priority. Also protects system classes, and allows only one default class. */
-export const priority: MakePlugin = (source) => ({
+export const priority: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     if (!isPodWrite(request)) return;
     const pod = request.object as unknown as core.Pod;
@@ -95,7 +95,7 @@ export const priority: MakePlugin = (source) => ({
 
 const rejected = (pod: core.Pod, why: string) => forbidden({ resource: "pods" }, pod.metadata.name ?? "", `pod rejected: ${why}`);
 
-async function classOf(source: Parameters<MakePlugin>[0], pod: core.Pod): Promise<nodeV1.RuntimeClass> {
+async function classOf(source: Parameters<AdmissionPluginFactory>[0], pod: core.Pod): Promise<nodeV1.RuntimeClass> {
   const className = pod.spec.runtimeClassName!;
   const found = (await source.get("node.k8s.io", "runtimeclasses", undefined, className)) as nodeV1.RuntimeClass | undefined;
   if (!found) throw rejected(pod, `RuntimeClass "${className}" not found`);
@@ -103,13 +103,13 @@ async function classOf(source: Parameters<MakePlugin>[0], pod: core.Pod): Promis
 }
 
 /** Applies a RuntimeClass's overhead and scheduling constraints to its pods. */
-export const runtimeClass: MakePlugin = (source) => ({
+export const runtimeClass: AdmissionPluginFactory = (source) => ({
   /** Rejects pod overhead that no RuntimeClass defines. This runs in the validating phase, so that other errors are reported first. */
   async validate(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
     // As upstream, `overhead: {}` counts as set. Decoding drops empty maps, so also check the request body.
-    if (!pod.spec.overhead && !(request.options?.sent as Partial<core.Pod> | undefined)?.spec?.overhead) return;
+    if (!pod.spec.overhead && !(request.options?.requestBody as Partial<core.Pod> | undefined)?.spec?.overhead) return;
     const found = pod.spec.runtimeClassName ? await classOf(source, pod) : undefined;
     if (!found?.overhead) throw rejected(pod, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
   },
@@ -138,9 +138,9 @@ export const runtimeClass: MakePlugin = (source) => ({
       }
       pod.spec.nodeSelector = { ...pod.spec.nodeSelector, [key]: value };
     }
-    const own = pod.spec.tolerations ?? [];
+    const existing = pod.spec.tolerations ?? [];
     // Skip tolerations that the pod already has, so that reinvoking this plugin adds no duplicates.
-    const missing = (found.scheduling?.tolerations ?? []).filter((t) => !own.some((o) => deepEqual(o, t)));
-    if (missing.length > 0) pod.spec.tolerations = [...own, ...missing.map((t) => ({ ...t }))];
+    const missing = (found.scheduling?.tolerations ?? []).filter((t) => !existing.some((o) => deepEqual(o, t)));
+    if (missing.length > 0) pod.spec.tolerations = [...existing, ...missing.map((t) => ({ ...t }))];
   },
 });

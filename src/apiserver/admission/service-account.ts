@@ -6,7 +6,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { randomSuffix } from "../../api/rules/generated-names.ts";
 import { initAndRegularContainers, isMirrorPod } from "../../api/rules/pods.ts";
 import { forbidden } from "../../api/status.ts";
-import { isPodCreate, type MakePlugin } from "./model/admission.ts";
+import { type AdmissionPluginFactory, isPodCreate } from "./model/admission.ts";
 
 const MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_PREFIX = "kube-api-access-";
@@ -37,7 +37,7 @@ function mountToken(pod: core.Pod): void {
   if (used && !existing) pod.spec.volumes = [...(pod.spec.volumes ?? []), volume];
 }
 
-export const serviceAccount: MakePlugin = (source) => ({
+export const serviceAccount: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;

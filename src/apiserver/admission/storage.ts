@@ -5,7 +5,7 @@ import { compareQuantity } from "../../api/quantity.ts";
 import { storageFinalizers } from "../../api/rules/well-known.ts";
 import { forbidden } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import type { MakePlugin } from "./model/admission.ts";
+import type { AdmissionPluginFactory } from "./model/admission.ts";
 import { newestDefault } from "./topology.ts";
 
 const CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class";
@@ -13,7 +13,7 @@ const CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class";
 const isClaim = ({ kind, subresource }: AdmissionRequest) => kind.group === "" && kind.kind === "PersistentVolumeClaim" && !subresource;
 
 /** Assigns the default StorageClass to a PVC without one. The newest default wins. */
-export const defaultStorageClass: MakePlugin = (source) => ({
+export const defaultStorageClass: AdmissionPluginFactory = (source) => ({
   admit(request) {
     if (!isClaim(request) || request.operation !== "create") return;
     const { metadata, spec } = request.object as core.PersistentVolumeClaim;
@@ -29,7 +29,7 @@ export const defaultStorageClass: MakePlugin = (source) => ({
 const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) => metadata.annotations?.[CLASS_ANNOTATION] ?? spec.storageClassName ?? "";
 
 /** A PVC may grow only if its StorageClass allows volume expansion. */
-export const persistentVolumeClaimResize: MakePlugin = (source) => ({
+export const persistentVolumeClaimResize: AdmissionPluginFactory = (source) => ({
   async validate(request) {
     if (!isClaim(request) || request.operation !== "update" || !request.old) return;
     const [claim, old] = [request.object, request.old] as core.PersistentVolumeClaim[];
@@ -48,7 +48,7 @@ export const persistentVolumeClaimResize: MakePlugin = (source) => ({
 });
 
 /** Adds the finalizers that protect PVCs and PersistentVolumes while they are in use. */
-export const storageObjectInUseProtection: MakePlugin = () => ({
+export const storageObjectInUseProtection: AdmissionPluginFactory = () => ({
   admit({ operation, kind, subresource, object }) {
     const finalizer = storageFinalizers[kind.plural as keyof typeof storageFinalizers];
     if (operation !== "create" || subresource || !finalizer || (kind.group !== "" && kind.group !== "storage.k8s.io")) return;

@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { REGION_LABEL, ZONE_LABEL } from "../../api/rules/well-known.ts";
-import { isPodCreate, type MakePlugin } from "./model/admission.ts";
+import { type AdmissionPluginFactory, isPodCreate } from "./model/admission.ts";
 
 const topologyKeys = [REGION_LABEL, ZONE_LABEL];
 
@@ -13,7 +13,7 @@ export const topologyLabels = (node: { metadata: { labels?: Record<string, strin
   Object.fromEntries(topologyKeys.flatMap((key) => (node?.metadata.labels?.[key] === undefined ? [] : [[key, node.metadata.labels[key]]])));
 
 /** Copies the node's topology labels to a pod that is created with a nodeName. Other pods get the labels when they are bound. */
-export const podTopologyLabels: MakePlugin = (source) => ({
+export const podTopologyLabels: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     const { metadata, spec } = request.object as core.Pod;
     if (!isPodCreate(request) || !spec.nodeName) return;
@@ -35,7 +35,7 @@ export const newestDefault = (classes: Iterable<KubeObject>, annotations: readon
     )[0];
 
 /** Assigns the default IngressClass to an Ingress without one. */
-export const defaultIngressClass: MakePlugin = (source) => ({
+export const defaultIngressClass: AdmissionPluginFactory = (source) => ({
   admit({ operation, kind, subresource, object }) {
     if (operation !== "create" || subresource || kind.group !== "networking.k8s.io" || kind.kind !== "Ingress") return;
     const ingress = object as networking.Ingress;

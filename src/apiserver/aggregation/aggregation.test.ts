@@ -5,14 +5,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { Listener } from "../http/listener.ts";
-import { json, Reply } from "../http/reply.ts";
+import { jsonReply, Reply } from "../http/reply.ts";
 import { proxiedHeaders } from "./trust.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kubun-aggregation-"));
@@ -35,13 +35,15 @@ async function answer(request: Incoming): Promise<Response> {
       await new Promise((resolve) => sink.signal.addEventListener("abort", resolve));
     });
   }
-  if (!request.certificate || subjectOf(request.certificate).commonName !== "front-proxy-client") return json(401, {});
-  if (target === GROUP) return json(200, { kind: "APIResourceList", apiVersion: "v1", groupVersion: "other.example.com/v1", resources });
-  if (target === "/openapi/v3") return json(200, { paths: { [GROUP.slice(1)]: { serverRelativeURL: `/openapi/v3${GROUP}?hash=A1` } } });
+  if (!request.certificate || subjectOf(request.certificate).commonName !== "front-proxy-client") return jsonReply(401, {});
+  if (target === GROUP)
+    return jsonReply(200, { kind: "APIResourceList", apiVersion: "v1", groupVersion: "other.example.com/v1", resources });
+  if (target === "/openapi/v3")
+    return jsonReply(200, { paths: { [GROUP.slice(1)]: { serverRelativeURL: `/openapi/v3${GROUP}?hash=A1` } } });
   // Periodic discovery requests are not recorded.
   seen.push({ request, body: new TextDecoder().decode(await request.body(1000)) });
   if (target.endsWith("/away")) return new Reply(302, { location: "https://elsewhere.example.com/" });
-  return json(request.method === "POST" ? 201 : 200, { kind: "Thing", apiVersion: "other.example.com/v1", metadata: { name: "a" } });
+  return jsonReply(request.method === "POST" ? 201 : 200, { kind: "Thing", apiVersion: "other.example.com/v1", metadata: { name: "a" } });
 }
 
 const service = (port: number) => ({
@@ -73,9 +75,9 @@ const headersOf = (name: string) => seen.at(-1)!.request.headerValues(name);
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  ca = issue({ commonName: "ca", isCa: true, ...times });
-  const serving = issue({ commonName: "other", hosts: ["other.default.svc"], usages: ["serverAuth"], ...times }, ca);
-  const proxyClient = issue({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca);
+  ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
+  const serving = issueCertificate({ commonName: "other", hosts: ["other.default.svc"], usages: ["serverAuth"], ...times }, ca);
+  const proxyClient = issueCertificate({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca);
   const policy = { rules: [{ level: "Metadata" }] } as const;
   const file = { path: join(directory, "audit.log"), maxSize: 1e9, maxAge: 0, maxBackups: 0, compress: false } as const;
   s = await startApiServer({

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { WatchCache } from "../storage/watch-cache.ts";
-import { failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
+import { allChecksPassed, failedCheck, localAvailability, serviceProblem, withAvailable } from "./availability.ts";
 import type { RemoteService } from "./service-resolver.ts";
 
 const service = { spec: { service: { namespace: "tools", name: "other", port: 443 } } } as unknown as RemoteService;
@@ -51,7 +51,7 @@ test("lastTransitionTime changes only with the status", () => {
   expect(withAvailable(first, failedCheck("no"), "2026-01-02T00:00:00Z")).toBe(first);
   const [other] = withAvailable(first, failedCheck("not now"), "2026-01-02T00:00:00Z");
   expect(other).toMatchObject({ message: "not now", lastTransitionTime: "2026-01-01T00:00:00Z" });
-  const [there] = withAvailable(first, passed, "2026-01-02T00:00:00Z");
+  const [there] = withAvailable(first, allChecksPassed, "2026-01-02T00:00:00Z");
   expect(there).toMatchObject({ status: "True", lastTransitionTime: "2026-01-02T00:00:00Z" });
-  expect(local.reason).toBe("Local");
+  expect(localAvailability.reason).toBe("Local");
 });

@@ -2,23 +2,23 @@
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { objectKey } from "../storage/keys.ts";
-import type { Collections } from "../webhooks/client.ts";
+import type { ServiceResolverSource } from "../webhooks/client.ts";
 import type { RemoteService } from "./service-resolver.ts";
 
 type Condition = apiregistration.APIServiceCondition;
 export type Availability = Omit<Condition, "type" | "lastTransitionTime">;
 
-export const local: Availability = { status: "True", reason: "Local", message: "Local APIServices are always available" };
-export const passed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
+export const localAvailability: Availability = { status: "True", reason: "Local", message: "Local APIServices are always available" };
+export const allChecksPassed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
 
 const unavailable = (reason: string, message: string): Availability => ({ status: "False", reason, message });
 
 export const failedCheck = (why: string): Availability => unavailable("FailedDiscoveryCheck", why);
 
 /** Checks the Service and its endpoints, before any request is sent. */
-export function serviceProblem(collections: Collections, { spec }: RemoteService): Availability | undefined {
+export function serviceProblem(collections: ServiceResolverSource, { spec }: RemoteService): Availability | undefined {
   const { namespace, name, port = 443 } = spec.service;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
   const found = collections.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
@@ -30,7 +30,7 @@ export function serviceProblem(collections: Collections, { spec }: RemoteService
     .mustFind("discovery.k8s.io", "v1", "endpointslices")
     .watchCache.inNamespace(namespace)
     .map(({ object }) => object as discovery.EndpointSlice)
-    .filter((slice) => serviceOf(slice) === `${namespace}/${name}`);
+    .filter((slice) => serviceKeyOf(slice) === `${namespace}/${name}`);
   if (slices.length === 0) return unavailable("EndpointsNotFound", `cannot find endpointslices for ${where}`);
   const portName = servicePort.name ?? "";
   const hasEndpoints = (slice: discovery.EndpointSlice) =>

@@ -9,17 +9,17 @@ import { timestamp } from "../../api/rules/time.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
-import { loopback, type RequestContext } from "../model/request.ts";
+import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
-import { type Availability, failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
+import { type Availability, allChecksPassed, failedCheck, localAvailability, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
 import { sendRequest } from "./relay.ts";
 import { type Backend, backendOf, isRemote, type ProxyClient, type RemoteService } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
-const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
+const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
 /** Members of system:masters can always read discovery. */
 const aggregatorUser = { name: "system:kube-aggregator", groups: ["system:masters"] };
 
@@ -31,7 +31,7 @@ const CHECK_TIMEOUT = 5000;
 export class AvailabilityController {
   readonly #registry: Registry;
   readonly #client: ProxyClient;
-  readonly #changed: () => void;
+  readonly #onDiscoveryChanged: () => void;
   readonly #resource: Resource;
   readonly #queue: WorkQueue;
   readonly #retries = new ExponentialLimiter(100, INTERVAL);
@@ -45,7 +45,7 @@ export class AvailabilityController {
   constructor(registry: Registry, client: ProxyClient, changed: () => void) {
     this.#registry = registry;
     this.#client = client;
-    this.#changed = changed;
+    this.#onDiscoveryChanged = changed;
     this.#resource = registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices");
     this.#queue = new WorkQueue("remote_available_controller", (name) => this.#reconcile(name), {
       workers: 5,
@@ -55,7 +55,7 @@ export class AvailabilityController {
   }
 
   /** Returns the group versions that aggregated API servers serve, for the discovery documents. */
-  served(): RemoteVersion[] {
+  remoteVersions(): RemoteVersion[] {
     return this.#resource.watchCache.all().flatMap(({ key, object }) => {
       const service = object as apiregistration.APIService;
       if (!isRemote(service)) return [];
@@ -80,7 +80,7 @@ export class AvailabilityController {
     this.#unsubscribers.push(
       watchCache.listen(({ entry, before }) => {
         if (isRemote(entry.object as apiregistration.APIService) || isRemote(before?.object as apiregistration.APIService | undefined))
-          this.#changed();
+          this.#onDiscoveryChanged();
         this.#queue.add(entry.key);
       }),
       storage.onReset(enqueueAll),
@@ -116,7 +116,7 @@ export class AvailabilityController {
     if (!isRemote(service)) {
       this.#resourceLists.delete(name);
       this.#openapi.delete(name);
-      if (service) await this.#updateCondition(name, local);
+      if (service) await this.#updateCondition(name, localAvailability);
       return;
     }
     const observed = serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
@@ -142,9 +142,9 @@ export class AvailabilityController {
       const document = index?.code === 200 ? openApiUrlOf(index.body.toString(), path.slice(1)) : undefined;
       if (document) this.#openapi.set(name, document);
       else this.#openapi.delete(name);
-      if (document !== before) this.#changed();
+      if (document !== before) this.#onDiscoveryChanged();
       this.#cacheDiscovery(name, body.toString());
-      return passed;
+      return allChecksPassed;
     } catch (error) {
       return failedCheck(`failing or missing response from ${url}: ${(error as Error).message}`);
     }
@@ -168,7 +168,7 @@ export class AvailabilityController {
     }
     if (!Array.isArray(list?.resources) || deepEqual(list, this.#resourceLists.get(name))) return;
     this.#resourceLists.set(name, list);
-    this.#changed();
+    this.#onDiscoveryChanged();
   }
 
   async #updateCondition(name: string, observed: Availability): Promise<void> {
@@ -187,7 +187,7 @@ export class AvailabilityController {
       await update(
         this.#registry,
         this.#resource,
-        self,
+        loopbackContext,
         undefined,
         name,
         (current) => {

@@ -1,7 +1,7 @@
 // Publishes each API server's address to its peers in a lease (k8s.io/apiserver/pkg/reconcilers).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import type { Task } from "../post-start/bootstrap-controller.ts";
+import type { BootstrapTask } from "../post-start/bootstrap-controller.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 
@@ -25,7 +25,7 @@ export function originOf(lease: KubeObject): string | undefined {
   return ip && port ? `https://${hostPortOf({ ip, port })}` : undefined;
 }
 
-export class PeerLease implements Task {
+export class PeerLease implements BootstrapTask {
   readonly name = "peer endpoint lease";
   readonly interval: number = INTERVAL;
   readonly #registry: Registry;

@@ -1,7 +1,7 @@
 // Two API servers of different versions on one store, as during an upgrade.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { GroupDiscovery } from "../../api/discovery/peer-discovery.ts";
-import { issue } from "../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { untilTrue } from "../../testing/until.ts";
@@ -23,13 +23,13 @@ async function discovered(accept = AGGREGATED): Promise<string[]> {
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "front-proxy-ca", isCa: true, ...times });
+  const ca = issueCertificate({ commonName: "front-proxy-ca", isCa: true, ...times });
   const shared = {
     store: new MemoryStore(),
     advertiseAddress: "127.0.0.1",
     endpointReconciler: "none" as const,
     certificateHosts: ["kubernetes.default.svc"],
-    proxyClient: issue({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca),
+    proxyClient: issueCertificate({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca),
     requestHeaders: { ...proxiedHeaders, clientCa: ca.cert, allowedNames: ["front-proxy-client"] },
   };
   newer = await startApiServer({ ...shared, kubernetesVersion: "1.37" });

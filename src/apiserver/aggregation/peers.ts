@@ -16,7 +16,7 @@ import { type Backend, isRemote, type ProxyClient } from "./service-resolver.ts"
 const log = logger("kube-apiserver");
 
 const TIMEOUT = 5000;
-const OWN_DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList;profile=nopeer";
+const ACCEPT_LOCAL_DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList;profile=nopeer";
 const apiServerUser = { name: "system:apiserver", uid: "system:apiserver", groups: ["system:authenticated"] };
 
 export interface PeersOptions {
@@ -24,7 +24,7 @@ export interface PeersOptions {
   readonly ca: string;
   readonly client: ProxyClient;
   /** Called when `groups()` has changed. */
-  changed(): void;
+  onGroupsChanged(): void;
 }
 
 interface Peer {
@@ -84,7 +84,7 @@ export class Peers {
   #sync(identity: string): void {
     const leases = peerLeases(this.#registry);
     const identities = this.#registry.resources.mustFind("coordination.k8s.io", "v1", "leases").watchCache;
-    for (const name of this.#peers.keys()) if (!leases.get(name) && this.#peers.delete(name)) this.#options.changed();
+    for (const name of this.#peers.keys()) if (!leases.get(name) && this.#peers.delete(name)) this.#options.onGroupsChanged();
     for (const { key: name, object } of leases.all()) {
       const origin = originOf(object);
       const holder = (identities.get(objectKey("kube-system", name))?.object as Lease | undefined)?.spec?.holderIdentity;
@@ -115,11 +115,11 @@ export class Peers {
       // The peer's next lease renewal triggers another attempt.
       if (this.#peers.get(name) === peer) this.#peers.delete(name);
     }
-    this.#options.changed();
+    this.#options.onGroupsChanged();
   }
 
   async #fetchGroups(origin: string, path: string): Promise<GroupDiscovery[]> {
-    const headers = [["accept", OWN_DISCOVERY] as const, ...identityHeaders(apiServerUser)];
+    const headers = [["accept", ACCEPT_LOCAL_DISCOVERY] as const, ...identityHeaders(apiServerUser)];
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(TIMEOUT)]);
     const { status, body } = await sendRequest({ ...this.#backendAt(origin), method: "GET", path, headers }, signal);
     const text = await new Response(body).text();

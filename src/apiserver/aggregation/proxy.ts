@@ -7,11 +7,11 @@ import { MetricSet } from "../../platform/metrics.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { type ResourcePath, resourcePath } from "../http/path.ts";
-import { Reply, text } from "../http/reply.ts";
+import { Reply, textReply } from "../http/reply.ts";
 import { type RequestInfo, resourceVerb } from "../http/request-info.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
-import { type Fields, forwardedHeaders, identityHeaders } from "./headers.ts";
+import { forwardedHeaders, type HeaderList, identityHeaders } from "./headers.ts";
 import type { Peers } from "./peers.ts";
 import { forwardRequest, forwardUpgrade, replyOf } from "./relay.ts";
 import { type Backend, backendOf, type ProxyClient, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
@@ -26,7 +26,7 @@ const PEER_PROXIED = "x-kubernetes-peer-proxied";
 
 const longRunningSubresources = new Set(["attach", "exec", "log", "portforward", "proxy"]);
 
-export interface Forwarded extends RequestInfo {
+export interface ProxiedRequest extends RequestInfo {
   readonly incoming: Incoming;
   readonly user: UserInfo;
 }
@@ -48,7 +48,7 @@ export class AggregationProxy {
   }
 
   /** The APIService of a path, if it is aggregated. */
-  serverOf(path: string): RemoteService | undefined {
+  apiServiceForPath(path: string): RemoteService | undefined {
     const [, group, version] = /^(?:\/openapi\/v3)?\/apis\/([^/]+)\/([^/]+)/.exec(path) ?? [];
     if (!group || !version) return undefined;
     return remoteServiceOf(this.#api.registry.resources, group, version);
@@ -60,7 +60,7 @@ export class AggregationProxy {
     return this.#peers.backendOf(target);
   }
 
-  async handleAtPeer(peer: Backend, request: Forwarded): Promise<Response> {
+  async proxyToPeer(peer: Backend, request: ProxiedRequest): Promise<Response> {
     await this.#authorize(request);
     const reply = await this.#forward(request, peer, [[PEER_PROXIED, "true"]], { peer: peer.origin });
     const { group, version, resource } = request.target!;
@@ -69,7 +69,7 @@ export class AggregationProxy {
   }
 
   /** Forwards a WebSocket watch to a peer. */
-  async upgradeAtPeer(peer: Backend, request: Forwarded): Promise<Reply> {
+  async proxyUpgradeToPeer(peer: Backend, request: ProxiedRequest): Promise<Reply> {
     await this.#authorize(request);
     return forwardUpgrade(request.incoming, {
       ...peer,
@@ -81,7 +81,7 @@ export class AggregationProxy {
 
   /** Whether a request is long-running. As upstream, the subresource's name decides. */
   isLongRunning({ path, target }: RequestInfo): boolean {
-    return longRunningSubresources.has(target?.subresource ?? "") && this.serverOf(path) !== undefined;
+    return longRunningSubresources.has(target?.subresource ?? "") && this.apiServiceForPath(path) !== undefined;
   }
 
   /** Which APIServices are not available, for /metrics. */
@@ -93,51 +93,51 @@ export class AggregationProxy {
     return set.text() + (this.#api.registry.gates.enabled("UnknownVersionInteroperabilityProxy") ? this.#metrics.text() : "");
   }
 
-  async handle(service: RemoteService, request: Forwarded): Promise<Response> {
+  async handle(service: RemoteService, request: ProxiedRequest): Promise<Response> {
     await this.#authorize(request);
     const backend = await this.#backendOf(service);
-    if (!backend) return text(503, "service unavailable\n");
+    if (!backend) return textReply(503, "service unavailable\n");
     return this.#forward(request, backend, [], { apiService: service.metadata.name });
   }
 
   /** @param logFields identifies the backend in error logs */
   async #forward(
-    request: Forwarded,
+    request: ProxiedRequest,
     backend: Backend,
-    extraHeaders: Fields,
+    extraHeaders: HeaderList,
     logFields: Record<string, string | undefined>,
   ): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
     const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...extraHeaders] };
     try {
-      const answer = await forwardRequest(
+      const response = await forwardRequest(
         incoming,
         to,
         isDiscovery ? AbortSignal.any([incoming.signal, AbortSignal.timeout(DISCOVERY_TIMEOUT)]) : incoming.signal,
       );
-      if (answer.status >= 300 && answer.status <= 399 && fieldValue(answer.headers, "location")) {
-        await answer.body.cancel();
-        return text(502, "the backend attempted to redirect this request, which is not permitted");
+      if (response.status >= 300 && response.status <= 399 && fieldValue(response.headers, "location")) {
+        await response.body.cancel();
+        return textReply(502, "the backend attempted to redirect this request, which is not permitted");
       }
-      const reply = replyOf(answer);
+      const reply = replyOf(response);
       if (!isDiscovery) return reply;
       // In-process controllers read discovery, and cannot consume streams.
-      const { "content-length": _, ...fields } = reply.fields;
-      return new Reply(reply.code, fields, await new Response(answer.body).bytes());
+      const { "content-length": _, ...fields } = reply.headerFields;
+      return new Reply(reply.code, fields, await new Response(response.body).bytes());
     } catch (error) {
       if (incoming.signal.aborted) throw error;
       log.error("Error while proxying request", error, logFields);
-      return text(503, `error trying to reach service: ${(error as Error).message}\n`);
+      return textReply(503, `error trying to reach service: ${(error as Error).message}\n`);
     }
   }
 
   /** Proxies a connection upgrade to the aggregated API server, until either side closes the connection. */
-  async upgrade(service: RemoteService, request: Forwarded): Promise<Reply> {
+  async upgrade(service: RemoteService, request: ProxiedRequest): Promise<Reply> {
     const { incoming } = request;
     await this.#authorize(request);
     const backend = await this.#backendOf(service);
-    if (!backend) return text(503, "service unavailable\n");
+    if (!backend) return textReply(503, "service unavailable\n");
     const method = incoming.method === "GET" ? "GET" : "POST";
     return forwardUpgrade(incoming, { ...backend, method, path: pathOf(request), headers: headersOf(request) });
   }
@@ -153,7 +153,7 @@ export class AggregationProxy {
   }
 
   /** This server authorizes the request before the aggregated server does. */
-  async #authorize({ incoming, user, path, target: parsedTarget, watch }: Forwarded): Promise<void> {
+  async #authorize({ incoming, user, path, target: parsedTarget, watch }: ProxiedRequest): Promise<void> {
     // The backend could resolve dot segments to a path that was not authorized.
     if (path.split("/").some((part) => part === "." || part === ".."))
       throw badRequest("the path has a segment that consists only of dots");
@@ -162,7 +162,7 @@ export class AggregationProxy {
     if (!target) return;
     const verb = resourceVerb(incoming.method, target, watch);
     if (!verb) throw methodNotAllowed();
-    await this.#api.check({ user, verb, resource: target, path: "" }, incoming.audit);
+    await this.#api.authorizeAttributes({ user, verb, resource: target, path: "" }, incoming.audit);
   }
 }
 
@@ -181,12 +181,12 @@ const auditIdHeader = (incoming: Incoming): [string, string][] =>
   incoming.audit && !incoming.header("audit-id") ? [["Audit-Id", incoming.audit.id]] : [];
 
 /** The authorized path, with the raw query. */
-function pathOf({ incoming, path }: Forwarded): string {
+function pathOf({ incoming, path }: ProxiedRequest): string {
   const at = incoming.target.indexOf("?");
   return path.split("/").map(encodeURIComponent).join("/") + (at < 0 ? "" : incoming.target.slice(at));
 }
 
-const headersOf = ({ incoming, user }: Forwarded): Fields => [
+const headersOf = ({ incoming, user }: ProxiedRequest): HeaderList => [
   ...forwardedHeaders(incoming),
   ...identityHeaders(user),
   ...auditIdHeader(incoming),

@@ -1,6 +1,6 @@
 // Registers local APIServices for built-in group versions and CRDs.
 
-import { customPriority } from "../../api/discovery/remote-discovery.ts";
+import { crdPriority } from "../../api/discovery/remote-discovery.ts";
 import type * as apiextensions from "../../api/gen/apiextensions/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
@@ -11,28 +11,28 @@ import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
 import type { MutableObject } from "../model/object.ts";
-import { loopback, type RequestContext } from "../model/request.ts";
+import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { create } from "../registry/write.ts";
-import { local, withAvailable } from "./availability.ts";
+import { localAvailability, withAvailable } from "./availability.ts";
 import { priorities } from "./priorities.ts";
 
 /** Marks an APIService that the server syncs at startup ("onstart") or continuously ("true"). */
-const MANAGED = "kube-aggregator.kubernetes.io/automanaged";
-const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
+const AUTOMANAGED_LABEL = "kube-aggregator.kubernetes.io/automanaged";
+const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
 
 const localService = (group: string, version: string, syncMode: "onstart" | "true", priority: { group: number; version: number }) => ({
   apiVersion: "apiregistration.k8s.io/v1",
   kind: "APIService",
-  metadata: { name: `${version}.${group}`, labels: { [MANAGED]: syncMode } },
+  metadata: { name: `${version}.${group}`, labels: { [AUTOMANAGED_LABEL]: syncMode } },
   spec: { group, version, groupPriorityMinimum: priority.group, versionPriority: priority.version },
 });
 
 /** The APIServices of the built-in group versions. */
 export function builtinServices(now: number, disabledKinds: ReadonlySet<Kind>): KubeObject[] {
   const served = new Set(resourceKinds.flatMap((kind) => (disabledKinds.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
-  const status = { conditions: withAvailable([], local, timestamp(now)) };
+  const status = { conditions: withAvailable([], localAvailability, timestamp(now)) };
   return Object.entries(priorities).flatMap(([name, { group, versions }]) =>
     Object.entries(versions)
       .filter(([v]) => served.has(`${name}/${v}`))
@@ -40,7 +40,7 @@ export function builtinServices(now: number, disabledKinds: ReadonlySet<Kind>): 
   );
 }
 
-export class Registration {
+export class AutoRegisterController {
   readonly #registry: Registry;
   readonly #services: Resource;
   readonly #crds: Resource;
@@ -101,12 +101,12 @@ export class Registration {
         await create(
           this.#registry,
           this.#services,
-          self,
+          loopbackContext,
           undefined,
-          localService(group, version, "true", customPriority) as unknown as MutableObject,
+          localService(group, version, "true", crdPriority) as unknown as MutableObject,
         );
       else if (!isServed && found && isManaged(found))
-        await remove(this.#registry, this.#services, self, undefined, name, {
+        await remove(this.#registry, this.#services, loopbackContext, undefined, name, {
           preconditions: { uid: found.metadata.uid, resourceVersion: found.metadata.resourceVersion },
         });
     } catch (error) {
@@ -118,7 +118,7 @@ export class Registration {
 
 /** Matches the APIService that an earlier release created for built-in metrics. It keeps Helm from installing metrics-server. */
 const isMetricsPlaceholder = ({ metadata: { name, managedFields = [] }, spec }: apiregistration.APIService): boolean =>
-  name === "v1beta1.metrics.k8s.io" && !spec?.service && managedFields.every(({ manager }) => manager === self.fieldManager);
+  name === "v1beta1.metrics.k8s.io" && !spec?.service && managedFields.every(({ manager }) => manager === loopbackContext.fieldManager);
 
 const isManaged = (object: KubeObject): boolean =>
-  object.metadata.labels?.[MANAGED] === "true" || isMetricsPlaceholder(object as apiregistration.APIService);
+  object.metadata.labels?.[AUTOMANAGED_LABEL] === "true" || isMetricsPlaceholder(object as apiregistration.APIService);

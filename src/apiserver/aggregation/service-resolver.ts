@@ -1,7 +1,7 @@
 // Resolves APIServices to the endpoints of aggregated API servers (upstream's ServiceResolver).
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
-import { type Collections, endpointOf } from "../webhooks/client.ts";
+import { resolveServiceEndpoint, type ServiceResolverSource } from "../webhooks/client.ts";
 
 /** The client certificate that this server presents to other API servers. */
 export type ProxyClient = Pick<TlsClientOptions, "cert" | "key">;
@@ -12,7 +12,7 @@ export type RemoteService = APIService & { readonly spec: { readonly service: { 
 export const isRemote = (service: APIService | undefined): service is RemoteService => service?.spec.service !== undefined;
 
 /** The APIService of a group version, if it is aggregated. */
-export function remoteServiceOf(collections: Collections, group: string, version: string): RemoteService | undefined {
+export function remoteServiceOf(collections: ServiceResolverSource, group: string, version: string): RemoteService | undefined {
   const { watchCache } = collections.mustFind("apiregistration.k8s.io", "v1", "apiservices");
   const service = watchCache.get(`${version}.${group}`)?.object as APIService | undefined;
   return isRemote(service) ? service : undefined;
@@ -27,8 +27,8 @@ export interface Backend {
  * An endpoint of the APIService, with its TLS settings.
  * @throws {Error} if no endpoint is ready
  */
-export async function backendOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Promise<Backend> {
-  const { origin, serverName } = await endpointOf(collections, spec.service);
+export async function backendOf(collections: ServiceResolverSource, { spec }: RemoteService, client: ProxyClient): Promise<Backend> {
+  const { origin, serverName } = await resolveServiceEndpoint(collections, spec.service);
   const ca = Buffer.from(spec.caBundle ?? "", "base64")
     .toString()
     .trim();

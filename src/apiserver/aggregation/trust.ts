@@ -45,24 +45,24 @@ export function authenticationConfig(
   stored: Data | undefined,
   now: number,
 ): KubeObject & Record<string, unknown> {
-  const mergeCas = (key: string, own: string | undefined) => {
-    const all = bundle([stored?.[key], own], now);
+  const mergeCas = (key: string, configured: string | undefined) => {
+    const all = bundle([stored?.[key], configured], now);
     return all ? { [key]: all } : undefined;
   };
-  const names = (key: string, own: readonly string[] = []) => ({
-    [key]: JSON.stringify([...new Set([...parseStringList(stored?.[key]), ...own])]),
+  const mergeNames = (key: string, configured: readonly string[] = []) => ({
+    [key]: JSON.stringify([...new Set([...parseStringList(stored?.[key]), ...configured])]),
   });
   const proxies = mergeCas("requestheader-client-ca-file", headers?.clientCa);
-  const own = headers?.clientCa ? headers : undefined;
-  const uids = names("requestheader-uid-headers", own?.uidHeaders);
+  const configured = headers?.clientCa ? headers : undefined;
+  const uids = mergeNames("requestheader-uid-headers", configured?.uidHeaders);
   const data = {
     ...mergeCas("client-ca-file", clientCa),
     ...(proxies && {
       ...proxies,
-      ...names("requestheader-allowed-names", own?.allowedNames),
-      ...names("requestheader-extra-headers-prefix", own?.extraHeadersPrefix),
-      ...names("requestheader-group-headers", own?.groupHeaders),
-      ...names("requestheader-username-headers", own?.usernameHeaders),
+      ...mergeNames("requestheader-allowed-names", configured?.allowedNames),
+      ...mergeNames("requestheader-extra-headers-prefix", configured?.extraHeadersPrefix),
+      ...mergeNames("requestheader-group-headers", configured?.groupHeaders),
+      ...mergeNames("requestheader-username-headers", configured?.usernameHeaders),
       ...(Object.values(uids)[0] === "[]" ? {} : uids),
     }),
   };

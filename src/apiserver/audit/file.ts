@@ -62,7 +62,7 @@ export class LogFile {
   }
 
   /** Returns the path for a rotated file, such as "audit-2026-01-31T10-20-30.400.log". */
-  #backup(at: number): string {
+  #backupPath(at: number): string {
     const { path } = this.#options;
     const extension = extname(path);
     const time = new Date(at).toISOString().slice(0, -1).replaceAll(":", "-");
@@ -70,7 +70,7 @@ export class LogFile {
   }
 
   #rotate(): void {
-    const old = this.#backup(this.#now());
+    const old = this.#backupPath(this.#now());
     renameSync(this.#options.path, old);
     closeSync(this.#fd);
     [this.#fd, this.#size] = this.#open();

@@ -6,11 +6,11 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { LogFile, type LogFileOptions } from "./file.ts";
 import { legacyLine } from "./legacy.ts";
 import { evaluatePolicy, type Policy } from "./policy.ts";
-import { AuditRecord, type Event, type Received } from "./record.ts";
+import { AuditRecord, type AuditRequestInfo, type Event } from "./record.ts";
 import { AuditWebhook, type AuditWebhookOptions } from "./webhook.ts";
 
 export { parsePolicy } from "./policy.ts";
-export type { AuditRecord, Received } from "./record.ts";
+export type { AuditRecord, AuditRequestInfo } from "./record.ts";
 
 const log = logger("kube-apiserver");
 /** Milliseconds to send buffered events at shutdown. */
@@ -59,24 +59,24 @@ export class Audit {
   }
 
   /** Starts a request's record. Returns undefined if the policy does not audit it. */
-  begin(received: Received): AuditRecord | undefined {
+  begin(received: AuditRequestInfo): AuditRecord | undefined {
     const auditConfig = evaluatePolicy(this.#options.policy, received.attributes);
     this.#levels.inc(1, labelText({ level: auditConfig.level }));
     if (auditConfig.level === "None") return undefined;
     const record: AuditRecord = new AuditRecord(received, auditConfig, (event) => this.#write(event, record));
     // Unauthenticated requests are rejected anyway.
     if (received.isUnauthenticated || record.emitStage("RequestReceived") || !this.#options.strict) return record;
-    throw this.#refusal();
+    throw this.#rejectRequest();
   }
 
   /** In strict mode, resolves once the webhook has the RequestReceived event, and rejects if delivery fails. */
-  confirmed(record: AuditRecord): Promise<void> | undefined {
+  waitForDelivery(record: AuditRecord): Promise<void> | undefined {
     return this.#deliveries.get(record)?.then((isDelivered) => {
-      if (!isDelivered) throw this.#refusal();
+      if (!isDelivered) throw this.#rejectRequest();
     });
   }
 
-  #refusal(): Error {
+  #rejectRequest(): Error {
     this.#rejected.inc();
     return internalError("failed to store audit event");
   }

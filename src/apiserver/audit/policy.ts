@@ -2,11 +2,11 @@
 // (k8s.io/apiserver/pkg/audit/policy).
 
 import { parseDocument } from "../../api/config/documents.ts";
-import { conform, type Shape } from "../../api/config/shape.ts";
+import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
-import { aggregated } from "../../api/status.ts";
+import { aggregateMessages } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { type AuditLevel, auditLevels } from "../model/audit.ts";
 import type { Attributes } from "../model/request.ts";
@@ -116,13 +116,13 @@ export function parsePolicy(text: string, warn: (text: string) => void, gates?: 
     throw new Error(`must be a Policy of audit.k8s.io/v1, not apiVersion ${JSON.stringify(apiVersion)} and kind ${JSON.stringify(kind)}`);
   }
   const unknown: string[] = [];
-  const policy = conform<Policy>(value, policyShape, (message) => unknown.push(message));
+  const policy = validateShape<Policy>(value, policyShape, (message) => unknown.push(message));
   if (unknown.length > 0) warn(unknown.join(", "));
   const errors = new Errors(gates);
   checkStages(policy.omitStages, errors, "omitStages");
   for (const [i, rule] of (policy.rules ?? []).entries()) checkRule(rule, errors, `rules[${i}]`);
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (messages.length > 0) throw new Error(aggregated(messages));
+  if (messages.length > 0) throw new Error(aggregateMessages(messages));
   if (!policy.rules?.length) throw new Error("loaded illegal policy with 0 rules");
   return policy;
 }

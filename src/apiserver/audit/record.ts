@@ -8,7 +8,7 @@ import type { Attributes, UserInfo } from "../model/request.ts";
 import type { AuditConfig, Stage } from "./policy.ts";
 
 /** The data that is available when a request arrives. */
-export interface Received {
+export interface AuditRequestInfo {
   readonly id: string;
   readonly attributes: Attributes;
   /** Path and query. */
@@ -45,7 +45,7 @@ function withoutManagedFields(json: string): string {
 }
 
 export class AuditRecord implements AuditContext {
-  readonly #received: Received;
+  readonly #requestInfo: AuditRequestInfo;
   readonly #config: AuditConfig;
   readonly #write: (event: Event) => boolean;
   readonly #receivedAt = Date.now();
@@ -60,19 +60,19 @@ export class AuditRecord implements AuditContext {
   #isComplete = false;
 
   /** @param write returns whether the event was recorded */
-  constructor(received: Received, config: AuditConfig, write: (event: Event) => boolean) {
-    this.#received = received;
+  constructor(received: AuditRequestInfo, config: AuditConfig, write: (event: Event) => boolean) {
+    this.#requestInfo = received;
     this.#config = config;
     this.#write = write;
   }
 
   get id(): string {
-    return this.#received.id;
+    return this.#requestInfo.id;
   }
 
   /** An unauthenticated request is audited only at ResponseStarted. */
   get isUnauthenticated(): boolean {
-    return this.#received.isUnauthenticated === true;
+    return this.#requestInfo.isUnauthenticated === true;
   }
 
   hasLevel(level: AuditLevel): boolean {
@@ -133,7 +133,7 @@ export class AuditRecord implements AuditContext {
   }
 
   #event(stage: Stage): Event {
-    const { id, attributes, uri, userAgent, sourceIPs, isUnauthenticated } = this.#received;
+    const { id, attributes, uri, userAgent, sourceIPs, isUnauthenticated } = this.#requestInfo;
     const agent = userAgent.length > MAX_USER_AGENT_LENGTH ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED` : userAgent;
     const annotations = Object.fromEntries([...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)));
     const fieldsBeforeBodies = {

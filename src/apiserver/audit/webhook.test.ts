@@ -30,7 +30,7 @@ test("events are sent in batches, and large ones without their bodies", async ()
     () => {},
   );
   const file = { path: "", format: "json", maxSize: 0, maxAge: 0, maxBackups: 0, compress: false, strict: false } as const;
-  const webhook = { client, bufferSize: 100, batchSize: 3, batchBytes: 1e6, wait: 60_000 };
+  const webhook = { client, bufferSize: 100, batchSize: 3, batchBytes: 1e6, maxBatchWait: 60_000 };
   const s = await startApiServer({ audit: { ...file, policy, webhook, maxEventSize: { webhook: 3000 } } });
   const maps = "/api/v1/namespaces/default/configmaps";
   for (const [name, length] of [
@@ -50,7 +50,7 @@ test("events are sent in batches, and large ones without their bodies", async ()
 test("events that the webhook rejects are counted as lost", async () => {
   let lost = 0;
   const client = { send: () => Promise.reject(new Error("down")) };
-  const webhook = new AuditWebhook({ client, bufferSize: 2, batchSize: 10, batchBytes: 100, wait: 60_000 }, (n) => {
+  const webhook = new AuditWebhook({ client, bufferSize: 2, batchSize: 10, batchBytes: 100, maxBatchWait: 60_000 }, (n) => {
     lost += n;
   });
   expect([1, 2, 3].map((n) => webhook.enqueue(String(n)))).toEqual([true, true, false]);
@@ -70,7 +70,7 @@ test("in strict mode, a request waits for the webhook and fails with it", async 
   };
   const policy = parsePolicy("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [create]}]}", () => {});
   const file = { path: "", format: "json", maxSize: 0, maxAge: 0, maxBackups: 0, compress: false, strict: false } as const;
-  const webhook = { client, bufferSize: 100, batchSize: 1, batchBytes: 1e6, wait: 60_000, strict: true };
+  const webhook = { client, bufferSize: 100, batchSize: 1, batchBytes: 1e6, maxBatchWait: 60_000, strict: true };
   await using s = await startApiServer({ audit: { ...file, policy, webhook } });
   const make = (name: string) => s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name } });
   expect((await make("told")).code).toBe(201);

@@ -13,7 +13,7 @@ export interface AuditWebhookOptions {
   /** The maximum number of bytes per batch. */
   readonly batchBytes: number;
   /** Milliseconds after which a partial batch is sent. */
-  readonly wait: number;
+  readonly maxBatchWait: number;
   /** Blocks each request until its first event is delivered, and rejects it if that fails. */
   readonly strict?: boolean;
 }
@@ -21,7 +21,7 @@ export interface AuditWebhookOptions {
 export class AuditWebhook {
   readonly #options: AuditWebhookOptions;
   readonly #onDropped: (events: number) => void;
-  #waiting: string[] = [];
+  #buffer: string[] = [];
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
 
@@ -36,14 +36,14 @@ export class AuditWebhook {
    * @param event its JSON
    */
   enqueue(event: string): boolean {
-    const { bufferSize, batchSize, wait } = this.#options;
-    if (this.#waiting.length >= bufferSize) {
+    const { bufferSize, batchSize, maxBatchWait } = this.#options;
+    if (this.#buffer.length >= bufferSize) {
       this.#onDropped(1);
       return false;
     }
-    this.#waiting.push(event);
-    if (this.#waiting.length >= batchSize) void this.flush();
-    else this.#timer ??= setTimeout(() => void this.flush(), wait);
+    this.#buffer.push(event);
+    if (this.#buffer.length >= batchSize) void this.flush();
+    else this.#timer ??= setTimeout(() => void this.flush(), maxBatchWait);
     return true;
   }
 
@@ -62,14 +62,14 @@ export class AuditWebhook {
 
   async #sendAll(): Promise<void> {
     const { batchSize, batchBytes } = this.#options;
-    while (this.#waiting.length > 0) {
+    while (this.#buffer.length > 0) {
       let [count, bytes] = [0, 0];
-      while (count < Math.min(batchSize, this.#waiting.length)) {
-        bytes += this.#waiting[count]!.length;
+      while (count < Math.min(batchSize, this.#buffer.length)) {
+        bytes += this.#buffer[count]!.length;
         if (count > 0 && bytes > batchBytes) break;
         count++;
       }
-      await this.#send(this.#waiting.splice(0, count));
+      await this.#send(this.#buffer.splice(0, count));
     }
   }
 

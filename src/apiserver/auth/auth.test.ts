@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { StatusError } from "../../api/status.ts";
-import { issue } from "../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import { Authenticator, parseTokenFile } from "./authenticator.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";
@@ -35,13 +35,15 @@ async function tokens(pods: Map<string, string> = new Map()) {
 
 describe("authentication", () => {
   const times = { notBefore: new Date(), notAfter: new Date() };
-  const jane = new X509Certificate(issue({ commonName: "jane", organizations: ["dev", "ops"], ...times }).cert);
+  const jane = new X509Certificate(issueCertificate({ commonName: "jane", organizations: ["dev", "ops"], ...times }).cert);
   test("a certificate's subject is the user and its organizations the groups", async () => {
     const user = await new Authenticator({}).authenticate({ certificate: jane.raw });
     expect(user).toMatchObject({ name: "jane", groups: ["dev", "ops", "system:authenticated"] });
   });
   test("the subject's UID is the user's, unless its feature gate is off", async () => {
-    const withUids = (...uids: string[]) => ({ certificate: new X509Certificate(issue({ commonName: "jane", uids, ...times }).cert).raw });
+    const withUids = (...uids: string[]) => ({
+      certificate: new X509Certificate(issueCertificate({ commonName: "jane", uids, ...times }).cert).raw,
+    });
     expect((await new Authenticator({}).authenticate(withUids("42"))).uid).toBe("42");
     expect((await new Authenticator({ readsCertificateUid: false }).authenticate(withUids("42"))).uid).toBeUndefined();
     for (const wrong of [withUids("1", "2"), withUids("")])

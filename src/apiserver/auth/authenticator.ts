@@ -4,7 +4,7 @@ import { unauthorized } from "../../api/status.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { logger } from "../../platform/log.ts";
 import { anonymous, CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
-import type { Reviewed, ServiceAccountTokens } from "./service-account-tokens.ts";
+import type { ServiceAccountTokens, TokenReviewResult } from "./service-account-tokens.ts";
 import type { TokenSource } from "./tokens/source.ts";
 
 const log = logger("kube-apiserver");
@@ -95,7 +95,7 @@ export class Authenticator {
    * Authenticates a token. Returns undefined unless it is valid for one of the audiences.
    * @param audiences empty means the API server's own
    */
-  async review(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
+  async review(token: string, audiences: readonly string[]): Promise<TokenReviewResult | undefined> {
     const { serviceAccounts } = this.#options;
     const serverAudiences = serviceAccounts?.audiences ?? [];
     const requested = audiences.length ? audiences : serverAudiences;
@@ -107,7 +107,7 @@ export class Authenticator {
   }
 
   /** Tries each token source. An error in one does not stop the next. */
-  async #authenticateExternally(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
+  async #authenticateExternally(token: string, audiences: readonly string[]): Promise<TokenReviewResult | undefined> {
     for (const source of this.#options.sources?.() ?? []) {
       try {
         const identity = await source.authenticateToken(token, audiences);

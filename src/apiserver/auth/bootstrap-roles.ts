@@ -6,14 +6,14 @@ import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { AGENT_GROUP, JOIN_GROUP } from "../../api/rules/node-join.ts";
-import { uncovered } from "./covers.ts";
+import { uncoveredRules } from "./covers.ts";
 import { AUTOUPDATE } from "./reconcile.ts";
-import { CONTROLLER, rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-version.ts";
-import { components } from "./roles/components.ts";
+import { CONTROLLER_ROLE_PREFIX, rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-version.ts";
+import { componentRoles } from "./roles/components.ts";
 import { controllers } from "./roles/controllers.ts";
-import { namespaced } from "./roles/namespaced.ts";
-import { ALL, READ, type Rules, rule, urls, WRITE } from "./roles/rule.ts";
-import { userFacing } from "./roles/user-facing.ts";
+import { namespacedRoles } from "./roles/namespaced.ts";
+import { ALL, nonResourceRule, READ, type Rules, rule, WRITE } from "./roles/rule.ts";
+import { userFacingRoles } from "./roles/user-facing.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
 const CALICO = "projectcalico.org crd.projectcalico.org";
@@ -21,7 +21,7 @@ const METRICS_READER = "system:aggregate-metrics-to-view";
 
 /** The RBAC rules for all nodes. The Node authorizer and NodeRestriction further limit each node to its own objects. */
 export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
-  ...components["system:node"]!,
+  ...componentRoles["system:node"]!,
   ...(rulesByVersion(gates)["system:node"] ?? []),
 ];
 
@@ -29,7 +29,7 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
 const ipAddressRules = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
 
 /** The rules for kubun's controllers, which share one identity. Upstream uses one service account per controller. */
-const ourControllers: readonly rbac.PolicyRule[] = [
+const controllerManagerRules: readonly rbac.PolicyRule[] = [
   rule(READ, "*", "*"),
   rule(
     WRITE,
@@ -82,8 +82,12 @@ const nodeAgents: Rules = {
 const kubunRoles: Rules = {
   ...nodeAgents,
   // NodeRestriction limits the agent's writes to its own Node and volumes.
-  "system:kubun-agent": [...components["system:node-proxier"]!, ...Object.values(nodeAgents).flat(), urls("/kubun/v1/tunnel")],
-  "system:kubun-join": components["system:node-bootstrapper"]!,
+  "system:kubun-agent": [
+    ...componentRoles["system:node-proxier"]!,
+    ...Object.values(nodeAgents).flat(),
+    nonResourceRule("/kubun/v1/tunnel"),
+  ],
+  "system:kubun-join": componentRoles["system:node-bootstrapper"]!,
   "system:coredns": [
     rule("list watch", "core", "endpoints services pods namespaces"),
     rule("list watch", "discovery.k8s.io", "endpointslices"),
@@ -113,8 +117,8 @@ const kubunRoles: Rules = {
     rule("list watch", "gateway.networking.k8s.io", "gatewayclasses gateways httproutes grpcroutes referencegrants"),
     rule("update", "gateway.networking.k8s.io", "gateways/status httproutes/status grpcroutes/status"),
   ],
-  "system:kube-controller-manager": ourControllers,
-  [`${CONTROLLER}service-controller`]: ipAddressRules,
+  "system:kube-controller-manager": controllerManagerRules,
+  [`${CONTROLLER_ROLE_PREFIX}service-controller`]: ipAddressRules,
   // metrics-server's manifest normally provides these rules.
   [METRICS_READER]: [rule(READ, "metrics.k8s.io", "nodes pods")],
 };
@@ -125,7 +129,7 @@ const aggregated: readonly [name: string, partOf?: string][] = [["view", "edit"]
 const labelFor = (name: string) => ({ [`${GROUP}/aggregate-to-${name}`]: "true" });
 const labelsOf = (name: string): Record<string, string> => {
   if (name === METRICS_READER) return labelFor("view");
-  return name in userFacing ? labelFor(name.slice("system:aggregate-to-".length)) : {};
+  return name in userFacingRoles ? labelFor(name.slice("system:aggregate-to-".length)) : {};
 };
 
 const writesEndpoints = rule(
@@ -136,7 +140,7 @@ const writesEndpoints = rule(
 const deletesEvictions = { ...writesEndpoints, resources: writesEndpoints.resources!.filter((r) => r !== "endpoints") };
 
 /** Rules that earlier releases granted by mistake, by role name. */
-export const withdrawn: Rules = { admin: [writesEndpoints, deletesEvictions], edit: [writesEndpoints, deletesEvictions] };
+export const revokedRules: Rules = { admin: [writesEndpoints, deletesEvictions], edit: [writesEndpoints, deletesEvictions] };
 
 const group = (name: string): rbac.Subject => ({ kind: "Group", apiGroup: GROUP, name });
 const user = (name: string): rbac.Subject => ({ kind: "User", apiGroup: GROUP, name });
@@ -180,14 +184,18 @@ const clusterRole = (name: string, rules: readonly rbac.PolicyRule[], labels = l
   rules: [...rules],
 });
 
-const controllerRoles: Rules = Object.fromEntries(Object.entries(controllers).map(([name, rules]) => [CONTROLLER + name, rules]));
+const controllerRoles: Rules = Object.fromEntries(
+  Object.entries(controllers).map(([name, rules]) => [CONTROLLER_ROLE_PREFIX + name, rules]),
+);
 
 function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
   const versioned = rulesByVersion(gates);
   // kubun's controllers share one identity, which needs every rule that a version or a feature gate adds to any controller.
-  const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER) ? rules : []));
-  const shared: Rules = { "system:kube-controller-manager": added.filter((rule) => uncovered(ourControllers, [rule]).length > 0) };
-  const tables = [components, userFacing, controllerRoles, versioned, kubunRoles, shared];
+  const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER_ROLE_PREFIX) ? rules : []));
+  const shared: Rules = {
+    "system:kube-controller-manager": added.filter((rule) => uncoveredRules(controllerManagerRules, [rule]).length > 0),
+  };
+  const tables = [componentRoles, userFacingRoles, controllerRoles, versioned, kubunRoles, shared];
   const names = new Set(tables.flatMap(Object.keys));
   const roles = [...names].map((name) =>
     clusterRole(
@@ -215,14 +223,14 @@ const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
   }) as KubeObject;
 
 const namespacedRbac = (): KubeObject[] =>
-  namespaced.flatMap(({ namespace, name, rules, binding: bindingName = name, users = [], groups = [], accounts = [] }) => [
+  namespacedRoles.flatMap(({ namespace, name, rules, binding: bindingName = name, users = [], groups = [], serviceAccounts = [] }) => [
     { apiVersion: `${GROUP}/v1`, kind: "Role", metadata: { ...meta(name), namespace }, rules } as KubeObject,
     {
       apiVersion: `${GROUP}/v1`,
       kind: "RoleBinding",
       metadata: { ...meta(bindingName), namespace },
       roleRef: { apiGroup: GROUP, kind: "Role", name },
-      subjects: [...users.map(user), ...groups.map(group), ...accounts.map(account)],
+      subjects: [...users.map(user), ...groups.map(group), ...serviceAccounts.map(account)],
     } as KubeObject,
   ]);
 
@@ -233,7 +241,9 @@ export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] 
   return [
     ...roles,
     ...bindings.filter(([role]) => names.includes(role)).map(([role, ...subjects]) => binding(role, subjects)),
-    ...names.filter((name) => name.startsWith(CONTROLLER)).map((name) => binding(name, [account(name.slice(CONTROLLER.length))])),
+    ...names
+      .filter((name) => name.startsWith(CONTROLLER_ROLE_PREFIX))
+      .map((name) => binding(name, [account(name.slice(CONTROLLER_ROLE_PREFIX.length))])),
     ...namespacedRbac(),
   ];
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
-import { breakdown, uncovered } from "./covers.ts";
-import { ruleLines } from "./rule-text.ts";
+import { breakdown, uncoveredRules } from "./covers.ts";
+import { formatRules } from "./rule-text.ts";
 
 type Rule = rbac.PolicyRule;
 
@@ -49,7 +49,7 @@ describe("held rules cover granted rules", () => {
   ];
   for (const [title, held, wanted, missing] of rows)
     test(title, () => {
-      expect(uncovered(held.map(rule), wanted.map(rule)).map(sorted)).toEqual(missing.map(rule).map(sorted));
+      expect(uncoveredRules(held.map(rule), wanted.map(rule)).map(sorted)).toEqual(missing.map(rule).map(sorted));
     });
 });
 
@@ -64,7 +64,7 @@ test("a rule breaks down into atomic rules", () => {
 
 test("missing rules are listed by resource with their verbs together, sorted and each once", () => {
   const parts = ["get,list core pods", "get core pods", "delete core pods web", "get /healthz", "get apps deployments"].map(rule);
-  expect(ruleLines(parts.flatMap(breakdown)).split("\n")).toEqual([
+  expect(formatRules(parts.flatMap(breakdown)).split("\n")).toEqual([
     '{APIGroups:[""], Resources:["pods"], ResourceNames:["web"], Verbs:["delete"]}',
     '{APIGroups:[""], Resources:["pods"], Verbs:["get" "list" "get"]}',
     '{APIGroups:["apps"], Resources:["deployments"], Verbs:["get"]}',

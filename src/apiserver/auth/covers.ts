@@ -22,36 +22,36 @@ export function breakdown(rule: Rule): Rule[] {
 }
 
 /** Counts the atomic rules that `breakdown` would return, without building them. */
-export function combinations({ verbs, apiGroups, resources, resourceNames, nonResourceURLs }: Rule): number {
+export function countAtomicRules({ verbs, apiGroups, resources, resourceNames, nonResourceURLs }: Rule): number {
   const count = (list: readonly string[] | undefined) => list?.length ?? 0;
   return count(verbs) * (count(apiGroups) * count(resources) * (count(resourceNames) || 1) + count(nonResourceURLs));
 }
 
-const includes = (held: readonly string[] | undefined, wanted: string | undefined) => held?.includes(wanted ?? "") === true;
-const includesOrWildcard = (held: readonly string[] | undefined, wanted: string | undefined) =>
-  includes(held, "*") || includes(held, wanted);
+const includes = (granted: readonly string[] | undefined, wanted: string | undefined) => granted?.includes(wanted ?? "") === true;
+const includesOrWildcard = (granted: readonly string[] | undefined, wanted: string | undefined) =>
+  includes(granted, "*") || includes(granted, wanted);
 
 /** A rule for a subresource of all resources also matches. */
-function resourceCovers(held: readonly string[] | undefined, wanted: string): boolean {
-  if (includesOrWildcard(held, wanted)) return true;
+function resourceCovers(granted: readonly string[] | undefined, wanted: string): boolean {
+  if (includesOrWildcard(granted, wanted)) return true;
   const slash = wanted.indexOf("/");
-  return slash >= 0 && includes(held, `*${wanted.slice(slash)}`);
+  return slash >= 0 && includes(granted, `*${wanted.slice(slash)}`);
 }
 
-function nonResourceURLCovers(held: readonly string[] | undefined, wanted: string): boolean {
-  return (held ?? none).some((h) => h === wanted || (h.endsWith("*") && wanted.startsWith(h.replace(/\*+$/, ""))));
+function nonResourceURLCovers(granted: readonly string[] | undefined, wanted: string): boolean {
+  return (granted ?? none).some((h) => h === wanted || (h.endsWith("*") && wanted.startsWith(h.replace(/\*+$/, ""))));
 }
 
 /** Whether a rule covers an atomic rule. */
-function ruleCovers(held: Rule, part: Rule): boolean {
-  if (!includesOrWildcard(held.verbs, part.verbs[0])) return false;
+function ruleCovers(granted: Rule, part: Rule): boolean {
+  if (!includesOrWildcard(granted.verbs, part.verbs[0])) return false;
   // A rule with resourceNames cannot cover one without.
-  if (held.resourceNames?.length && !(part.resourceNames && includes(held.resourceNames, part.resourceNames[0]))) return false;
-  if (part.nonResourceURLs) return nonResourceURLCovers(held.nonResourceURLs, part.nonResourceURLs[0]!);
-  return includesOrWildcard(held.apiGroups, part.apiGroups![0]) && resourceCovers(held.resources, part.resources![0]!);
+  if (granted.resourceNames?.length && !(part.resourceNames && includes(granted.resourceNames, part.resourceNames[0]))) return false;
+  if (part.nonResourceURLs) return nonResourceURLCovers(granted.nonResourceURLs, part.nonResourceURLs[0]!);
+  return includesOrWildcard(granted.apiGroups, part.apiGroups![0]) && resourceCovers(granted.resources, part.resources![0]!);
 }
 
-/** The atomic rules of `wanted` that `held` does not cover. */
-export function uncovered(held: readonly Rule[], wanted: readonly Rule[]): Rule[] {
-  return wanted.flatMap(breakdown).filter((part) => !held.some((h) => ruleCovers(h, part)));
+/** The atomic rules of `wanted` that `granted` does not cover. */
+export function uncoveredRules(granted: readonly Rule[], wanted: readonly Rule[]): Rule[] {
+  return wanted.flatMap(breakdown).filter((part) => !granted.some((h) => ruleCovers(h, part)));
 }

@@ -255,8 +255,8 @@ test("system:masters and cluster admins are exempt, and so is everyone without R
 test("an unreadable role cannot be bound", async () => {
   const escalation = {
     allowed: () => false,
-    held: () => everything,
-    role: () => Promise.reject(serviceUnavailable("the store is away")),
+    rulesFor: () => everything,
+    getRole: () => Promise.reject(serviceUnavailable("the store is away")),
   };
   const object = { kind: "RoleBinding", metadata: { name: "a", namespace: "team" }, roleRef: ref("reads-pods") };
   const write = async () => guardBindings("rolebindings")({ object, context: { user: { name: "jane", groups: [] } } }, { escalation });

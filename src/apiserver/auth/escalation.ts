@@ -4,12 +4,12 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { truncated } from "../../api/limits.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { badRequest, forbidden, unknown } from "../../api/status.ts";
+import { badRequest, forbidden, unknownError } from "../../api/status.ts";
 import type { GuardedWrite } from "../model/object.ts";
-import type { Allowed, UserInfo } from "../model/request.ts";
-import { combinations, uncovered } from "./covers.ts";
-import { MASTERS } from "./rbac.ts";
-import { quoted, ruleLines } from "./rule-text.ts";
+import type { AuthorizationCheck, UserInfo } from "../model/request.ts";
+import { countAtomicRules, uncoveredRules } from "./covers.ts";
+import { MASTERS_GROUP } from "./rbac.ts";
+import { formatQuotedList, formatRules } from "./rule-text.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
 const fullAuthority: readonly rbac.PolicyRule[] = [
@@ -19,15 +19,15 @@ const fullAuthority: readonly rbac.PolicyRule[] = [
 
 /** A rule expands to the product of its lists' lengths, so 2 KB can yield a hundred million combinations. */
 const MAX_COMBINATIONS = 20_000;
-const MAX_REFUSAL_LENGTH = 64 * 1024;
+const MAX_MESSAGE_LENGTH = 64 * 1024;
 
 export interface EscalationOptions {
   /** The server's whole authorizer chain, so that AlwaysAllow also permits escalation. */
-  readonly allowed: Allowed;
+  readonly allowed: AuthorizationCheck;
   /** The permissions that a user has in a namespace, or cluster-wide. */
-  held(user: UserInfo, namespace: string | undefined): readonly rbac.PolicyRule[];
+  rulesFor(user: UserInfo, namespace: string | undefined): readonly rbac.PolicyRule[];
   /** A consistent read of a role. Throws 404 or a storage error. */
-  role(resource: "roles" | "clusterroles", namespace: string | undefined, name: string): Promise<Pick<rbac.ClusterRole, "rules">>;
+  getRole(resource: "roles" | "clusterroles", namespace: string | undefined, name: string): Promise<Pick<rbac.ClusterRole, "rules">>;
 }
 
 /** The metadata fields that the escalation check ignores, because the garbage collector or the server itself changes them. */
@@ -45,7 +45,7 @@ const withoutGcFields = (o: KubeObject) => ({ ...o, metadata: { ...o.metadata, .
 
 /** system:masters is exempt, and so are updates of garbage collection fields only. */
 const isExempt = ({ object, old, context }: GuardedWrite<KubeObject>): boolean =>
-  context.user.groups.includes(MASTERS) || (old !== undefined && deepEqual(withoutGcFields(object), withoutGcFields(old)));
+  context.user.groups.includes(MASTERS_GROUP) || (old !== undefined && deepEqual(withoutGcFields(object), withoutGcFields(old)));
 
 const roleResources: ReadonlyMap<string, string> = new Map([
   ["Role", "roles"],
@@ -56,11 +56,14 @@ const aggregates = (role: Role | undefined) => (role as rbac.ClusterRole | undef
 
 type ResourceAttributes = { group: string; resource: string; name?: string; namespace?: string };
 
-const isAllowed = ({ allowed }: EscalationOptions, user: UserInfo, verb: string, on: ResourceAttributes) =>
-  allowed({ user, verb, path: "", resource: { version: "*", ...on } });
+const isAllowed = ({ allowed }: EscalationOptions, user: UserInfo, verb: string, attributes: ResourceAttributes) =>
+  allowed({ user, verb, path: "", resource: { version: "*", ...attributes } });
 
-const missing = ({ held }: EscalationOptions, { context, object }: GuardedWrite<KubeObject>, rules: readonly rbac.PolicyRule[]) =>
-  uncovered(held(context.user, object.metadata.namespace), rules);
+const missingPermissions = (
+  { rulesFor }: EscalationOptions,
+  { context, object }: GuardedWrite<KubeObject>,
+  rules: readonly rbac.PolicyRule[],
+) => uncoveredRules(rulesFor(context.user, object.metadata.namespace), rules);
 
 /** Throws a 403 that lists the permissions which the user lacks. */
 function confirmNoEscalation(
@@ -69,17 +72,17 @@ function confirmNoEscalation(
   write: GuardedWrite<KubeObject>,
   rules: readonly rbac.PolicyRule[],
 ): void {
-  const refusal = (why: string) => forbidden({ group: GROUP, resource }, write.object.metadata.name ?? "", why);
-  if (rules.reduce((sum, rule) => sum + combinations(rule), 0) > MAX_COMBINATIONS)
-    throw refusal(
+  const forbiddenError = (why: string) => forbidden({ group: GROUP, resource }, write.object.metadata.name ?? "", why);
+  if (rules.reduce((sum, rule) => sum + countAtomicRules(rule), 0) > MAX_COMBINATIONS)
+    throw forbiddenError(
       `the rules grant more than ${MAX_COMBINATIONS} combinations of group, resource, name and verb, which is too many to check without the "escalate" or "bind" permission`,
     );
-  const missingRules = missing(escalation, write, rules);
+  const missingRules = missingPermissions(escalation, write, rules);
   if (!missingRules.length) return;
   const { name, groups } = write.context.user;
-  const who = `user ${JSON.stringify(name)} (groups=${quoted(groups)})`;
-  const why = `${who} is attempting to grant RBAC permissions not currently held:\n${truncated(ruleLines(missingRules), MAX_REFUSAL_LENGTH)}`;
-  throw refusal(why);
+  const who = `user ${JSON.stringify(name)} (groups=${formatQuotedList(groups)})`;
+  const why = `${who} is attempting to grant RBAC permissions not currently held:\n${truncated(formatRules(missingRules), MAX_MESSAGE_LENGTH)}`;
+  throw forbiddenError(why);
 }
 
 /** Returns the privilege escalation check for writes to roles. @param resource "roles" or "clusterroles" */
@@ -100,7 +103,7 @@ export const guardRoles =
       return;
     confirmNoEscalation(escalation, resource, write, object.rules ?? []);
     // An aggregationRule can collect any permission, and removing it keeps the collected rules.
-    if ((aggregates(object) || aggregates(old)) && missing(escalation, write, fullAuthority).length)
+    if ((aggregates(object) || aggregates(old)) && missingPermissions(escalation, write, fullAuthority).length)
       throw forbidden(
         { group: GROUP, resource },
         object.metadata.name ?? "",
@@ -109,14 +112,14 @@ export const guardRoles =
   };
 
 async function referencedRules(
-  { role }: EscalationOptions,
+  { getRole }: EscalationOptions,
   { kind, name }: rbac.RoleRef,
   namespace: string | undefined,
 ): Promise<readonly rbac.PolicyRule[]> {
-  if (kind === "ClusterRole") return (await role("clusterroles", undefined, name)).rules ?? [];
-  if (kind !== "Role") throw unknown(`unsupported role reference kind: ${JSON.stringify(kind)}`);
+  if (kind === "ClusterRole") return (await getRole("clusterroles", undefined, name)).rules ?? [];
+  if (kind !== "Role") throw unknownError(`unsupported role reference kind: ${JSON.stringify(kind)}`);
   if (!namespace) throw badRequest("Namespace parameter required.");
-  return (await role("roles", namespace, name)).rules ?? [];
+  return (await getRole("roles", namespace, name)).rules ?? [];
 }
 
 /** Returns the privilege escalation check for writes to bindings. @param resource "rolebindings" or "clusterrolebindings" */
@@ -127,7 +130,7 @@ export const guardBindings =
     const { namespace } = write.object.metadata;
     const ref: rbac.RoleRef = { ...{ apiGroup: "", kind: "", name: "" }, ...write.object.roleRef };
     const roleResource = roleResources.get(ref.kind);
-    const on = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
-    if (roleResource && (await isAllowed(escalation, write.context.user, "bind", { ...on, resource: roleResource }))) return;
+    const attributes = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
+    if (roleResource && (await isAllowed(escalation, write.context.user, "bind", { ...attributes, resource: roleResource }))) return;
     confirmNoEscalation(escalation, resource, write, await referencedRules(escalation, ref, namespace));
   };

@@ -37,7 +37,7 @@ export class Grants {
   }
 
   /** Yields the grants of a user and of the user's groups. */
-  *of(user: UserInfo): Generator<Grant> {
+  *forUser(user: UserInfo): Generator<Grant> {
     yield* this.#users.get(user.name) ?? none;
     for (const group of user.groups) yield* this.#groups.get(group) ?? none;
   }

@@ -9,7 +9,7 @@ import { forbiddenFor } from "./rbac.ts";
 /** Throws 403 unless the request is authorized. */
 type Check = (attributes: Attributes) => Promise<void> | void;
 
-export interface Impersonated {
+export interface ImpersonationResult {
   readonly user: UserInfo;
   /** The verb that allowed the impersonation, such as "impersonate:user-info". Absent for the unconstrained verb. */
   readonly constraint?: string;
@@ -65,23 +65,23 @@ export class Impersonation {
    * @param request what the authenticated user wants to do as `wanted`
    * @throws StatusError the 403 of the first mode that was tried, if none allows it
    */
-  async authorize(request: Attributes, wanted: UserInfo): Promise<Impersonated> {
+  async authorize(request: Attributes, wanted: UserInfo): Promise<ImpersonationResult> {
     const { user } = request;
     const last = this.#lastMode.get(user.name);
-    let refusal: StatusError | undefined;
+    let firstError: StatusError | undefined;
     for (const mode of last ? new Set([last, ...this.#modes]) : this.#modes) {
       if (!modes[mode](wanted, user)) continue;
       try {
         await authorizeIn(mode, request, wanted, this.#check);
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
-        refusal ??= error;
+        firstError ??= error;
         continue;
       }
       this.#lastMode.set(user.name, mode);
       return { user: { ...wanted, groups: groupsOf(wanted, mode) }, ...(mode !== "legacy" && { constraint: `impersonate:${mode}` }) };
     }
-    throw refusal;
+    throw firstError;
   }
 }
 
@@ -107,7 +107,7 @@ async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, ch
     return { user, verb, resource: { group, version: "v1", resource, name, ...more }, path: "" };
   };
   const checkEach = async (each: readonly Attributes[], all: Attributes) => {
-    if (!isLegacy && each.length >= WILDCARD_CHECK_THRESHOLD && (await allows(check, all))) return;
+    if (!isLegacy && each.length >= WILDCARD_CHECK_THRESHOLD && (await passesAuthorization(check, all))) return;
     for (const attributes of each) await check(attributes);
   };
 
@@ -140,7 +140,7 @@ const forbiddenGroups = [
   ["system:masters", "system:masters"],
 ] as const;
 
-export async function allows(check: Check, attributes: Attributes): Promise<boolean> {
+export async function passesAuthorization(check: Check, attributes: Attributes): Promise<boolean> {
   try {
     await check(attributes);
     return true;

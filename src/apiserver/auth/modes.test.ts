@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Decision } from "../model/request.ts";
 import { type AuthorizationMode, apiServerOptions } from "../model/settings.ts";
-import { ModesAuthorizer } from "./modes.ts";
+import { UnionAuthorizer } from "./modes.ts";
 import { NodeAuthorizer } from "./node.ts";
 import { RbacAuthorizer } from "./rbac.ts";
 
@@ -28,7 +28,7 @@ const users = {
   root: { name: "root", groups: ["system:masters"] },
 };
 const ask = (user: keyof typeof users, resource: string, ...modes: AuthorizationMode[]) =>
-  new ModesAuthorizer(modes, node, rbac).authorize({
+  new UnionAuthorizer(modes, node, rbac).authorize({
     user: users[user],
     verb: "get",
     path: "",
@@ -46,7 +46,7 @@ test("each mode allows its own users, and system:masters needs none", () => {
 });
 
 test("a node's rules review is marked incomplete", () => {
-  const modes = new ModesAuthorizer(["Node", "RBAC"], node, rbac);
+  const modes = new UnionAuthorizer(["Node", "RBAC"], node, rbac);
   expect(modes.rulesFor(users.jane, "default")).toEqual({ resourceRules: [services], nonResourceRules: [], incomplete: false });
   expect(modes.rulesFor(users.node, "default")).toMatchObject({ resourceRules: [], incomplete: true });
 });

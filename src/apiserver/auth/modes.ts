@@ -1,14 +1,14 @@
 // The authorizer chain of --authorization-mode. The first authorizer with an opinion decides
 // (k8s.io/apiserver/pkg/authorization/union).
 import type * as rbac from "../../api/gen/rbac/v1.ts";
-import type { Allowed, Attributes, Decision, UserInfo } from "../model/request.ts";
+import type { Attributes, AuthorizationCheck, Decision, UserInfo } from "../model/request.ts";
 import type { NodeAuthorizer } from "./node.ts";
-import { nodeOf } from "./node-identity.ts";
-import { MASTERS, type RbacAuthorizer } from "./rbac.ts";
-import type { Step } from "./webhooks/mod.ts";
+import { nodeNameOfUser } from "./node-identity.ts";
+import { MASTERS_GROUP, type RbacAuthorizer } from "./rbac.ts";
+import type { ChainAuthorizer } from "./webhooks/mod.ts";
 
 /** The result of a SelfSubjectRulesReview. */
-export interface KnownRules {
+export interface SubjectRules {
   resourceRules: rbac.PolicyRule[];
   nonResourceRules: rbac.PolicyRule[];
   /** The user may do more than the rules say. */
@@ -16,18 +16,18 @@ export interface KnownRules {
   evaluationError?: string;
 }
 
-const everything: Omit<KnownRules, "incomplete"> = {
+const everything: Omit<SubjectRules, "incomplete"> = {
   resourceRules: [{ verbs: ["*"], apiGroups: ["*"], resources: ["*"] }],
   nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["*"] }],
 };
 
-export class ModesAuthorizer {
-  readonly #steps: () => readonly Step[];
+export class UnionAuthorizer {
+  readonly #steps: () => readonly ChainAuthorizer[];
   readonly #node: NodeAuthorizer;
   readonly #rbac: RbacAuthorizer;
 
   /** @param steps the authorizers in order, or a function that returns them if the configuration can be reloaded */
-  constructor(steps: readonly Step[] | (() => readonly Step[]), node: NodeAuthorizer, rbac: RbacAuthorizer) {
+  constructor(steps: readonly ChainAuthorizer[] | (() => readonly ChainAuthorizer[]), node: NodeAuthorizer, rbac: RbacAuthorizer) {
     this.#steps = typeof steps === "function" ? steps : () => steps;
     this.#node = node;
     this.#rbac = rbac;
@@ -35,12 +35,18 @@ export class ModesAuthorizer {
 
   /** Returns a promise only if a webhook has to be called. */
   authorize(attributes: Attributes): Decision | Promise<Decision> {
-    if (attributes.user.groups.includes(MASTERS)) return { allowed: true, reason: "" };
+    if (attributes.user.groups.includes(MASTERS_GROUP)) return { allowed: true, reason: "" };
     return this.#decide(this.#steps(), 0, attributes, "");
   }
 
   /** @param reasons the accumulated reasons from the earlier authorizers, all of which had no opinion */
-  #decide(steps: readonly Step[], index: number, attributes: Attributes, reasons: string, error?: string): Decision | Promise<Decision> {
+  #decide(
+    steps: readonly ChainAuthorizer[],
+    index: number,
+    attributes: Attributes,
+    reasons: string,
+    error?: string,
+  ): Decision | Promise<Decision> {
     if (index === steps.length) return { allowed: false, reason: reasons, ...(error && { error }) };
     const next = (decision: Decision) => {
       if (decision.allowed || decision.denied) return decision;
@@ -56,12 +62,12 @@ export class ModesAuthorizer {
     return decision instanceof Promise ? decision.then(next) : next(decision);
   }
 
-  readonly allowed: Allowed = (attributes) => {
+  readonly allowed: AuthorizationCheck = (attributes) => {
     const decision = this.authorize(attributes);
     return decision instanceof Promise ? decision.then(({ allowed }) => allowed) : decision.allowed;
   };
 
-  #runStep(step: Step, attributes: Attributes): Decision | Promise<Decision> {
+  #runStep(step: ChainAuthorizer, attributes: Attributes): Decision | Promise<Decision> {
     if (typeof step === "object") return step.authorize(attributes);
     if (step === "Node") return this.#node.authorize(attributes);
     if (step === "RBAC") return this.#rbac.authorize(attributes);
@@ -69,11 +75,11 @@ export class ModesAuthorizer {
   }
 
   /** A user's permissions in a namespace, as far as the authorizers can list them. */
-  rulesFor(user: UserInfo, namespace: string): KnownRules {
+  rulesFor(user: UserInfo, namespace: string): SubjectRules {
     const steps = this.#steps();
-    if (user.groups.includes(MASTERS) || steps.includes("AlwaysAllow")) return { ...everything, incomplete: false };
-    const rules = steps.includes("RBAC") ? this.#rbac.held(user, namespace) : [];
-    const isNode = steps.includes("Node") && nodeOf(user) !== undefined;
+    if (user.groups.includes(MASTERS_GROUP) || steps.includes("AlwaysAllow")) return { ...everything, incomplete: false };
+    const rules = steps.includes("RBAC") ? this.#rbac.rulesFor(user, namespace) : [];
+    const isNode = steps.includes("Node") && nodeNameOfUser(user) !== undefined;
     return {
       resourceRules: rules.filter((r) => r.resources?.length),
       nonResourceRules: rules.filter((r) => r.nonResourceURLs?.length),

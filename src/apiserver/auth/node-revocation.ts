@@ -6,12 +6,12 @@ import { forbidden, type StatusError, unauthorized } from "../../api/status.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
-import { agentOf, nodeOf } from "./node-identity.ts";
+import { nodeNameOfAgent, nodeNameOfUser } from "./node-identity.ts";
 
-const departedKey = `${removedNodesConfigMap.namespace}/${removedNodesConfigMap.name}`;
+const removedNodesKey = `${removedNodesConfigMap.namespace}/${removedNodesConfigMap.name}`;
 
 /** Calls `end` if the certificate of a long-running request is revoked. Returns a function that unsubscribes. */
-export type FollowRevocation = (end: (error: StatusError) => void) => () => void;
+export type SubscribeToRevocation = (end: (error: StatusError) => void) => () => void;
 
 const notBefore = (certificate: string | Uint8Array): number => new X509Certificate(certificate).validFromDate.getTime();
 
@@ -28,25 +28,25 @@ export class NodeRevocation {
    * Throws a StatusError for a revoked certificate. Returns undefined for a user who is not a node.
    * @param readResource the requested resource if the request is read-only
    */
-  check(user: UserInfo, certificate: Uint8Array, readResource: string | undefined): FollowRevocation | undefined {
-    const node = nodeOf(user) ?? agentOf(user);
+  check(user: UserInfo, certificate: Uint8Array, readResource: string | undefined): SubscribeToRevocation | undefined {
+    const node = nodeNameOfUser(user) ?? nodeNameOfAgent(user);
     if (!node) return undefined;
     // A removed node's kubelet may still read nodes and pods, to observe their deletion. The Node authorizer limits it to its own objects.
-    const isExempt = nodeOf(user) !== undefined && (readResource === "nodes" || readResource === "pods");
-    const refusal = this.#refusal(node, certificate, isExempt);
-    if (refusal) throw refusal;
+    const isExempt = nodeNameOfUser(user) !== undefined && (readResource === "nodes" || readResource === "pods");
+    const initialError = this.#revocationError(node, certificate, isExempt);
+    if (initialError) throw initialError;
     return (end) =>
       this.#configMaps.listen(
         ({ entry }) => {
-          const error = entry.key === departedKey && this.#refusal(node, certificate, isExempt);
+          const error = entry.key === removedNodesKey && this.#revocationError(node, certificate, isExempt);
           if (error) end(error);
         },
         { namespace: removedNodesConfigMap.namespace },
       );
   }
 
-  #refusal(node: string, certificate: Uint8Array, isExempt: boolean): StatusError | undefined {
-    const { data } = (this.#configMaps.get(departedKey)?.object ?? {}) as Partial<core.ConfigMap>;
+  #revocationError(node: string, certificate: Uint8Array, isExempt: boolean): StatusError | undefined {
+    const { data } = (this.#configMaps.get(removedNodesKey)?.object ?? {}) as Partial<core.ConfigMap>;
     if (!data) return undefined;
     const cutoff = data[revokedBeforeKey(node)];
     if (cutoff && this.#isIssuedBefore(certificate, Date.parse(cutoff))) return unauthorized();

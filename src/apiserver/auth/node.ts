@@ -9,10 +9,10 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
-import { claimsOf, configMapsOf, resourceClaimsOf, secretsOf, volumeSecretsOf } from "../../api/rules/pod-references.ts";
+import { configMapsOf, pvcNamesOf, resourceClaimsOf, secretsOf, volumeSecretsOf } from "../../api/rules/pod-references.ts";
 import { isMirrorPod } from "../../api/rules/pods.ts";
 import type { Attributes, Decision } from "../model/request.ts";
-import { nodeOf } from "./node-identity.ts";
+import { nodeNameOfUser } from "./node-identity.ts";
 import { rulesAllow } from "./rbac.ts";
 
 /** The watch cache lookups that relate objects to nodes. */
@@ -39,7 +39,7 @@ interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelecto
   readonly name: string;
   readonly subresource: string;
   /** Whether the request's field selector requires this field to equal the node's name. */
-  narrowedBy(field: string): boolean;
+  selectsOwnNodeBy(field: string): boolean;
 }
 
 const LEASE_NAMESPACE = "kube-node-lease";
@@ -62,20 +62,20 @@ export class NodeAuthorizer {
     this.#readsAccounts = readsAccounts;
     const used = (names: (pod: core.Pod) => ReadonlySet<string>) => (q: NodeRequest) => this.#isUsed(q, names);
     this.#resources = new Map<string, (q: NodeRequest) => Verdict>([
-      ["/secrets", (q) => requireSingleRead(q) ?? this.#related(q, used(secretsOf)(q) || this.#isSecretOfVolume(q))],
-      ["/configmaps", (q) => requireSingleRead(q) ?? this.#related(q, used(configMapsOf)(q))],
+      ["/secrets", (q) => requireSingleRead(q) ?? this.#requireRelationship(q, used(secretsOf)(q) || this.#isSecretOfVolume(q))],
+      ["/configmaps", (q) => requireSingleRead(q) ?? this.#requireRelationship(q, used(configMapsOf)(q))],
       [
         "/persistentvolumeclaims",
-        (q) => (q.subresource === "status" ? requireUpdate(q) : requireGet(q)) ?? this.#related(q, used(claimsOf)(q)),
+        (q) => (q.subresource === "status" ? requireUpdate(q) : requireGet(q)) ?? this.#requireRelationship(q, used(pvcNamesOf)(q)),
       ],
       [
         "/persistentvolumes",
-        (q) => requireGet(q) ?? this.#related(q, !q.namespace && this.#isClaimed(this.#source.volume(q.name), q.node)),
+        (q) => requireGet(q) ?? this.#requireRelationship(q, !q.namespace && this.#isClaimed(this.#source.volume(q.name), q.node)),
       ],
-      ["resource.k8s.io/resourceclaims", (q) => requireGet(q) ?? this.#related(q, used(resourceClaimsOf)(q))],
+      ["resource.k8s.io/resourceclaims", (q) => requireGet(q) ?? this.#requireRelationship(q, used(resourceClaimsOf)(q))],
       [
         "storage.k8s.io/volumeattachments",
-        (q) => requireGet(q) ?? this.#related(q, !q.namespace && this.#source.attachment(q.name)?.spec.nodeName === q.node),
+        (q) => requireGet(q) ?? this.#requireRelationship(q, !q.namespace && this.#source.attachment(q.name)?.spec.nodeName === q.node),
       ],
       ["/serviceaccounts", (q) => this.#authorizeServiceAccount(q)],
       ["coordination.k8s.io/leases", authorizeLease],
@@ -88,19 +88,19 @@ export class NodeAuthorizer {
   }
 
   authorize(a: Attributes): Decision {
-    const node = nodeOf(a.user);
+    const node = nodeNameOfUser(a.user);
     if (node === undefined) return { allowed: false, reason: "" };
     if (node === "") return { allowed: false, reason: `unknown node for user ${JSON.stringify(a.user.name)}` };
     const r = a.resource;
     const authorizeResource = r && this.#resources.get(`${r.group}/${r.resource}`);
     if (!authorizeResource) return { allowed: rulesAllow(this.#rules, a), reason: "" };
     const { namespace = "", name = "", subresource = "", fieldSelector = [] } = r;
-    const narrowedBy = (field: string) => fieldSelector.some((f) => f.field === field && f.operator === "=" && f.value === node);
-    const verdict = authorizeResource({ ...r, node, verb: a.verb, namespace, name, subresource, narrowedBy });
+    const selectsOwnNodeBy = (field: string) => fieldSelector.some((f) => f.field === field && f.operator === "=" && f.value === node);
+    const verdict = authorizeResource({ ...r, node, verb: a.verb, namespace, name, subresource, selectsOwnNodeBy });
     return verdict === true ? { allowed: true, reason: "" } : { allowed: false, reason: verdict };
   }
 
-  #related({ node, name }: NodeRequest, found: boolean): Verdict {
+  #requireRelationship({ node, name }: NodeRequest, found: boolean): Verdict {
     if (!name) return "No Object name found";
     return found || `no relationship found between node '${node}' and this object`;
   }
@@ -122,7 +122,7 @@ export class NodeAuthorizer {
     const { namespace, name } = volume?.spec.claimRef ?? {};
     if (!name) return false;
     for (const pod of this.#source.podsOn(node))
-      if (pod.metadata.namespace === namespace && !isMirrorPod(pod) && claimsOf(pod).has(name)) return true;
+      if (pod.metadata.namespace === namespace && !isMirrorPod(pod) && pvcNamesOf(pod).has(name)) return true;
     return false;
   }
 
@@ -130,11 +130,11 @@ export class NodeAuthorizer {
     const found = () => this.#isUsed(q, ({ spec }) => new Set([spec.serviceAccountName ?? ""]));
     if (q.verb === "get" && q.subresource === "") {
       if (!this.#readsAccounts) return "not allowed to get service accounts";
-      return requireSingleRead(q) ?? this.#related(q, found());
+      return requireSingleRead(q) ?? this.#requireRelationship(q, found());
     }
     if (q.verb !== "create" || !q.name) return "can only create tokens for individual service accounts";
     if (q.subresource !== "token") return "can only create token subresource of serviceaccount";
-    return this.#related(q, found());
+    return this.#requireRelationship(q, found());
   }
 
   #authorizeResourceSlice(q: NodeRequest): Verdict {
@@ -146,11 +146,11 @@ export class NodeAuthorizer {
       case "update":
       case "patch":
       case "delete":
-        return this.#related(q, !q.namespace && this.#source.slice(q.name)?.spec.nodeName === q.node);
+        return this.#requireRelationship(q, !q.namespace && this.#source.slice(q.name)?.spec.nodeName === q.node);
       case "watch":
       case "list":
       case "deletecollection":
-        return q.narrowedBy("spec.nodeName") || "can only list/watch/deletecollection resourceslices with nodeName field selector";
+        return q.selectsOwnNodeBy("spec.nodeName") || "can only list/watch/deletecollection resourceslices with nodeName field selector";
       default:
         return "only the following verbs are allowed for a ResourceSlice: get, watch, list, create, update, patch, delete, deletecollection";
     }
@@ -159,20 +159,21 @@ export class NodeAuthorizer {
   #authorizeCertificateRequest(q: NodeRequest): Verdict {
     if (q.subresource) return "nodes may not access the status subresource of PodCertificateRequests";
     if (q.verb === "create") return true;
-    if (q.verb === "get") return this.#related(q, this.#source.certificateRequest(q.namespace, q.name)?.spec.nodeName === q.node);
+    if (q.verb === "get")
+      return this.#requireRelationship(q, this.#source.certificateRequest(q.namespace, q.name)?.spec.nodeName === q.node);
     if (!readVerbs.includes(q.verb)) return `nodes may not ${q.verb} podcertificaterequests`;
-    return q.narrowedBy("spec.nodeName") || "can only list/watch podcertificaterequests with nodeName field selector";
+    return q.selectsOwnNodeBy("spec.nodeName") || "can only list/watch podcertificaterequests with nodeName field selector";
   }
 
   #authorizePod(q: NodeRequest): Verdict {
     const { verb, subresource, name } = q;
-    const isOwn = () => this.#related(q, this.#source.pod(q.namespace, name)?.spec.nodeName === q.node);
+    const isOwn = () => this.#requireRelationship(q, this.#source.pod(q.namespace, name)?.spec.nodeName === q.node);
     if (subresource === "status") return verb === "update" || verb === "patch" || "";
     if (subresource === "eviction") return verb === "create" || "";
     if (subresource) return "";
     if (verb === "get") return isOwn();
     if (verb === "list" || verb === "watch") {
-      if (q.narrowedBy("spec.nodeName")) return true;
+      if (q.selectsOwnNodeBy("spec.nodeName")) return true;
       return name ? isOwn() : "can only list/watch pods with spec.nodeName field selector";
     }
     // The kubelet needs these verbs to manage mirror pods.

@@ -1,7 +1,7 @@
 // Role-based access control (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac):
 // what a user may do is the union of the rules of every role bound to it.
 import type * as rbac from "../../api/gen/rbac/v1.ts";
-import { aggregated, forbidden, type StatusError } from "../../api/status.ts";
+import { aggregateMessages, forbidden, type StatusError } from "../../api/status.ts";
 import type { Attributes, Decision, UserInfo } from "../model/request.ts";
 import { type Grant, Grants } from "./grants.ts";
 
@@ -16,7 +16,7 @@ export interface RbacSource {
 }
 
 /** Members of this group, including the server itself, bypass authorization. */
-export const MASTERS = "system:masters";
+export const MASTERS_GROUP = "system:masters";
 const has = (list: readonly string[] | undefined, value: string) => list?.includes("*") === true || list?.includes(value) === true;
 
 /** The resource as rules name it, such as "pods" or "pods/log". */
@@ -71,18 +71,18 @@ export class RbacAuthorizer {
         missingRoles.push(`${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`);
       else if (rulesAllow(role.rules ?? [], a)) return { allowed: true, reason: `RBAC: allowed by ${describeGrant(grant)}` };
     }
-    return { allowed: false, reason: missingRoles.length > 0 ? `RBAC: ${aggregated(missingRoles)}` : "" };
+    return { allowed: false, reason: missingRoles.length > 0 ? `RBAC: ${aggregateMessages(missingRoles)}` : "" };
   }
 
   /** The rules of all roles bound to a user in a namespace, or in the whole cluster. */
-  held(user: UserInfo, namespace: string | undefined): rbac.PolicyRule[] {
+  rulesFor(user: UserInfo, namespace: string | undefined): rbac.PolicyRule[] {
     return [...this.#grants(user, namespace)].flatMap((grant) => this.#roleOf(grant)?.rules ?? []);
   }
 
   *#grants(user: UserInfo, namespace: string | undefined): Generator<Grant> {
     this.#refresh();
-    yield* this.#cluster.of(user);
-    if (namespace) yield* this.#inNamespace(namespace).of(user);
+    yield* this.#cluster.forUser(user);
+    if (namespace) yield* this.#inNamespace(namespace).forUser(user);
   }
 
   #roleOf({ roleRef: { kind, name }, namespace }: Grant): rbac.Role | rbac.ClusterRole | undefined {

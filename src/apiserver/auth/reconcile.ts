@@ -4,7 +4,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
-import { uncovered } from "./covers.ts";
+import { uncoveredRules } from "./covers.ts";
 
 /** Setting this annotation to "false" opts an object out. */
 export const AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate";
@@ -19,12 +19,16 @@ const allowsAutoUpdate = ({ metadata }: KubeObject) => metadata.annotations?.[AU
  * The updated object, or undefined if `live` is current or opts out.
  * @param withdrawn rules to remove
  */
-export function reconciled(live: RbacObject, wanted: RbacObject, withdrawn: readonly rbac.PolicyRule[] = []): RbacObject | undefined {
+export function reconcileRbacObject(
+  live: RbacObject,
+  wanted: RbacObject,
+  withdrawn: readonly rbac.PolicyRule[] = [],
+): RbacObject | undefined {
   if (!allowsAutoUpdate(live)) return undefined;
   const { aggregationRule } = live;
   const kept = missing(withdrawn, live.rules ?? []);
   // An aggregated role gets its rules from other roles.
-  const rules = aggregationRule ? [] : (wanted.rules ?? []).filter((rule) => uncovered(kept, [rule]).length > 0);
+  const rules = aggregationRule ? [] : (wanted.rules ?? []).filter((rule) => uncoveredRules(kept, [rule]).length > 0);
   const subjects = missing(live.subjects, wanted.subjects);
   const labels = { ...wanted.metadata.labels, ...live.metadata.labels };
   const next = {
@@ -43,7 +47,7 @@ export function reconciled(live: RbacObject, wanted: RbacObject, withdrawn: read
  * @param wanted this release's roles, which are modified in place. An aggregated role must come after the roles that it aggregates.
  * @param stored looks up a stored role
  */
-export function keepAdditions(
+export function migrateToAggregatedRoles(
   wanted: readonly rbac.ClusterRole[],
   stored: (name: string) => rbac.ClusterRole | undefined,
   withdrawn: Readonly<Record<string, readonly rbac.PolicyRule[]>>,
@@ -55,7 +59,10 @@ export function keepAdditions(
     const aggregateToRole = wanted.find((r) => r.metadata.name === `system:aggregate-to-${name}`);
     role.rules = aggregatedRules(role, wanted);
     if (!live || live.aggregationRule || !allowsAutoUpdate(live) || !aggregateToRole) continue;
-    aggregateToRole.rules = [...(aggregateToRole.rules ?? []), ...uncovered(role.rules ?? [], missing(withdrawn[name], live.rules ?? []))];
+    aggregateToRole.rules = [
+      ...(aggregateToRole.rules ?? []),
+      ...uncoveredRules(role.rules ?? [], missing(withdrawn[name], live.rules ?? [])),
+    ];
     role.rules = aggregatedRules(role, wanted);
   }
 }

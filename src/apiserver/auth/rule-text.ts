@@ -4,7 +4,7 @@ import type * as rbac from "../../api/gen/rbac/v1.ts";
 type Rule = rbac.PolicyRule;
 
 /** Formats a list of strings like Go's %q verb: ["a" "b"]. */
-export const quoted = (list: readonly string[]): string => `[${list.map((x) => JSON.stringify(x)).join(" ")}]`;
+export const formatQuotedList = (list: readonly string[]): string => `[${list.map((x) => JSON.stringify(x)).join(" ")}]`;
 
 /** Merges the verbs of rules for the same resource. Rules with resource names or URLs are unchanged. */
 function compact(parts: readonly Rule[]): Rule[] {
@@ -31,8 +31,8 @@ function text(rule: Rule): string {
     ["ResourceNames", rule.resourceNames],
     ["Verbs", rule.verbs],
   ];
-  return `{${fields.flatMap(([name, list]) => (list?.length ? [`${name}:${quoted(list)}`] : [])).join(", ")}}`;
+  return `{${fields.flatMap(([name, list]) => (list?.length ? [`${name}:${formatQuotedList(list)}`] : [])).join(", ")}}`;
 }
 
 /** Formats atomic rules, sorted and one per line. */
-export const ruleLines = (parts: readonly Rule[]): string => [...new Set(compact(parts).map(text))].sort().join("\n");
+export const formatRules = (parts: readonly Rule[]): string => [...new Set(compact(parts).map(text))].sort().join("\n");

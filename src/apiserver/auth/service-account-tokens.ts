@@ -5,7 +5,12 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { accountUser, INVALID_SINCE, readSecretClaims, SECRET_ISSUER } from "../../api/rules/account-secrets.ts";
+import {
+  INVALID_SINCE_LABEL,
+  LEGACY_TOKEN_ISSUER,
+  parseLegacyTokenClaims,
+  serviceAccountUsername,
+} from "../../api/rules/account-secrets.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
@@ -29,7 +34,7 @@ export interface ServiceAccountTokenOptions {
   maxSeconds?: number;
   lookup: { serviceAccount: Lookup; pod: Lookup; secret: Lookup; node(name: string): KubeObject | undefined };
   /** Called for each use of a legacy Secret-based token. */
-  usedSecret?: (secret: KubeObject) => void;
+  onLegacyTokenUsed?: (secret: KubeObject) => void;
 }
 
 interface Reference {
@@ -55,7 +60,7 @@ export interface BoundObject {
 }
 
 /** A token's user and its matching audiences. */
-export interface Reviewed {
+export interface TokenReviewResult {
   readonly user: UserInfo;
   readonly audiences: readonly string[];
 }
@@ -67,7 +72,7 @@ const MAX_SECONDS = 2 ** 32;
 const MAX_CACHED = 1000;
 
 const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference): UserInfo => ({
-  name: accountUser(namespace, name),
+  name: serviceAccountUsername(namespace, name),
   uid,
   groups: ["system:serviceaccounts", `system:serviceaccounts:${namespace}`, "system:authenticated"],
 });
@@ -102,9 +107,9 @@ export class ServiceAccountTokens {
   }
 
   /** Verifies a token for the given audiences, and returns those that match. */
-  async review(token: string, audiences: readonly string[] = this.#audiences): Promise<Reviewed | undefined> {
+  async review(token: string, audiences: readonly string[] = this.#audiences): Promise<TokenReviewResult | undefined> {
     const claims = this.#verifiedClaims.get(token) ?? (await this.#check(token));
-    if (claims?.iss === SECRET_ISSUER) return this.#reviewSecret(token, claims, audiences);
+    if (claims?.iss === LEGACY_TOKEN_ISSUER) return this.#reviewSecret(token, claims, audiences);
     if (!claims || (claims.exp ?? 0) * 1000 <= Date.now()) return undefined;
     const matching = [claims.aud ?? []].flat().filter((a) => audiences.includes(a));
     const user = matching.length ? this.#user(claims) : undefined;
@@ -112,18 +117,18 @@ export class ServiceAccountTokens {
   }
 
   /** A legacy token is valid while its Secret and service account exist, and only for the API server's audiences. */
-  #reviewSecret(token: string, claims: Claims, audiences: readonly string[]): Reviewed | undefined {
+  #reviewSecret(token: string, claims: Claims, audiences: readonly string[]): TokenReviewResult | undefined {
     const matching = this.#audiences.filter((a) => audiences.includes(a));
-    const secretClaims = readSecretClaims({ ...claims });
+    const secretClaims = parseLegacyTokenClaims({ ...claims });
     if (!secretClaims || !matching.length) return undefined;
     const { namespace, name, uid } = secretClaims.account;
-    const { lookup, usedSecret } = this.#options;
+    const { lookup, onLegacyTokenUsed } = this.#options;
     const secret = lookup.secret(namespace, secretClaims.secret) as core.Secret | undefined;
     const account = lookup.serviceAccount(namespace, name);
     if (!secret || secret.metadata.deletionTimestamp || secret.data?.token !== Buffer.from(token).toString("base64")) return undefined;
     if (account?.metadata.uid !== uid || account.metadata.deletionTimestamp) return undefined;
-    usedSecret?.(secret);
-    if (secret.metadata.labels?.[INVALID_SINCE]) return undefined;
+    onLegacyTokenUsed?.(secret);
+    if (secret.metadata.labels?.[INVALID_SINCE_LABEL]) return undefined;
     return { user: accountInfo(secretClaims.account), audiences: matching };
   }
 
@@ -131,7 +136,7 @@ export class ServiceAccountTokens {
     const [{ jwtVerify }, errors] = await Promise.all([import("jose/jwt/verify"), import("jose/errors")]);
     for (const key of await this.#keysFor(token)) {
       try {
-        const options = { issuer: [...this.#issuers, SECRET_ISSUER], algorithms: algorithmsOf(key) };
+        const options = { issuer: [...this.#issuers, LEGACY_TOKEN_ISSUER], algorithms: algorithmsOf(key) };
         const { payload } = await jwtVerify(token, key, options);
         // Do not cache the result, because an external signer can revoke its key at any time.
         if (this.#options.signer) return payload as Claims;
@@ -196,12 +201,12 @@ export class ServiceAccountTokens {
     if (!this.#signingKey && !signer)
       throw new Error("this apiserver has no key to sign service account tokens with (--service-account-signing-key-file)");
     const seconds = spec.expirationSeconds ?? 3600;
-    const refuse = (message: string) =>
+    const invalidExpiration = (message: string) =>
       invalid({ group: "authentication.k8s.io", kind: "TokenRequest" }, "", [
         { reason: "FieldValueInvalid", field: "spec.expirationSeconds", message: `Invalid value: ${seconds}: ${message}` },
       ]);
-    if (seconds < MIN_SECONDS) throw refuse("may not specify a duration less than 10 minutes");
-    if (seconds > MAX_SECONDS) throw refuse("may not specify a duration larger than 2^32 seconds");
+    if (seconds < MIN_SECONDS) throw invalidExpiration("may not specify a duration less than 10 minutes");
+    if (seconds > MAX_SECONDS) throw invalidExpiration("may not specify a duration larger than 2^32 seconds");
     const now = Math.floor(Date.now() / 1000);
     const reference = bound && {
       [bound.kind.toLowerCase()]: { name: bound.name, uid: bound.uid },
@@ -210,7 +215,7 @@ export class ServiceAccountTokens {
     const claims = {
       "kubernetes.io": { namespace: account.namespace, serviceaccount: { name: account.name, uid: account.uid }, ...reference },
       iss: issuer,
-      sub: accountUser(account.namespace, account.name),
+      sub: serviceAccountUsername(account.namespace, account.name),
       aud: this.audiencesOf(spec),
       jti: crypto.randomUUID(),
       iat: now,

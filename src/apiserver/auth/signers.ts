@@ -1,9 +1,9 @@
 // Authorization for signers, which are not a stored resource.
-import type { Allowed, UserInfo } from "../model/request.ts";
+import type { AuthorizationCheck, UserInfo } from "../model/request.ts";
 
 /** Whether the user may use the verb on a signer, either by its exact name or through a domain wildcard such as "example.com/*". */
 export async function isAllowedForSigner(
-  allowed: Allowed,
+  allowed: AuthorizationCheck,
   user: UserInfo,
   verb: "approve" | "attest" | "sign",
   signerName: string,

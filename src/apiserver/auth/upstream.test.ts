@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
-import { boundUsers, partsOf, recordedUser, recordedVerbs } from "../testing/recorded-rbac.ts";
+import { boundUsers, parseResourceName, recordedUser, recordedVerbs } from "../testing/recorded-rbac.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";
 import { RbacAuthorizer } from "./rbac.ts";
 
@@ -35,7 +35,7 @@ const authorizer = new RbacAuthorizer({
 
 function attributes(user: UserInfo, verb: string, namespace: string, what: string): Attributes {
   if (namespace === "-") return { user, verb, path: what };
-  return { user, verb, path: "", resource: { ...partsOf(what), version: "v1", ...(namespace && { namespace }) } };
+  return { user, verb, path: "", resource: { ...parseResourceName(what), version: "v1", ...(namespace && { namespace }) } };
 }
 
 test("the bootstrap users have exactly the permissions that upstream's rules give them", () => {

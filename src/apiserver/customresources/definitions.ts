@@ -7,32 +7,32 @@ import { timestamp } from "../../api/rules/time.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
-import { loopback, type RequestContext } from "../model/request.ts";
+import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
-import { view } from "../registry/view.ts";
+import { servedView } from "../registry/view.ts";
 import { update } from "../registry/write.ts";
 import { callWebhook } from "../webhooks/client.ts";
 import { deleteObjects } from "./cleanup.ts";
-import { isTrue, statusOf, withCondition } from "./definition/status.ts";
-import { impliedTwin, isShared, storageGroupOf } from "./kind/calico.ts";
+import { isCrdConditionTrue, statusOf, withCondition } from "./definition/status.ts";
+import { sharesCalicoStorage, storageGroupOf, synthesizeV1Crd } from "./kind/calico.ts";
 import type { SendReview } from "./kind/conversion.ts";
 import { type CustomKind, kindsOf } from "./kind/kind.ts";
 
 const log = logger("kube-apiserver");
 
 /** The served kinds, and the CRD that they were built from. */
-interface Served {
+interface ServedCrd {
   readonly definition: CustomResourceDefinition;
   readonly kinds: readonly CustomKind[];
 }
 
-const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
+const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
 
 /** Whether two revisions of a CRD yield the same served kinds. */
 const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boolean =>
   a.metadata.uid === b.metadata.uid &&
-  isShared(a) === isShared(b) &&
+  sharesCalicoStorage(a) === sharesCalicoStorage(b) &&
   deepEqual(a.status?.acceptedNames, b.status?.acceptedNames) &&
   (a.metadata.generation === b.metadata.generation || deepEqual(a.spec, b.spec)) &&
   // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
@@ -43,10 +43,10 @@ const retryBackoff = { initial: 1000, max: 60_000 };
 /** The timeout of conversion webhooks. */
 const CONVERSION_SECONDS = 30;
 
-export class Definitions {
+export class CrdController {
   readonly #registry: Registry;
   readonly #resource: Resource;
-  readonly #served = new Map<string, Served>();
+  readonly #served = new Map<string, ServedCrd>();
   /** The finalizer that keeps a CRD until its custom resources are deleted. */
   readonly #cleanupFinalizer: string;
   /** Serializes the syncs of each CRD. */
@@ -80,13 +80,13 @@ export class Definitions {
   }
 
   /** Resolves when the cached state of a CRD has been synced. */
-  settled(name: string): Promise<void> {
+  waitForSync(name: string): Promise<void> {
     return this.#syncs.get(name) ?? this.#reconcile(name);
   }
 
   #find(name: string): CustomResourceDefinition | undefined {
     const entry = this.#resource.watchCache.get(name);
-    return entry && (view(this.#resource, entry).object as CustomResourceDefinition);
+    return entry && (servedView(this.#resource, entry).object as CustomResourceDefinition);
   }
 
   #reconcile(name: string): Promise<void> {
@@ -111,14 +111,14 @@ export class Definitions {
 
   async #sync(name: string): Promise<void> {
     const definition = this.#find(name);
-    const twin = crdNameInOtherGroup(name);
+    const counterpart = crdNameInOtherGroup(name);
     if (!definition) {
-      const source = twin && this.#served.has(twin) ? this.#find(twin) : undefined;
-      const implied = source && impliedTwin(source);
-      if (implied) return this.#serve(implied);
+      const source = counterpart && this.#served.has(counterpart) ? this.#find(counterpart) : undefined;
+      const synthesized = source && synthesizeV1Crd(source);
+      if (synthesized) return this.#serve(synthesized);
       const wasServed = this.#served.has(name);
       this.#stopServing(name);
-      if (twin && wasServed) void this.#reconcile(twin);
+      if (counterpart && wasServed) void this.#reconcile(counterpart);
       this.#resyncNameConflicts(name.slice(name.indexOf(".") + 1));
       return;
     }
@@ -127,8 +127,8 @@ export class Definitions {
     const status = statusOf(definition, groupCrds, timestamp(this.#registry.now()));
     const next = { ...definition, status };
     // Serve the kinds before reporting Established.
-    if (isTrue(next, "NamesAccepted") || isTrue(next, "Established")) await this.#serve(next);
-    if (twin && !this.#find(twin)) void this.#reconcile(twin);
+    if (isCrdConditionTrue(next, "NamesAccepted") || isCrdConditionTrue(next, "Established")) await this.#serve(next);
+    if (counterpart && !this.#find(counterpart)) void this.#reconcile(counterpart);
     if (status !== definition.status) {
       await this.#updateStatus(name, (current) =>
         statusOf(current, this.#crdsInGroup(current.spec.group), timestamp(this.#registry.now())),
@@ -145,13 +145,14 @@ export class Definitions {
 
   /** Resyncs the group's CRDs with name conflicts, since names may have been freed. */
   #resyncNameConflicts(group: string): void {
-    for (const other of this.#crdsInGroup(group)) if (!isTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
+    for (const other of this.#crdsInGroup(group))
+      if (!isCrdConditionTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
   }
 
   #crdsInGroup(group: string): CustomResourceDefinition[] {
     // A name is PLURAL.GROUP.
     const entries = this.#resource.watchCache.all().filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
-    return entries.map((entry) => view(this.#resource, entry).object as CustomResourceDefinition);
+    return entries.map((entry) => servedView(this.#resource, entry).object as CustomResourceDefinition);
   }
 
   async #updateStatus(
@@ -162,7 +163,7 @@ export class Definitions {
     await update(
       this.#registry,
       this.#resource,
-      self,
+      loopbackContext,
       undefined,
       name,
       (current) => {
@@ -183,7 +184,7 @@ export class Definitions {
     const { resources } = this.#registry;
     const isTerminating = () => {
       const currentCrd = this.#find(name) ?? this.#find(crdNameInOtherGroup(name) ?? name);
-      return currentCrd !== undefined && isTrue(currentCrd, "Terminating");
+      return currentCrd !== undefined && isCrdConditionTrue(currentCrd, "Terminating");
     };
     const sendReview: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
     const kinds = kindsOf(definition, { isTerminating, sendReview, gates: this.#registry.gates }).filter(({ info }) => {
@@ -225,15 +226,15 @@ export class Definitions {
     if (!kind) return setTerminating("False", "NeverEstablished", "resource was never established", removeFinalizer);
     const { info } = kind;
     const definition = this.#find(name);
-    const twin = this.#find(crdNameInOtherGroup(name) ?? name);
+    const counterpart = this.#find(crdNameInOtherGroup(name) ?? name);
     // If two CRDs share their stored objects, the objects are deleted only when both CRDs are deleted.
-    if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
-      return setTerminating("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, removeFinalizer);
+    if (definition && counterpart && !counterpart.metadata.deletionTimestamp && storageGroupOf(counterpart) === storageGroupOf(definition))
+      return setTerminating("False", "InstancesShared", `the instances are kept for ${counterpart.metadata.name}`, removeFinalizer);
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");
     if (before?.reason !== "InstanceDeletionInProgress")
       await setTerminating("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
     const resource = this.#registry.resources.mustFind(info.group, info.version, info.plural);
-    await deleteObjects(this.#registry, resource, self, () => this.#stopped);
+    await deleteObjects(this.#registry, resource, loopbackContext, () => this.#stopped);
     if (this.#stopped) return;
     await setTerminating("False", "InstanceDeletionCompleted", "removed all instances", removeFinalizer);
   }

@@ -3,7 +3,7 @@
 
 import { parseDuration } from "../../api/codec/time.ts";
 import type { Shape } from "../../api/config/shape.ts";
-import { aggregated } from "../../api/status.ts";
+import { aggregateMessages } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../model/config-file.ts";
 
@@ -85,7 +85,7 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
   }
   checkMasked(config.resources ?? [], errors);
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (messages.length > 0) throw new Error(aggregated(messages));
+  if (messages.length > 0) throw new Error(aggregateMessages(messages));
   return config;
 }
 

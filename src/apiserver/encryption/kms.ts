@@ -56,7 +56,7 @@ export class KmsPlugin {
   #current: { readonly seed: Seed; readonly envelope: Envelope } | undefined;
   #writableUntil = 0;
   #version: string | undefined;
-  #problem: string | undefined = "not checked yet";
+  #healthError: string | undefined = "not checked yet";
   #statusExpires = 0;
   #probing: Promise<void> | undefined;
   #stopPolling: (() => void) | undefined;
@@ -72,10 +72,10 @@ export class KmsPlugin {
 
   /** Resolves after the first health check, whatever its result. */
   async start(): Promise<void> {
-    await this.check();
+    await this.checkHealth();
     this.#stopPolling = startPolling(
-      () => (this.#problem ? pollInterval.unhealthy : pollInterval.healthy),
-      async () => void (await this.check()),
+      () => (this.#healthError ? pollInterval.unhealthy : pollInterval.healthy),
+      async () => void (await this.checkHealth()),
     );
   }
 
@@ -85,14 +85,14 @@ export class KmsPlugin {
   }
 
   /** Checks the plugin's health, and returns an error message if it is unhealthy. Rotates the seed if the plugin's key ID changed. */
-  async check(): Promise<string | undefined> {
+  async checkHealth(): Promise<string | undefined> {
     if (this.#clock.elapsed() >= this.#statusExpires) {
       this.#probing ??= this.#probe().finally(() => {
         this.#probing = undefined;
       });
       await this.#probing;
     }
-    return this.#problem;
+    return this.#healthError;
   }
 
   async #probe(): Promise<void> {
@@ -105,21 +105,21 @@ export class KmsPlugin {
       this.#version ??= version;
       if (version !== this.#version) throw new Error(`KMSv2 API version changed from ${this.#version} to ${version}`);
       if (keyError) throw keyError;
-      this.#problem = undefined;
+      this.#healthError = undefined;
     } catch (error) {
       const problem = `kmsv2 Provider ${this.name} is not healthy, error: ${(error as Error).message}`;
-      if (problem !== this.#problem) log.error("KMS plugin health check failed", error, { plugin: this.name });
-      this.#problem = problem;
+      if (problem !== this.#healthError) log.error("KMS plugin health check failed", error, { plugin: this.name });
+      this.#healthError = problem;
     }
     const now = this.#clock.elapsed();
-    this.#statusExpires = now + (this.#problem ? statusTtl.unhealthy : statusTtl.healthy);
+    this.#statusExpires = now + (this.#healthError ? statusTtl.unhealthy : statusTtl.healthy);
     for (const [id, { expires }] of this.#seeds) if (expires < now) this.#seeds.delete(id);
     this.#metrics.cacheSize.set(this.#seeds.size, { provider_name: this.name });
   }
 
   async #useKey(keyId: string): Promise<void> {
     checkKeyId(keyId);
-    this.#metrics.keyReported.set(this.#clock.now() / 1000, { key_id_hash: keyIdHash(keyId), provider_name: this.name });
+    this.#metrics.keyLastStatusTime.set(this.#clock.now() / 1000, { key_id_hash: keyIdHash(keyId), provider_name: this.name });
     if (this.#current?.envelope.keyID !== keyId) {
       const plaintext = randomBytes(SEED_LENGTH);
       const response = await this.#call("Encrypt", (options) => this.#client.encrypt({ plaintext, uid: randomUUID() }, options));
@@ -147,7 +147,7 @@ export class KmsPlugin {
     let code = "OK";
     try {
       // Calls wait for a plugin that is restarting, but not for one that is known to be down.
-      return await send({ timeout: this.timeout, waitForReady: this.#problem === undefined });
+      return await send({ timeout: this.timeout, waitForReady: this.#healthError === undefined });
     } catch (error) {
       code = Code[error instanceof RpcError ? error.code : Code.Unknown];
       throw error;
@@ -171,8 +171,8 @@ export class KmsPlugin {
 
   #seal(key: Bytes, plain: Bytes): Bytes {
     if (!this.#current || this.#writableUntil < this.#clock.elapsed()) {
-      void this.check();
-      throw new Error(this.#problem ?? `KMS provider ${this.name} has not confirmed its key`);
+      void this.checkHealth();
+      throw new Error(this.#healthError ?? `KMS provider ${this.name} has not confirmed its key`);
     }
     const encryptedData = this.#recordUse(this.#current.seed, "to_storage").seal(key, plain);
     return toBinary(EncryptedObjectSchema, create(EncryptedObjectSchema, { ...this.#current.envelope, encryptedData }));
@@ -187,8 +187,8 @@ export class KmsPlugin {
 
   #recordUse(seed: Seed, direction: "to_storage" | "from_storage"): Cipher {
     const labels = { key_id_hash: seed.keyIdHash, provider_name: this.name, transformation_type: direction };
-    this.#metrics.keyUses.inc(1, labels);
-    this.#metrics.keyUsed.set(this.#clock.now() / 1000, labels);
+    this.#metrics.keyIdHashTotal.inc(1, labels);
+    this.#metrics.keyLastUsedTime.set(this.#clock.now() / 1000, labels);
     return seed.cipher;
   }
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { exponentialBounds, type Histogram, MetricSet, type Value } from "../../platform/metrics.ts";
+import { exponentialBuckets, type Histogram, MetricSet, type ScalarMetric } from "../../platform/metrics.ts";
 
 const PREFIX = "apiserver_envelope_encryption";
 
@@ -9,13 +9,19 @@ export class EncryptionMetrics extends MetricSet {
   readonly latency: Histogram = this.histogram(
     `${PREFIX}_kms_operations_latency_seconds`,
     "Duration of calls to KMS plugins, by gRPC status code.",
-    exponentialBounds(0.0001, 2, 20),
+    exponentialBuckets(0.0001, 2, 20),
   );
-  readonly keyUses: Value = this.counter(`${PREFIX}_key_id_hash_total`, "Number of values encrypted or decrypted under a key ID.");
-  readonly keyUsed: Value = this.gauge(`${PREFIX}_key_id_hash_last_timestamp_seconds`, "Time at which a key ID was last used.");
-  readonly keyReported: Value = this.gauge(
+  readonly keyIdHashTotal: ScalarMetric = this.counter(
+    `${PREFIX}_key_id_hash_total`,
+    "Number of values encrypted or decrypted under a key ID.",
+  );
+  readonly keyLastUsedTime: ScalarMetric = this.gauge(
+    `${PREFIX}_key_id_hash_last_timestamp_seconds`,
+    "Time at which a key ID was last used.",
+  );
+  readonly keyLastStatusTime: ScalarMetric = this.gauge(
     `${PREFIX}_key_id_hash_status_last_timestamp_seconds`,
     "Time at which a plugin's status last had a key ID.",
   );
-  readonly cacheSize: Value = this.gauge(`${PREFIX}_dek_source_cache_size`, "Number of decrypted DEK sources in memory.");
+  readonly cacheSize: ScalarMetric = this.gauge(`${PREFIX}_dek_source_cache_size`, "Number of decrypted DEK sources in memory.");
 }

@@ -4,11 +4,11 @@ import type { StoreClient } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { type ReloadOptions, readConfigText, reloadOnChange } from "../model/config-reloader.ts";
-import { resourceAt } from "../storage/paths.ts";
+import { resourceOfStoragePath } from "../storage/paths.ts";
 import { parseEncryptionConfig } from "./config.ts";
 import { KmsPlugin } from "./kms.ts";
 import { EncryptionMetrics } from "./metrics.ts";
-import { isEncrypted, type Rules, rulesOf, transformersFor } from "./providers.ts";
+import { buildTransformers, isEncrypted, type TransformersByResource, transformersFor } from "./providers.ts";
 import { EncryptedStore } from "./store.ts";
 
 const log = logger("kube-apiserver");
@@ -21,19 +21,19 @@ export interface EncryptionOptions extends ReloadOptions {
   readonly reload: boolean;
 }
 
-interface Loaded {
-  readonly rules: Rules;
+interface LoadedConfig {
+  readonly rules: TransformersByResource;
   readonly plugins: readonly KmsPlugin[];
 }
 
-async function problemOf({ plugins }: Loaded): Promise<string | undefined> {
-  return (await Promise.all(plugins.map((plugin) => plugin.check()))).filter(Boolean).join(", ") || undefined;
+async function checkPlugins({ plugins }: LoadedConfig): Promise<string | undefined> {
+  return (await Promise.all(plugins.map((plugin) => plugin.checkHealth()))).filter(Boolean).join(", ") || undefined;
 }
 
 /** The time within which all running KMS calls finish, in milliseconds. */
-const gracePeriodOf = ({ plugins }: Loaded): number => 2 * plugins.reduce((sum, { timeout }) => sum + timeout, 0);
+const gracePeriodOf = ({ plugins }: LoadedConfig): number => 2 * plugins.reduce((sum, { timeout }) => sum + timeout, 0);
 
-function closePlugins({ plugins }: Loaded): void {
+function closePlugins({ plugins }: LoadedConfig): void {
   for (const plugin of plugins) plugin.close();
 }
 
@@ -42,7 +42,7 @@ export class Encryption {
   readonly #stores: EncryptedStore[] = [];
   readonly #metrics = new EncryptionMetrics();
   readonly #closed = new AbortController();
-  #loaded: Loaded = { rules: new Map(), plugins: [] };
+  #loaded: LoadedConfig = { rules: new Map(), plugins: [] };
   #stopReloading: (() => void) | undefined;
 
   private constructor(clock: Clock) {
@@ -59,9 +59,9 @@ export class Encryption {
     return opened;
   }
 
-  async #load(text: string): Promise<Loaded> {
+  async #load(text: string): Promise<LoadedConfig> {
     const plugins: KmsPlugin[] = [];
-    const rules = await rulesOf(parseEncryptionConfig(text), async (kms) => {
+    const rules = await buildTransformers(parseEncryptionConfig(text), async (kms) => {
       const plugin = new KmsPlugin(kms, this.#clock, this.#metrics);
       plugins.push(plugin);
       await plugin.start();
@@ -73,16 +73,16 @@ export class Encryption {
   /** Waits up to a minute for the KMS plugins to become healthy. Skipped if KMS encrypts only Secrets, which startup does not need. */
   async waitForStart(): Promise<void> {
     const isNeeded = [...this.#loaded.rules].some(([name, { usesKms }]) => usesKms && name !== "secrets.");
-    if (!isNeeded || !(await this.problem())) return;
+    if (!isNeeded || !(await this.healthError())) return;
     log.info("Waiting for KMS plugins");
     await this.#untilHealthy(this.#loaded, START_WAIT);
   }
 
   /** Polls the KMS plugins until they are healthy. Returns the health error if they are still unhealthy after `timeout` milliseconds. */
-  async #untilHealthy(loaded: Loaded, timeout: number): Promise<string | undefined> {
+  async #untilHealthy(loaded: LoadedConfig, timeout: number): Promise<string | undefined> {
     const deadline = this.#clock.elapsed() + timeout;
     for (;;) {
-      const problem = await problemOf(loaded);
+      const problem = await checkPlugins(loaded);
       if (!problem || this.#clock.elapsed() >= deadline || this.#closed.signal.aborted) return problem;
       await wait(this.#clock, 500, this.#closed.signal);
     }
@@ -96,7 +96,7 @@ export class Encryption {
   }
 
   /** A fingerprint of which resources are encrypted, for comparing configurations. Empty if no resource is encrypted. */
-  get scope(): string {
+  get resourceFingerprint(): string {
     const rules = [...this.#loaded.rules];
     if (!rules.some(([, { encrypts }]) => encrypts)) return "";
     return rules
@@ -111,20 +111,20 @@ export class Encryption {
    */
   seal(prefix: string, path: string, value: Uint8Array): Uint8Array {
     if (value.length === 0 || isEncrypted(value)) return value;
-    return transformersFor(this.#loaded.rules, resourceAt(path)).seal(Buffer.from(prefix + path), value);
+    return transformersFor(this.#loaded.rules, resourceOfStoragePath(path)).seal(Buffer.from(prefix + path), value);
   }
 
   /** Decrypts a value. Rejects if none of the configured keys can decrypt it. */
   async unseal(prefix: string, path: string, value: Uint8Array): Promise<Uint8Array> {
     if (!isEncrypted(value)) return value;
-    const transformers = transformersFor(this.#loaded.rules, resourceAt(path));
+    const transformers = transformersFor(this.#loaded.rules, resourceOfStoragePath(path));
     await transformers.fetchKey(value);
     return transformers.open(Buffer.from(prefix + path), value);
   }
 
   /** The health error of the KMS plugins, if any. */
-  problem(): Promise<string | undefined> {
-    return problemOf(this.#loaded);
+  healthError(): Promise<string | undefined> {
+    return checkPlugins(this.#loaded);
   }
 
   metrics(): string {
@@ -139,7 +139,7 @@ export class Encryption {
       throw new Error(problem ?? "the API server is shutting down");
     }
     this.#loaded = next;
-    for (const store of this.#stores) store.use(next.rules);
+    for (const store of this.#stores) store.setTransformers(next.rules);
     void wait(this.#clock, gracePeriodOf(previous), this.#closed.signal).then(() => closePlugins(previous));
   }
 

@@ -93,9 +93,9 @@ const byKey = (name: string, { keys }: { readonly keys: readonly Key[] }, make: 
   keys.map((key) => ({ prefix: `${ENCRYPTED}${name}:v1:${key.name}:`, cipher: make(Buffer.from(key.secret, "base64")) }));
 
 /** Creates a KMS provider. */
-export type Plugin = (kms: KmsConfig) => Promise<PrefixTransformer>;
+export type KmsProviderFactory = (kms: KmsConfig) => Promise<PrefixTransformer>;
 
-async function transformersOf(provider: Provider, plugin: Plugin): Promise<PrefixTransformer[]> {
+async function transformersOf(provider: Provider, plugin: KmsProviderFactory): Promise<PrefixTransformer[]> {
   if (provider.aesgcm) return byKey("aesgcm", provider.aesgcm, aesGcm);
   if (provider.aescbc) return byKey("aescbc", provider.aescbc, aesCbc);
   if (provider.secretbox) return byKey("secretbox", provider.secretbox, await secretbox());
@@ -105,9 +105,9 @@ async function transformersOf(provider: Provider, plugin: Plugin): Promise<Prefi
 const nameOf = ({ group, resource }: GroupResource) => `${resource}.${group}`;
 
 /** Providers by resource: "secrets.", "deployments.apps", "*.apps" or "*.*". */
-export type Rules = ReadonlyMap<string, PrefixTransformers>;
+export type TransformersByResource = ReadonlyMap<string, PrefixTransformers>;
 
-export async function rulesOf({ resources }: EncryptionConfig, plugin: Plugin): Promise<Rules> {
+export async function buildTransformers({ resources }: EncryptionConfig, plugin: KmsProviderFactory): Promise<TransformersByResource> {
   const lists = new Map<string, PrefixTransformer[]>();
   for (const rule of resources) {
     const transformers = (await Promise.all(rule.providers.map((p) => transformersOf(p, plugin)))).flat();
@@ -122,7 +122,7 @@ export async function rulesOf({ resources }: EncryptionConfig, plugin: Plugin): 
 const plain = new PrefixTransformers([identity]);
 
 /** The most specific rule for a resource. */
-export function transformersFor(rules: Rules, resource: GroupResource | undefined): PrefixTransformers {
+export function transformersFor(rules: TransformersByResource, resource: GroupResource | undefined): PrefixTransformers {
   if (!resource) return plain;
   return rules.get(nameOf(resource)) ?? rules.get(`*.${resource.group}`) ?? rules.get("*.*") ?? plain;
 }

@@ -17,8 +17,8 @@ import {
   withValue,
 } from "../../client/etcd.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { resourceAt } from "../storage/paths.ts";
-import { type PrefixTransformers, type Rules, transformersFor } from "./providers.ts";
+import { resourceOfStoragePath } from "../storage/paths.ts";
+import { type PrefixTransformers, type TransformersByResource, transformersFor } from "./providers.ts";
 
 type Bytes = Uint8Array;
 
@@ -30,7 +30,7 @@ const MAX_EVENT_DELAY = 1000;
 export class EncryptedStore implements TransformingStore {
   readonly #store: StoreClient;
   readonly #prefix: string;
-  #rules: Rules;
+  #rules: TransformersByResource;
   #byCollection = new Map<string, PrefixTransformers>();
   /** Caches decrypted values, because an in-process store returns the same buffers repeatedly. */
   readonly #decrypted = new WeakMap<Bytes, Bytes>();
@@ -39,14 +39,14 @@ export class EncryptedStore implements TransformingStore {
   #writtenBytes = 0;
 
   /** @param prefix the storage prefix, such as "/registry/" */
-  constructor(store: StoreClient, prefix: string, rules: Rules) {
+  constructor(store: StoreClient, prefix: string, rules: TransformersByResource) {
     this.#store = store;
     this.#prefix = prefix;
     this.#rules = rules;
   }
 
   /** Replaces the providers. Values that only the old ones can decrypt become unreadable. */
-  use(rules: Rules): void {
+  setTransformers(rules: TransformersByResource): void {
     this.#rules = rules;
     this.#byCollection.clear();
   }
@@ -56,7 +56,7 @@ export class EncryptedStore implements TransformingStore {
     const collection = path.split("/", 2).join("/");
     let found = this.#byCollection.get(collection);
     if (!found) {
-      found = transformersFor(this.#rules, resourceAt(path));
+      found = transformersFor(this.#rules, resourceOfStoragePath(path));
       // The second path segment is usually a namespace or name, so the cache needs a bound.
       if (this.#byCollection.size >= 10_000) this.#byCollection.clear();
       this.#byCollection.set(collection, found);
@@ -68,21 +68,21 @@ export class EncryptedStore implements TransformingStore {
     const sealed = this.#transformers(key).seal(key, plain);
     if (sealed === plain) return plain;
     this.#decrypted.set(sealed, plain);
-    this.#remember(Buffer.from(key).toString("latin1"), { plain, sealed });
+    this.#cacheWrite(Buffer.from(key).toString("latin1"), { plain, sealed });
     return sealed;
   }
 
-  #remember(key: string, pair: { plain: Bytes; sealed: Bytes }): void {
-    this.#forget(key);
+  #cacheWrite(key: string, pair: { plain: Bytes; sealed: Bytes }): void {
+    this.#evictWrite(key);
     this.#written.set(key, pair);
     this.#writtenBytes += pair.sealed.length;
     for (const old of this.#written.keys()) {
       if (this.#writtenBytes <= MAX_WRITTEN_BYTES) break;
-      this.#forget(old);
+      this.#evictWrite(old);
     }
   }
 
-  #forget(key: string): void {
+  #evictWrite(key: string): void {
     this.#writtenBytes -= this.#written.get(key)?.sealed.length ?? 0;
     this.#written.delete(key);
   }
@@ -131,7 +131,7 @@ export class EncryptedStore implements TransformingStore {
     const sealed = (op: Op): Op => (op.type === "put" ? { ...op, value: this.#seal(op.key, op.value) } : op);
     const result = await this.#store.txn(
       // Translate the comparisons first, because encrypting replaces the remembered values.
-      compare.map((c) => this.#comparable(c)),
+      compare.map((c) => this.#toCiphertextCompare(c)),
       success.map(sealed),
       failure.map(sealed),
     );
@@ -139,7 +139,7 @@ export class EncryptedStore implements TransformingStore {
   }
 
   /** Replaces the plaintext in a value comparison with the ciphertext last written here. Encrypting it again would give other bytes. */
-  #comparable(c: Compare): Compare {
+  #toCiphertextCompare(c: Compare): Compare {
     if (c.target !== "value") return c;
     const last = this.#written.get(Buffer.from(c.key).toString("latin1"));
     return last && Buffer.compare(last.plain, c.value) === 0 ? { ...c, value: last.sealed } : c;

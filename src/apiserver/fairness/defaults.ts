@@ -21,7 +21,7 @@ function limited(name: string, shares: number, lendablePercent: number, [queues,
   return { ...header("PriorityLevelConfiguration", name), spec };
 }
 
-export const levels: readonly flowcontrol.PriorityLevelConfiguration[] = [
+export const defaultLevels: readonly flowcontrol.PriorityLevelConfiguration[] = [
   ...[...mandatoryPriorityLevels].map(([name, spec]) => ({ ...header("PriorityLevelConfiguration", name), spec })),
 
   limited("system", 30, 33, [64, 6]),
@@ -75,7 +75,7 @@ const mandatorySchema = (name: string): flowcontrol.FlowSchema => ({
 
 const leases = (...verbs: string[]) => resources(verbs, ["coordination.k8s.io"], ["leases"], false);
 
-export const schemas: readonly flowcontrol.FlowSchema[] = [
+export const defaultSchemas: readonly flowcontrol.FlowSchema[] = [
   mandatorySchema("exempt"),
   schema(["probes", "exempt", 2], undefined, everybody, {
     nonResourceRules: [{ verbs: ["get"], nonResourceURLs: ["/healthz", "/readyz", "/livez"] }],
@@ -107,9 +107,9 @@ export const danglingCondition = (level: string, exists: boolean): flowcontrol.F
 });
 
 /** The bootstrap flow control objects. */
-export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
-  ...levels,
-  ...schemas.map((s) => ({
+export const bootstrapFlowControlObjects = (lastTransitionTime: string): KubeObject[] => [
+  ...defaultLevels,
+  ...defaultSchemas.map((s) => ({
     ...s,
     status: { conditions: [{ ...danglingCondition(s.spec.priorityLevelConfiguration.name, true), lastTransitionTime }] },
   })),
@@ -118,7 +118,7 @@ export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
 type FlowControlObject = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguration;
 
 /** The object with this version's spec, or undefined if it is current or opts out of updates. */
-export function upToDate(live: FlowControlObject, wanted: FlowControlObject): FlowControlObject | undefined {
+export function reconcileFlowControlObject(live: FlowControlObject, wanted: FlowControlObject): FlowControlObject | undefined {
   const { name, annotations } = live.metadata;
   if (!mandatoryFlowSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
   // Administrators may configure the exempt level's shares.

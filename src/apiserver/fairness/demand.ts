@@ -4,14 +4,14 @@
 const DECAY = 0.977;
 
 export interface DemandStats {
-  readonly highest: number;
+  readonly highWatermark: number;
   readonly average: number;
   readonly deviation: number;
   readonly smoothed: number;
 }
 
-export class Demand {
-  stats: DemandStats = { highest: 0, average: 0, deviation: 0, smoothed: 0 };
+export class SeatDemand {
+  stats: DemandStats = { highWatermark: 0, average: 0, deviation: 0, smoothed: 0 };
   #value = 0;
   #highest = 0;
   #updatedAt = 0;
@@ -33,7 +33,7 @@ export class Demand {
     const deviation = this.#seconds ? Math.sqrt(Math.max(0, this.#squares / this.#seconds - average ** 2)) : 0;
     const envelope = average + deviation;
     const smoothed = Math.max(envelope, DECAY * this.stats.smoothed + (1 - DECAY) * envelope);
-    this.stats = { highest: this.#highest, average, deviation, smoothed };
+    this.stats = { highWatermark: this.#highest, average, deviation, smoothed };
     this.#highest = this.#value;
     this.#seconds = 0;
     this.#sum = 0;

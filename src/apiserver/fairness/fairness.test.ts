@@ -3,9 +3,9 @@ import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import type { Attributes } from "../model/request.ts";
 import { allocate } from "./allocation.ts";
-import { levels, schemas } from "./defaults.ts";
-import { Fairness } from "./fairness.ts";
-import { QueueSet, type Ticket } from "./queues.ts";
+import { defaultLevels, defaultSchemas } from "./defaults.ts";
+import { FlowController } from "./fairness.ts";
+import { type QueueRequest, QueueSet } from "./queues.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
 import { estimateWork } from "./work-estimator.ts";
 
@@ -26,14 +26,14 @@ const on = (user: Attributes["user"], verb: string, resource: string, group = ""
 });
 
 const source = (more: { schemas?: flowcontrol.FlowSchema[]; levels?: flowcontrol.PriorityLevelConfiguration[] } = {}) => ({
-  levels: () => [...levels, ...(more.levels ?? [])],
-  schemas: () => [...schemas, ...(more.schemas ?? [])],
+  levels: () => [...defaultLevels, ...(more.levels ?? [])],
+  schemas: () => [...defaultSchemas, ...(more.schemas ?? [])],
   generation: () => 0,
   setCondition: () => undefined,
 });
 
 test("requests match the same FlowSchemas as upstream", () => {
-  const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 1000 });
+  const fairness = new FlowController(source(), { seats: 600, maxQueueWait: 1000 });
   const rows: [attributes: Attributes, schema: string][] = [
     [on(masters, "delete", "pods"), "exempt"],
     [{ user: nobody, verb: "get", path: "/livez" }, "probes"],
@@ -52,9 +52,9 @@ test("requests match the same FlowSchemas as upstream", () => {
 });
 
 test("the levels share the seats as upstream computes it", () => {
-  const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 1000 });
+  const fairness = new FlowController(source(), { seats: 600, maxQueueWait: 1000 });
   fairness.classify(on(jane, "get", "pods"));
-  const found = Object.fromEntries([...fairness.levels].map((l) => [l.name, [l.nominal, l.lowerBound]]));
+  const found = Object.fromEntries([...fairness.levels].map((l) => [l.name, [l.nominalSeats, l.lowerBound]]));
   expect(found).toEqual({
     ...{ exempt: [0, 0], "catch-all": [13, 13], system: [74, 50], "node-high": [98, 73], "leader-election": [25, 25] },
     ...{ "workload-high": [98, 49], "workload-low": [245, 24], "global-default": [49, 24] },
@@ -118,16 +118,16 @@ test("a flood of one flow does not keep the others waiting", () => {
   const queues = new QueueSet(10, { queues: 64, lengthLimit: 50 });
   const LASTS = 10;
   const done = new Map<string, number[]>();
-  const ends: { at: number; ticket: Ticket }[] = [];
+  const ends: { at: number; ticket: QueueRequest }[] = [];
   let refused = 0;
   let peak = 0;
   const arrive = (flow: string, now: number) => {
-    const ticket: Ticket = { seats: 1 };
+    const ticket: QueueRequest = { seats: 1 };
     const begin = (at: number) => {
       done.set(flow, [...(done.get(flow) ?? []), at - now]);
       ends.push({ at: at + LASTS, ticket });
     };
-    ticket.start = () => begin(clock);
+    ticket.onDispatch = () => begin(clock);
     const outcome = queues.startRequest(ticket, deal(flowHash("schema", flow), 64, 6), now);
     if (outcome === "execute" && !ends.some((e) => e.ticket === ticket)) begin(now);
     else if (outcome !== "wait" && outcome !== "execute") refused++;
@@ -161,7 +161,7 @@ test("a level without seats executes one request at a time if it has no queues, 
 
 test("a level borrows unused seats, and gives them back", async () => {
   let now = 1000;
-  const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 60_000, now: () => now });
+  const fairness = new FlowController(source(), { seats: 600, maxQueueWait: 60_000, now: () => now });
   const flow = fairness.classify(on(jane, "get", "pods"));
   const limit = () => flow.level.queues.limit;
   const before = limit();

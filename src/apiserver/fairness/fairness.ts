@@ -4,12 +4,12 @@ import { tooManyRequests } from "../../api/status.ts";
 import { labelText } from "../../platform/metrics.ts";
 import type { Attributes } from "../model/request.ts";
 import { allocate } from "./allocation.ts";
-import { danglingCondition, levels as defaultLevels, schemas as defaultSchemas } from "./defaults.ts";
-import { Demand } from "./demand.ts";
-import type { Level } from "./level.ts";
-import { matches } from "./match.ts";
+import { danglingCondition, defaultLevels, defaultSchemas } from "./defaults.ts";
+import { SeatDemand } from "./demand.ts";
+import type { PriorityLevelState } from "./level.ts";
+import { matchesFlowSchema } from "./match.ts";
 import { FairnessMetrics } from "./metrics.ts";
-import { QueueSet, type Ticket } from "./queues.ts";
+import { type QueueRequest, QueueSet } from "./queues.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
 
 /** Milliseconds between adjustments of seat borrowing. */
@@ -39,7 +39,7 @@ export interface FairnessOptions {
 /** A FlowSchema with its priority level. */
 export interface Flow {
   readonly schema: flowcontrol.FlowSchema;
-  readonly level: Level;
+  readonly level: PriorityLevelState;
   /** The response headers that identify the FlowSchema and the priority level, as names and values. */
   readonly headers: readonly string[];
   /** Metric labels. */
@@ -52,12 +52,12 @@ export type ReleaseSeats = () => void;
 
 const sharesConfigOf = ({ spec }: flowcontrol.PriorityLevelConfiguration) => spec.limited ?? spec.exempt ?? {};
 
-export class Fairness {
+export class FlowController {
   readonly metrics = new FairnessMetrics();
   readonly #source: FairnessSource;
   readonly #options: FairnessOptions;
   readonly #now: () => number;
-  readonly #levels = new Map<string, Level>();
+  readonly #levels = new Map<string, PriorityLevelState>();
   #flows: readonly Flow[] = [];
   #generation: number | undefined;
   #lastAdjustment = 0;
@@ -68,14 +68,14 @@ export class Fairness {
     this.#now = options.now ?? (() => performance.now());
   }
 
-  get levels(): Iterable<Level> {
+  get levels(): Iterable<PriorityLevelState> {
     return this.#levels.values();
   }
 
   /** Finds the FlowSchema that matches a request. */
   classify(attributes: Attributes): Flow {
     if (this.#generation !== this.#source.generation()) this.#configure();
-    return this.#flows.find(({ schema }) => matches(schema, attributes)) ?? this.#flows.at(-1)!;
+    return this.#flows.find(({ schema }) => matchesFlowSchema(schema, attributes)) ?? this.#flows.at(-1)!;
   }
 
   /**
@@ -90,48 +90,58 @@ export class Fairness {
     const { limited } = level.config.spec;
     const maxSeats = Math.max(
       1,
-      Math.min(Math.ceil(level.nominal * MAX_SEAT_FRACTION), Math.floor(level.nominal / (limited?.limitResponse?.queuing?.handSize ?? 1))),
+      Math.min(
+        Math.ceil(level.nominalSeats * MAX_SEAT_FRACTION),
+        Math.floor(level.nominalSeats / (limited?.limitResponse?.queuing?.handSize ?? 1)),
+      ),
     );
-    const ticket: Ticket = { seats: Math.min(seats, maxSeats) };
-    const outcome = level.queues.startRequest(ticket, this.#hand(flow, attributes), now);
+    const request: QueueRequest = { seats: Math.min(seats, maxSeats) };
+    const outcome = level.queues.startRequest(request, this.#shuffleShard(flow, attributes), now);
     this.#recordDemand(level, now);
-    this.metrics.queued(labels, ticket.seats, outcome === "wait" ? 1 : 0);
+    this.metrics.addQueued(labels, request.seats, outcome === "wait" ? 1 : 0);
     const isWatch = attributes.verb === "watch";
     if (outcome === "execute") {
-      this.metrics.waited(labels, 0, true);
-      return this.#occupySeats(level, ticket, labels, now, additionalLatency, isWatch);
+      this.metrics.observeWait(labels, 0, true);
+      return this.#occupySeats(level, request, labels, now, additionalLatency, isWatch);
     }
-    if (outcome !== "wait") throw this.#refusal(labels, outcome);
+    if (outcome !== "wait") throw this.#rejectRequest(labels, outcome);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        if (!level.queues.cancel(ticket)) return;
+        if (!level.queues.cancel(request)) return;
         this.#recordDemand(level, this.#now());
-        this.metrics.queued(labels, ticket.seats, -1);
-        this.metrics.waited(labels, (this.#now() - now) / 1000, false);
-        reject(this.#refusal(labels, "time-out"));
+        this.metrics.addQueued(labels, request.seats, -1);
+        this.metrics.observeWait(labels, (this.#now() - now) / 1000, false);
+        reject(this.#rejectRequest(labels, "time-out"));
       }, this.#options.maxQueueWait);
-      ticket.start = () => {
+      request.onDispatch = () => {
         clearTimeout(timer);
         const started = this.#now();
-        this.metrics.queued(labels, ticket.seats, -1);
-        this.metrics.waited(labels, (started - now) / 1000, true);
-        resolve(this.#occupySeats(level, ticket, labels, started, additionalLatency, isWatch));
+        this.metrics.addQueued(labels, request.seats, -1);
+        this.metrics.observeWait(labels, (started - now) / 1000, true);
+        resolve(this.#occupySeats(level, request, labels, started, additionalLatency, isWatch));
       };
     });
   }
 
-  #refusal(labels: string, reason: string): Error {
-    this.metrics.refused(labels, reason);
+  #rejectRequest(labels: string, reason: string): Error {
+    this.metrics.recordRejection(labels, reason);
     return tooManyRequests("Too many requests, please try again later.", 1);
   }
 
-  #occupySeats(level: Level, ticket: Ticket, labels: string, since: number, additionalLatency: number, isWatch: boolean): ReleaseSeats {
-    this.metrics.executing(labels, ticket.seats, 1);
+  #occupySeats(
+    level: PriorityLevelState,
+    request: QueueRequest,
+    labels: string,
+    since: number,
+    additionalLatency: number,
+    isWatch: boolean,
+  ): ReleaseSeats {
+    this.metrics.addExecuting(labels, request.seats, 1);
     let isReleased = false;
     const free = () => {
       const now = this.#now();
-      this.metrics.executing(labels, ticket.seats, -1);
-      level.queues.finish(ticket, now);
+      this.metrics.addExecuting(labels, request.seats, -1);
+      level.queues.finish(request, now);
       this.#recordDemand(level, now);
     };
     return () => {
@@ -139,15 +149,15 @@ export class Fairness {
       isReleased = true;
       if (additionalLatency > 0) setTimeout(free, additionalLatency);
       else free();
-      this.metrics.ended(labels, (this.#now() - since) / 1000, isWatch);
+      this.metrics.observeExecution(labels, (this.#now() - since) / 1000, isWatch);
     };
   }
 
-  #recordDemand({ demand, queues }: Level, now: number): void {
+  #recordDemand({ demand, queues }: PriorityLevelState, now: number): void {
     demand.set(queues.seatsInUse + queues.waitingSeats, now);
   }
 
-  #hand({ schema, level, hands }: Flow, { user, resource }: Attributes): readonly number[] {
+  #shuffleShard({ schema, level, hands }: Flow, { user, resource }: Attributes): readonly number[] {
     const queuing = level.config.spec.limited?.limitResponse?.queuing;
     if (!queuing) return [];
     const method = schema.spec.distinguisherMethod?.type;
@@ -197,34 +207,45 @@ export class Fairness {
 
   #configureLevel(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {
     const { nominalConcurrencyShares = 0, lendablePercent = 0 } = sharesConfigOf(config);
-    const nominal = shares ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares) : 0;
-    const lendable = Math.round((nominal * lendablePercent) / 100);
+    const nominalSeats = shares ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares) : 0;
+    const lendable = Math.round((nominalSeats * lendablePercent) / 100);
     const borrowing = config.spec.limited?.borrowingLimitPercent;
-    const upperBound = nominal + (borrowing === undefined ? this.#options.seats : Math.round((nominal * borrowing) / 100));
+    const upperBound = nominalSeats + (borrowing === undefined ? this.#options.seats : Math.round((nominalSeats * borrowing) / 100));
     const { queues, queueLengthLimit = 0 } = config.spec.limited?.limitResponse?.queuing ?? {};
     const queuing = queues ? { queues, lengthLimit: queueLengthLimit } : undefined;
     const existingLevel = this.#levels.get(name);
     if (existingLevel) {
       existingLevel.queues.configure(queuing);
-      Object.assign(existingLevel, { config, nominal, lowerBound: nominal - lendable, upperBound });
+      Object.assign(existingLevel, { config, nominalSeats, lowerBound: nominalSeats - lendable, upperBound });
       return;
     }
-    const queueSet = new QueueSet(config.spec.type === "Exempt" ? Number.POSITIVE_INFINITY : nominal - Math.trunc(lendable / 2), queuing);
-    this.#levels.set(name, { name, config, queues: queueSet, demand: new Demand(), nominal, lowerBound: nominal - lendable, upperBound });
+    const queueSet = new QueueSet(
+      config.spec.type === "Exempt" ? Number.POSITIVE_INFINITY : nominalSeats - Math.trunc(lendable / 2),
+      queuing,
+    );
+    this.#levels.set(name, {
+      name,
+      config,
+      queues: queueSet,
+      demand: new SeatDemand(),
+      nominalSeats,
+      lowerBound: nominalSeats - lendable,
+      upperBound,
+    });
   }
 
   /** Lends unused seats to levels with higher demand. */
   #adjustBorrowing(now: number): void {
     this.#lastAdjustment = now;
     const all = [...this.#levels.values()];
-    const nominal = all.reduce((sum, l) => sum + l.nominal, 0);
+    const nominal = all.reduce((sum, l) => sum + l.nominalSeats, 0);
     let availableSeats = nominal;
-    const limited: { level: Level; lowerBound: number; target: number }[] = [];
+    const limited: { level: PriorityLevelState; lowerBound: number; target: number }[] = [];
     for (const level of all) {
-      const { highest, smoothed } = level.demand.endPeriod(now);
-      if (level.config.spec.type === "Exempt") availableSeats -= Math.max(level.lowerBound, highest);
+      const { highWatermark, smoothed } = level.demand.endPeriod(now);
+      if (level.config.spec.type === "Exempt") availableSeats -= Math.max(level.lowerBound, highWatermark);
       else {
-        const lowerBound = Math.max(level.lowerBound, Math.min(level.nominal, highest));
+        const lowerBound = Math.max(level.lowerBound, Math.min(level.nominalSeats, highWatermark));
         limited.push({ level, lowerBound, target: Math.max(lowerBound, smoothed) });
       }
     }

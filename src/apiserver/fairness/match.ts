@@ -18,7 +18,7 @@ function isSubject({ kind, user, group, serviceAccount: account }: flowcontrol.S
 const isPath = (requestPath: string) => (path: string) =>
   path === "*" || path === requestPath || requestPath.startsWith(path.replace(/\*$/, "").replace(/\/?$/, "/"));
 
-export const matches = ({ spec }: flowcontrol.FlowSchema, { user, verb, path, resource }: Attributes): boolean =>
+export const matchesFlowSchema = ({ spec }: flowcontrol.FlowSchema, { user, verb, path, resource }: Attributes): boolean =>
   (spec.rules ?? []).some((rule) => {
     if (!rule.subjects?.some((s) => isSubject(s, user))) return false;
     if (!resource) return rule.nonResourceRules?.some((r) => has(r.verbs, verb) && r.nonResourceURLs?.some(isPath(path))) === true;

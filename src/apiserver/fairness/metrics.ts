@@ -1,5 +1,5 @@
 import { labelText, MetricSet } from "../../platform/metrics.ts";
-import type { Level } from "./level.ts";
+import type { PriorityLevelState } from "./level.ts";
 
 const PREFIX = "apiserver_flowcontrol";
 const waits = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30];
@@ -20,8 +20,12 @@ export class FairnessMetrics {
     "Time in seconds that requests waited in a queue.",
     waits,
   );
-  readonly #times = this.#set.histogram(`${PREFIX}_request_execution_seconds`, "Time in seconds that requests spent executing.", waits);
-  readonly #fair = this.#set.gauge(
+  readonly #executionSeconds = this.#set.histogram(
+    `${PREFIX}_request_execution_seconds`,
+    "Time in seconds that requests spent executing.",
+    waits,
+  );
+  readonly #fairFractionGauge = this.#set.gauge(
     `${PREFIX}_seat_fair_frac`,
     "Fraction of its target seats that each priority level gets, within its bounds.",
   );
@@ -31,48 +35,48 @@ export class FairnessMetrics {
   readonly #executingSeats = this.#set.gauge(`${PREFIX}_current_executing_seats`, "Number of seats occupied by executing requests.");
   readonly #gauges = (
     [
-      ["nominal_limit_seats", "Nominal number of seats of the priority level, from its share.", (l) => l.nominal],
+      ["nominal_limit_seats", "Nominal number of seats of the priority level, from its share.", (l) => l.nominalSeats],
       ["lower_limit_seats", "Lower bound on the number of seats of the priority level.", (l) => l.lowerBound],
       ["upper_limit_seats", "Upper bound on the number of seats of the priority level, including borrowed ones.", (l) => l.upperBound],
       [
         "current_limit_seats",
         "Current number of seats that the priority level may use.",
-        (l) => (Number.isFinite(l.queues.limit) ? l.queues.limit : l.demand.stats.highest),
+        (l) => (Number.isFinite(l.queues.limit) ? l.queues.limit : l.demand.stats.highWatermark),
       ],
-      ["demand_seats_high_watermark", "Highest seat demand in the last adjustment period.", (l) => l.demand.stats.highest],
+      ["demand_seats_high_watermark", "Highest seat demand in the last adjustment period.", (l) => l.demand.stats.highWatermark],
       ["demand_seats_average", "Average seat demand in the last adjustment period.", (l) => l.demand.stats.average],
       ["demand_seats_stdev", "Standard deviation of seat demand in the last adjustment period.", (l) => l.demand.stats.deviation],
       ["demand_seats_smoothed", "Smoothed seat demand.", (l) => l.demand.stats.smoothed],
-    ] as const satisfies [string, string, (l: Level) => number][]
+    ] as const satisfies [string, string, (l: PriorityLevelState) => number][]
   ).map(([name, help, value]) => ({ gauge: this.#set.gauge(`${PREFIX}_${name}`, help), value }));
 
   /** @param change 1 when a request enters a queue, -1 when it leaves it, and 0 for one that does not wait */
-  queued(labels: string, seats: number, change: number): void {
+  addQueued(labels: string, seats: number, change: number): void {
     this.#queued.inc(change, labels);
     this.#queuedSeats.inc(change * seats, labels);
   }
 
-  executing(labels: string, seats: number, change: 1 | -1): void {
+  addExecuting(labels: string, seats: number, change: 1 | -1): void {
     this.#executing.inc(change, labels);
     this.#executingSeats.inc(change * seats, labels);
   }
 
   /** @param execute false if the request timed out in the queue */
-  waited(labels: string, seconds: number, execute: boolean): void {
+  observeWait(labels: string, seconds: number, execute: boolean): void {
     if (execute) this.#dispatched.inc(1, labels);
     this.#waits.observe(seconds, `execute="${execute}",${labels}`);
   }
 
-  ended(labels: string, seconds: number, isWatch: boolean): void {
-    this.#times.observe(seconds, `${labels},type="${isWatch ? "watch" : "regular"}"`);
+  observeExecution(labels: string, seconds: number, isWatch: boolean): void {
+    this.#executionSeconds.observe(seconds, `${labels},type="${isWatch ? "watch" : "regular"}"`);
   }
 
-  refused(labels: string, reason: string): void {
+  recordRejection(labels: string, reason: string): void {
     this.#rejected.inc(1, `${labels},${labelText({ reason })}`);
   }
 
-  text(levels: Iterable<Level>): string {
-    this.#fair.set(this.fairFraction);
+  text(levels: Iterable<PriorityLevelState>): string {
+    this.#fairFractionGauge.set(this.fairFraction);
     for (const level of levels) for (const { gauge, value } of this.#gauges) gauge.set(value(level), { priority_level: level.name });
     return this.#set.text();
   }

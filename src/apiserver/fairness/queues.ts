@@ -9,20 +9,20 @@ export interface Queuing {
   readonly lengthLimit: number;
 }
 
-export interface Ticket {
+export interface QueueRequest {
   /** The number of seats that the request occupies. */
   readonly seats: number;
   /** Called when a queued request is dispatched. */
-  start?: () => void;
+  onDispatch?: () => void;
 }
 
 interface Queue {
-  readonly waiting: Ticket[];
+  readonly waiting: QueueRequest[];
   executing: number;
   /** The seats of the queue's executing and waiting requests. */
   load: number;
   /** The virtual start time of the next request. It is lower for queues that have had less service. */
-  next: number;
+  virtualStart: number;
 }
 
 interface Running {
@@ -43,7 +43,7 @@ export class QueueSet {
   readonly #queues: Queue[] = [];
   /** The non-empty queues. */
   readonly #active = new Set<Queue>();
-  readonly #running = new Map<Ticket, Running>();
+  readonly #running = new Map<QueueRequest, Running>();
   #virtualTime = 0;
   #updatedAt = 0;
 
@@ -56,59 +56,59 @@ export class QueueSet {
   /** Applies a queuing configuration. If the queue count shrinks, the extra queues get no new requests but are still drained. */
   configure(queuing: Queuing | undefined): void {
     this.#queuing = queuing;
-    while (this.#queues.length < (queuing?.queues ?? 0)) this.#queues.push({ waiting: [], executing: 0, load: 0, next: 0 });
+    while (this.#queues.length < (queuing?.queues ?? 0)) this.#queues.push({ waiting: [], executing: 0, load: 0, virtualStart: 0 });
   }
 
   /** @param hand the indexes of the queues that shuffle sharding assigned to the request's flow */
-  startRequest(ticket: Ticket, hand: readonly number[], now: number): Outcome {
+  startRequest(request: QueueRequest, hand: readonly number[], now: number): Outcome {
     this.#advanceTime(now);
     if (!this.#queuing) {
       // As upstream, a level without seats or queues executes one request at a time.
-      if (!this.#canAccommodate(ticket.seats) && (this.limit > 0 || this.executing > 0)) return "concurrency-limit";
-      this.#begin(ticket, undefined, now);
+      if (!this.#canAccommodate(request.seats) && (this.limit > 0 || this.executing > 0)) return "concurrency-limit";
+      this.#begin(request, undefined, now);
       return "execute";
     }
     const queue = this.#shortest(hand);
     if (queue.waiting.length >= this.#queuing.lengthLimit && this.seatsInUse >= this.limit) return "queue-full";
     if (!this.#active.has(queue)) {
       this.#active.add(queue);
-      queue.next = this.#virtualTime;
+      queue.virtualStart = this.#virtualTime;
     }
-    queue.load += ticket.seats;
-    queue.waiting.push(ticket);
+    queue.load += request.seats;
+    queue.waiting.push(request);
     this.waiting++;
-    this.waitingSeats += ticket.seats;
+    this.waitingSeats += request.seats;
     this.dispatch(now);
-    return this.#running.has(ticket) ? "execute" : "wait";
+    return this.#running.has(request) ? "execute" : "wait";
   }
 
   /** Releases a request's seats, and dispatches waiting requests. */
-  finish(ticket: Ticket, now: number): void {
-    const running = this.#running.get(ticket);
+  finish(request: QueueRequest, now: number): void {
+    const running = this.#running.get(request);
     if (!running) return;
     this.#advanceTime(now);
-    this.#running.delete(ticket);
-    this.seatsInUse -= ticket.seats;
+    this.#running.delete(request);
+    this.seatsInUse -= request.seats;
     this.executing--;
     const { queue, since } = running;
     if (queue) {
       queue.executing--;
-      this.#unload(queue, ticket);
+      this.#releaseQueueSeats(queue, request);
       // Replace the estimate with the real duration.
-      queue.next += (now - since - ESTIMATED_DURATION) * ticket.seats;
+      queue.virtualStart += (now - since - ESTIMATED_DURATION) * request.seats;
     }
     this.dispatch(now);
   }
 
   /** Cancels a waiting request. Returns false if it was already dispatched. */
-  cancel(ticket: Ticket): boolean {
+  cancel(request: QueueRequest): boolean {
     for (const queue of this.#active) {
-      const at = queue.waiting.indexOf(ticket);
+      const at = queue.waiting.indexOf(request);
       if (at < 0) continue;
       queue.waiting.splice(at, 1);
-      this.#unload(queue, ticket);
+      this.#releaseQueueSeats(queue, request);
       this.waiting--;
-      this.waitingSeats -= ticket.seats;
+      this.waitingSeats -= request.seats;
       return true;
     }
     return false;
@@ -119,11 +119,11 @@ export class QueueSet {
     while (this.waiting > 0) {
       const queue = this.#nextQueueToDispatch();
       if (!this.#canAccommodate(queue.waiting[0]!.seats)) return;
-      const ticket = queue.waiting.shift()!;
+      const request = queue.waiting.shift()!;
       this.waiting--;
-      this.waitingSeats -= ticket.seats;
-      this.#begin(ticket, queue, now);
-      ticket.start?.();
+      this.waitingSeats -= request.seats;
+      this.#begin(request, queue, now);
+      request.onDispatch?.();
     }
   }
 
@@ -132,16 +132,16 @@ export class QueueSet {
     return seats > this.limit ? this.seatsInUse === 0 && this.limit > 0 : this.seatsInUse + seats <= this.limit;
   }
 
-  #begin(ticket: Ticket, queue: Queue | undefined, now: number): void {
-    this.#running.set(ticket, { queue, since: now });
-    this.seatsInUse += ticket.seats;
+  #begin(request: QueueRequest, queue: Queue | undefined, now: number): void {
+    this.#running.set(request, { queue, since: now });
+    this.seatsInUse += request.seats;
     this.executing++;
     if (!queue) return;
     queue.executing++;
-    queue.next += ESTIMATED_DURATION * ticket.seats;
+    queue.virtualStart += ESTIMATED_DURATION * request.seats;
   }
 
-  #unload(queue: Queue, { seats }: Ticket): void {
+  #releaseQueueSeats(queue: Queue, { seats }: QueueRequest): void {
     queue.load -= seats;
     if (queue.load === 0) this.#active.delete(queue);
   }
@@ -155,7 +155,7 @@ export class QueueSet {
   /** The queue with the earliest virtual finish time. */
   #nextQueueToDispatch(): Queue {
     let best: Queue | undefined;
-    const end = (q: Queue) => q.next + ESTIMATED_DURATION * q.waiting[0]!.seats;
+    const end = (q: Queue) => q.virtualStart + ESTIMATED_DURATION * q.waiting[0]!.seats;
     for (const q of this.#active) if (q.waiting.length && (!best || end(q) < end(best))) best = q;
     return best!;
   }

@@ -24,11 +24,11 @@ interface OpenWatch {
 }
 
 /** A watch that rules can end and delay. */
-export interface FollowedWatch<T> {
+export interface RegisteredWatch<T> {
   /** Replaces the watch's own `next`. */
   next(): Promise<T | undefined>;
   /** Must be called when the watch ends. */
-  forget(): void;
+  unregister(): void;
 }
 
 const endsWatches = ({ type }: FaultRule): boolean => type === "drop" || type === "expire";
@@ -43,7 +43,7 @@ function release(fault: ActiveFault, watch: OpenWatch): void {
 const snapshot = ({ id, rule, hits }: ActiveFault): InjectedFault => ({ id, rule, hits });
 
 /** Counts a matching request, and returns whether the fault hits it. */
-function hits(fault: ActiveFault, request: FaultTarget): boolean {
+function shouldInject(fault: ActiveFault, request: FaultTarget): boolean {
   const { nth, every } = fault.rule;
   const times = fault.rule.times || (nth ? 1 : Number.POSITIVE_INFINITY);
   if (fault.hits >= times || !matches(fault.rule, request)) return false;
@@ -70,9 +70,9 @@ export class FaultInjector {
     const fault: ActiveFault = { id: ++this.#lastId, rule: structuredClone(rule), matched: 0, hits: 0, waiting: new Set() };
     this.#faults.set(fault.id, fault);
     const matchingWatches =
-      actsOnWatches(rule) && !rule.nth ? [...this.#watches].filter(({ request }) => matches(rule, { ...request, resumes: true })) : [];
+      actsOnWatches(rule) && !rule.nth ? [...this.#watches].filter(({ request }) => matches(rule, { ...request, needsHistory: true })) : [];
     if (matchingWatches.length > 0) fault.hits++;
-    for (const watch of matchingWatches) this.#hit(fault, watch);
+    for (const watch of matchingWatches) this.#applyToWatch(fault, watch);
     return snapshot(fault);
   }
 
@@ -98,7 +98,7 @@ export class FaultInjector {
   async admit(request: FaultTarget): Promise<void> {
     for (const fault of this.#faults.values()) {
       const actsLater = fault.rule.type === "lost" || (request.verb === "watch" && actsOnWatches(fault.rule));
-      if (actsLater || !hits(fault, request)) continue;
+      if (actsLater || !shouldInject(fault, request)) continue;
       if (fault.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
       const error = errorOf(fault.rule, request);
       if (error) throw error;
@@ -107,7 +107,7 @@ export class FaultInjector {
 
   /** Applies the rules to a write that has succeeded, and rejects if a "lost" rule simulates a lost response. */
   async afterWrite(request: FaultTarget): Promise<void> {
-    const fault = [...this.#faults.values()].find((each) => each.rule.type === "lost" && hits(each, request));
+    const fault = [...this.#faults.values()].find((each) => each.rule.type === "lost" && shouldInject(each, request));
     if (fault?.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
     if (fault) throw errorOf(fault.rule, request);
   }
@@ -117,20 +117,20 @@ export class FaultInjector {
    * @param next returns the watch's next events, or undefined once the watch has ended
    * @param end terminates the watch. Called at most once, possibly synchronously. The error is undefined for a "drop" rule.
    */
-  follow<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): FollowedWatch<T> {
+  registerWatch<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): RegisteredWatch<T> {
     const delayedBy = new Set<ActiveFault>();
     const events = new DelayedReader(next, () => Math.max(0, ...Array.from(delayedBy, lagOf)), this.#clock);
     const watch = { request, delayedBy, events, end };
     this.#watches.add(watch);
     for (const fault of this.#faults.values()) {
-      if (!actsOnWatches(fault.rule) || !hits(fault, request)) continue;
-      this.#hit(fault, watch);
+      if (!actsOnWatches(fault.rule) || !shouldInject(fault, request)) continue;
+      this.#applyToWatch(fault, watch);
       if (endsWatches(fault.rule)) break;
     }
-    return { next: () => events.next(), forget: () => void this.#watches.delete(watch) };
+    return { next: () => events.next(), unregister: () => void this.#watches.delete(watch) };
   }
 
-  #hit(fault: ActiveFault, watch: OpenWatch): void {
+  #applyToWatch(fault: ActiveFault, watch: OpenWatch): void {
     if (endsWatches(fault.rule)) return this.#end(fault, watch);
     watch.delayedBy.add(fault);
     if (fault.rule.type === "hold" && fault.rule.delayMs) this.#delay(fault, () => release(fault, watch));

@@ -1,6 +1,6 @@
 // Matches fault injection rules against requests, and builds the errors that the rules inject.
 import { conflict, gone, StatusError, tooManyRequests } from "../../api/status.ts";
-import { type FaultRule, type FaultVerb, verbsOf } from "../../client/fault-rule.ts";
+import { type FaultRule, type FaultVerb, verbsByFaultType } from "../../client/fault-rule.ts";
 import type { Target } from "../../client/transport.ts";
 
 /** The attributes of a resource request that fault rules match on. */
@@ -12,7 +12,7 @@ export interface FaultTarget extends Target {
    * Whether the request continues from an earlier resource version, which can have expired: an open or resumed watch, or a later page of
    * a list.
    */
-  readonly resumes: boolean;
+  readonly needsHistory: boolean;
 }
 
 interface Position {
@@ -22,7 +22,7 @@ interface Position {
 }
 
 /** Whether a list or a watch with these options needs the history of its resource. */
-export function resumes(verb: string, { resourceVersion, resourceVersionMatch, continue: token }: Position): boolean {
+export function needsHistory(verb: string, { resourceVersion, resourceVersionMatch, continue: token }: Position): boolean {
   if (verb === "list") return Boolean(token) || resourceVersionMatch === "Exact";
   // With resourceVersionMatch, the watch requests initial events.
   return verb === "watch" && Number(resourceVersion) > 0 && !resourceVersionMatch;
@@ -39,8 +39,8 @@ function isResource(pattern: string, { group, resource, subresource = "" }: Targ
 }
 
 function typeApplies({ type, verbs }: FaultRule, request: FaultTarget): boolean {
-  if (type === "expire") return request.resumes;
-  if (verbsOf[type]) return verbsOf[type].includes(request.verb as FaultVerb);
+  if (type === "expire") return request.needsHistory;
+  if (verbsByFaultType[type]) return verbsByFaultType[type].includes(request.verb as FaultVerb);
   return type !== "conflict" || Boolean(verbs?.length) || request.verb === "update" || request.verb === "patch";
 }
 

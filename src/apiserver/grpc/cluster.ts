@@ -10,9 +10,9 @@ import { Cluster, type ExplainReachabilityRequest } from "../../rpc/gen/kubun/cl
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { Explainers } from "../model/explainers.ts";
-import { type Recorder, readLatency } from "../usage/recorder.ts";
-import { invalid, rpcErrorFromStatus } from "./errors.ts";
-import type { Rest } from "./rest.ts";
+import { readLatency, type StatsRecorder } from "../usage/recorder.ts";
+import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
+import type { RestBridge } from "./rest.ts";
 import { type NodeStatus, type Pool, topologyOf } from "./topology.ts";
 
 const calico = <T extends KubeObject>(plural: string, kind: string) => collection<T>("projectcalico.org", "v3", plural, kind, "Cluster");
@@ -32,17 +32,18 @@ const emptyIfNotFound = <T>(listed: Promise<readonly T[]>): Promise<readonly T[]
   });
 
 function requirePodName(given: PodName | undefined, which: string): PodName {
-  if (!given?.namespace || !given.name) throw invalid(`the ${given?.namespace ? "name" : "namespace"} of the pod${which} is missing`);
+  if (!given?.namespace || !given.name)
+    throw invalidArgument(`the ${given?.namespace ? "name" : "namespace"} of the pod${which} is missing`);
   return { namespace: given.namespace, name: given.name };
 }
 
 const protocols: readonly string[] = ["TCP", "UDP", "SCTP"] satisfies Connection["protocol"][];
 
 function connectionOf({ from, to, protocol, port }: ExplainReachabilityRequest): Connection {
-  if (to.case === undefined) throw invalid("a destination is required: a pod or an ip");
+  if (to.case === undefined) throw invalidArgument("a destination is required: a pod or an ip");
   if (protocol && !protocols.includes(protocol))
-    throw invalid(`unknown protocol ${JSON.stringify(protocol)}: must be one of ${protocols.join(", ")}`);
-  if (!port) throw invalid("the port is missing");
+    throw invalidArgument(`unknown protocol ${JSON.stringify(protocol)}: must be one of ${protocols.join(", ")}`);
+  if (!port) throw invalidArgument("the port is missing");
   return {
     from: requirePodName(from, " at the source"),
     to: to.case === "ip" ? to.value : requirePodName(to.value, " at the destination"),
@@ -54,10 +55,10 @@ function connectionOf({ from, to, protocol, port }: ExplainReachabilityRequest):
 export interface ClusterDependencies {
   explainers: Explainers | undefined;
   store: StoreClient;
-  recorder: Pick<Recorder, "samples">;
+  recorder: Pick<StatsRecorder, "samples">;
 }
 
-export function cluster(rest: Rest, { explainers, store, recorder }: ClusterDependencies): Service {
+export function clusterService(rest: RestBridge, { explainers, store, recorder }: ClusterDependencies): Service {
   /** Server statistics require permission to read /metrics. */
   const checkMetrics = (context: HandlerContext) => rest.request(context, { path: "/metrics", accept: "text/plain" });
   /** Runs with the caller's permissions, and converts API errors to gRPC errors. */

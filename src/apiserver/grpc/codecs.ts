@@ -3,7 +3,7 @@ import { unwrapMessage } from "../../api/codec/protobuf-decode.ts";
 import { Reader } from "../../api/codec/wire.ts";
 import type { Status } from "../../api/status.ts";
 import { Encoding, WatchEvent_Type as Type } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
-import { invalid, rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
+import { invalidArgument, rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 import { elementsOf, membersOf } from "./json-parts.ts";
 
 export interface KindName {
@@ -12,24 +12,24 @@ export interface KindName {
 }
 
 type Content = { case: "json"; value: string } | { case: "protobuf"; value: Uint8Array };
-export type Written = KindName & { content: Content };
+export type EncodedObject = KindName & { content: Content };
 
 interface ListPage {
-  items: Written[];
+  items: EncodedObject[];
   resourceVersion: string;
   continue: string;
 }
 
 interface Event {
   type: Type;
-  object: Written;
+  object: EncodedObject;
 }
 
 /** An object encoding: JSON or protobuf. */
 export interface ObjectCodec {
   /** The Accept header. */
   readonly accept: string;
-  object(typeMeta: KindName, body: Uint8Array): Written;
+  object(typeMeta: KindName, body: Uint8Array): EncodedObject;
   list(typeMeta: KindName, body: Uint8Array): ListPage;
   /** The events of a watch. Throws on an ERROR event. */
   events(typeMeta: KindName, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Event>;
@@ -44,7 +44,7 @@ const types: Readonly<Record<string, Type>> = {
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-const asJson = (typeMeta: KindName, text: Buffer): Written => ({
+const asJson = (typeMeta: KindName, text: Buffer): EncodedObject => ({
   ...typeMeta,
   content: { case: "json", value: text.toString().trimEnd() },
 });
@@ -96,7 +96,7 @@ function fieldsOf(message: Uint8Array): Map<number, Uint8Array[]> {
   return found;
 }
 
-const asProtobuf = (typeMeta: KindName, value: Uint8Array): Written => ({ ...typeMeta, content: { case: "protobuf", value } });
+const asProtobuf = (typeMeta: KindName, value: Uint8Array): EncodedObject => ({ ...typeMeta, content: { case: "protobuf", value } });
 const textOf = (bytes: Uint8Array | undefined): string => (bytes ? bufferOf(bytes).toString() : "");
 
 const protobuf: ObjectCodec = {
@@ -137,6 +137,6 @@ const codecs: Readonly<Record<number, ObjectCodec>> = {
 
 export function codecFor(encoding: Encoding): ObjectCodec {
   const codec = codecs[encoding];
-  if (!codec) throw invalid(`unknown encoding ${encoding}`);
+  if (!codec) throw invalidArgument(`unknown encoding ${encoding}`);
   return codec;
 }

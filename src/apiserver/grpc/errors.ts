@@ -48,4 +48,4 @@ export function rpcErrorFromBody(http: number, body: Uint8Array): RpcError {
   });
 }
 
-export const invalid = (message: string): RpcError => new RpcError(Code.InvalidArgument, message);
+export const invalidArgument = (message: string): RpcError => new RpcError(Code.InvalidArgument, message);

@@ -18,7 +18,7 @@ import type { Grant } from "../model/request.ts";
 import { get, list } from "../registry/read.ts";
 import type { Resources } from "../registry/registry.ts";
 import { pathOf } from "./paths.ts";
-import type { Rest } from "./rest.ts";
+import type { RestBridge } from "./rest.ts";
 
 /** The timeout for querying one node, in milliseconds. */
 const TIMEOUT = 15_000;
@@ -51,10 +51,10 @@ async function visibleSince(grant: Grant, resources: Resources, namespace: strin
   return Date.parse(object.metadata.creationTimestamp!);
 }
 
-export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): Service {
+export function flowLogsService(rest: RestBridge, resources: Resources, tls: TlsClientOptions): Service {
   return service(FlowLogs, {
     listFlows: (original, context) =>
-      rest.guarded(context, async (signal) => {
+      rest.runWithRequestLimits(context, async (signal) => {
         const { namespace, since } = original;
         const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
         const request = since < earliest ? { ...original, since: BigInt(earliest) } : original;

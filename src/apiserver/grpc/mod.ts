@@ -5,49 +5,57 @@ import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { createRpcHandler, type RpcHandler } from "../../rpc/server.ts";
 import type { TestControls } from "../faults/controls.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
-import type { Documents } from "../http/documents.ts";
-import type { Port } from "../http/listener.ts";
+import type { DiscoveryDocuments } from "../http/documents.ts";
+import type { ShutdownHooks } from "../http/listener.ts";
 import type { Explainers } from "../model/explainers.ts";
-import type { Recorder } from "../usage/recorder.ts";
+import type { StatsRecorder } from "../usage/recorder.ts";
 import type { Api } from "../verbs/api.ts";
-import { cluster } from "./cluster.ts";
-import { flows } from "./flows.ts";
-import { history } from "./history.ts";
-import { objects } from "./objects.ts";
-import { Paths } from "./paths.ts";
-import { pods } from "./pods.ts";
-import { Rest, type RestHandler } from "./rest.ts";
-import { testControls } from "./test-controls.ts";
+import { clusterService } from "./cluster.ts";
+import { flowLogsService } from "./flows.ts";
+import { historyService } from "./history.ts";
+import { objectsService } from "./objects.ts";
+import { RestPathResolver } from "./paths.ts";
+import { podsService } from "./pods.ts";
+import { RestBridge, type RestHandler } from "./rest.ts";
+import { testControlServices } from "./test-controls.ts";
 
 /** The minimum size for compression, as in the REST API. */
-const GZIP_FROM = 128 * 1024;
+const MIN_GZIP_BYTES = 128 * 1024;
 
-export interface CallsOptions {
+export interface GrpcHandlerOptions {
   rest: RestHandler;
   api: Api;
-  documents: Documents;
+  documents: DiscoveryDocuments;
   /** Milliseconds that a unary call may take. */
   timeout: number;
-  port: Port;
+  shutdownHooks: ShutdownHooks;
   explainers: Explainers | undefined;
   store: StoreClient;
-  recorder: Pick<Recorder, "samples">;
+  recorder: Pick<StatsRecorder, "samples">;
   testing?: TestControls | undefined;
   history: HistoryRecorder | undefined;
   execThroughProxy: boolean;
   kubeletTls: TlsClientOptions;
 }
 
-export function createCalls({ rest: handler, api, documents, timeout, port, testing, ...dependencies }: CallsOptions): RpcHandler {
-  const rest = new Rest(handler, timeout, port);
+export function createGrpcHandler({
+  rest: handler,
+  api,
+  documents,
+  timeout,
+  shutdownHooks,
+  testing,
+  ...dependencies
+}: GrpcHandlerOptions): RpcHandler {
+  const rest = new RestBridge(handler, timeout, shutdownHooks);
   const services = [
-    objects(rest, new Paths(documents, api)),
-    pods(rest, dependencies.execThroughProxy),
-    cluster(rest, dependencies),
-    history(rest, api.registry.resources, dependencies.history),
-    flows(rest, api.registry.resources, dependencies.kubeletTls),
-    ...testControls(rest, testing),
+    objectsService(rest, new RestPathResolver(documents, api)),
+    podsService(rest, dependencies.execThroughProxy),
+    clusterService(rest, dependencies),
+    historyService(rest, api.registry.resources, dependencies.history),
+    flowLogsService(rest, api.registry.resources, dependencies.kubeletTls),
+    ...testControlServices(rest, testing),
   ];
   // Like discovery, reflection describes the API, so it needs the same permission.
-  return createRpcHandler({ services, reflection: (call) => rest.request(call, { path: "/api" }), compressFrom: GZIP_FROM });
+  return createRpcHandler({ services, reflection: (call) => rest.request(call, { path: "/api" }), compressFrom: MIN_GZIP_BYTES });
 }

@@ -10,9 +10,9 @@ import {
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { codecFor, type KindName } from "./codecs.ts";
-import { invalid } from "./errors.ts";
-import { type ObjectLocation, type Paths, segment } from "./paths.ts";
-import type { Rest } from "./rest.ts";
+import { invalidArgument } from "./errors.ts";
+import { escapePathSegment, type ObjectLocation, type RestPathResolver } from "./paths.ts";
+import type { RestBridge } from "./rest.ts";
 
 /** Builds a query string from the parameters that are set. */
 function queryOf(parameters: Readonly<Record<string, string | boolean | bigint>>): string {
@@ -23,10 +23,10 @@ function queryOf(parameters: Readonly<Record<string, string | boolean | bigint>>
 /** The body for a server-side apply. */
 function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
   const { apiVersion, kind, content } = given;
-  if (content.case === undefined) throw invalid("the object has neither json nor protobuf");
+  if (content.case === undefined) throw invalidArgument("the object has neither json nor protobuf");
   if (content.case === "json") return withTypeMeta(given, content.value);
   const schema = builtinSchema({ apiVersion, kind });
-  if (!schema) throw invalid(`${apiVersion} ${kind} has no protobuf message: send JSON`);
+  if (!schema) throw invalidArgument(`${apiVersion} ${kind} has no protobuf message: send JSON`);
   const object = { apiVersion, kind, ...decodeMessage(schema, content.value) } as unknown as KubeObject;
   return { text: JSON.stringify(object), object };
 }
@@ -38,7 +38,7 @@ function withTypeMeta(given: KindName, text: string): { text: string; object: Ku
   for (const name of ["apiVersion", "kind"] as const) {
     if (object[name] === undefined) missing[name] = given[name];
     else if (given[name] && given[name] !== object[name])
-      throw invalid(`the object's ${name} is ${JSON.stringify(given[name])}, and ${JSON.stringify(object[name])} in its JSON`);
+      throw invalidArgument(`the object's ${name} is ${JSON.stringify(given[name])}, and ${JSON.stringify(object[name])} in its JSON`);
   }
   const head = JSON.stringify(missing).slice(1, -1);
   const rest = text.trimStart().slice(1);
@@ -51,9 +51,9 @@ function parseObject(text: string): KubeObject {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw invalid(`failed to parse the object's JSON: ${(error as Error).message}`);
+    throw invalidArgument(`failed to parse the object's JSON: ${(error as Error).message}`);
   }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw invalid("the object's JSON is not an object");
+  if (typeof value !== "object" || value === null || Array.isArray(value)) throw invalidArgument("the object's JSON is not an object");
   return value as KubeObject;
 }
 
@@ -70,9 +70,9 @@ function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): b
   return deletionTimestamp !== undefined && Boolean(deletionGracePeriodSeconds || finalizers?.length || object.spec?.finalizers?.length);
 }
 
-export function objects(rest: Rest, paths: Paths): Service {
+export function objectsService(rest: RestBridge, paths: RestPathResolver): Service {
   const pathFor = (context: HandlerContext, location: ObjectLocation): Promise<string> =>
-    paths.of(location).catch(async (error: unknown) => {
+    paths.resolve(location).catch(async (error: unknown) => {
       // The error reveals which kinds are served, so first check that the caller may read discovery.
       await rest.request(context, { path: "/api" });
       throw error;
@@ -81,7 +81,10 @@ export function objects(rest: Rest, paths: Paths): Service {
   return service(Objects, {
     async get(request, context) {
       const codec = codecFor(request.encoding);
-      return codec.object(nameOf(request), await rest.request(context, { path: await pathFor(context, request), accept: codec.accept }));
+      return codec.object(
+        typeMetaOf(request),
+        await rest.request(context, { path: await pathFor(context, request), accept: codec.accept }),
+      );
     },
 
     async list(request, context) {
@@ -89,7 +92,7 @@ export function objects(rest: Rest, paths: Paths): Service {
       const codec = codecFor(request.encoding);
       const query = queryOf({ limit, continue: continueToken, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      return codec.list(nameOf(request), await rest.request(context, { path, accept: codec.accept }));
+      return codec.list(typeMetaOf(request), await rest.request(context, { path, accept: codec.accept }));
     },
 
     async *watch(request, context) {
@@ -97,12 +100,12 @@ export function objects(rest: Rest, paths: Paths): Service {
       const codec = codecFor(request.encoding);
       const query = queryOf({ watch: true, allowWatchBookmarks: true, resourceVersion, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      yield* codec.events(nameOf(request), rest.chunks(context, { path, accept: codec.accept }));
+      yield* codec.events(typeMetaOf(request), rest.stream(context, { path, accept: codec.accept }));
     },
 
     async apply(request: ApplyRequest, context) {
       const { object: given, fieldManager, force, dryRun, subresource } = request;
-      if (!given) throw invalid("the object is missing");
+      if (!given) throw invalidArgument("the object is missing");
       const { text, object } = manifestOf(given);
       const { apiVersion = "", kind = "", metadata } = object;
       const codec = codecFor(request.encoding);
@@ -110,7 +113,7 @@ export function objects(rest: Rest, paths: Paths): Service {
       const path = await pathFor(context, { apiVersion, kind, namespace: metadata?.namespace ?? "", name: metadata?.name ?? "" });
       const answer = await rest.request(context, {
         method: "PATCH",
-        path: `${path}${subresource ? `/${segment(subresource)}` : ""}${query}`,
+        path: `${path}${subresource ? `/${escapePathSegment(subresource)}` : ""}${query}`,
         accept: codec.accept,
         contentType: "application/apply-patch+yaml",
         body: text,
@@ -139,4 +142,4 @@ export function objects(rest: Rest, paths: Paths): Service {
   });
 }
 
-const nameOf = ({ apiVersion, kind }: KindName): KindName => ({ apiVersion, kind });
+const typeMetaOf = ({ apiVersion, kind }: KindName): KindName => ({ apiVersion, kind });

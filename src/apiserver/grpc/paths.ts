@@ -2,10 +2,10 @@
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import { type GroupVersionKind, parseApiVersion } from "../../api/object.ts";
 import type { Target } from "../../client/transport.ts";
-import type { Documents } from "../http/documents.ts";
+import type { DiscoveryDocuments } from "../http/documents.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KindName } from "./codecs.ts";
-import { invalid } from "./errors.ts";
+import { invalidArgument } from "./errors.ts";
 
 export interface ObjectLocation extends KindName {
   /** Empty for cluster-scoped kinds, and for all namespaces. */
@@ -15,33 +15,33 @@ export interface ObjectLocation extends KindName {
 }
 
 /** Escapes a name as a path segment. Slashes are rejected: the server would decode them and reach another resource. */
-export function segment(name: string): string {
-  if (name.includes("/")) throw invalid(`${JSON.stringify(name)} may not contain '/'`);
+export function escapePathSegment(name: string): string {
+  if (name.includes("/")) throw invalidArgument(`${JSON.stringify(name)} may not contain '/'`);
   return encodeURIComponent(name);
 }
 
 export function pathOf({ group, version, resource, namespace, name }: Target): string {
   const root = group ? ["apis", group, version] : ["api", version];
-  return `/${[...root, ...(namespace ? ["namespaces", namespace] : []), resource, ...(name ? [name] : [])].map(segment).join("/")}`;
+  return `/${[...root, ...(namespace ? ["namespaces", namespace] : []), resource, ...(name ? [name] : [])].map(escapePathSegment).join("/")}`;
 }
 
-export class Paths {
-  readonly #documents: Documents;
+export class RestPathResolver {
+  readonly #documents: DiscoveryDocuments;
   readonly #api: Api;
 
-  constructor(documents: Documents, api: Api) {
+  constructor(documents: DiscoveryDocuments, api: Api) {
     this.#documents = documents;
     this.#api = api;
   }
 
   /** @throws {RpcError} if the kind is unknown or a required field is missing */
-  async of({ apiVersion, kind, namespace, name }: ObjectLocation): Promise<string> {
+  async resolve({ apiVersion, kind, namespace, name }: ObjectLocation): Promise<string> {
     const { group, version } = parseVersion(apiVersion);
     const found = await this.#collection({ group, version, kind });
-    if (!found) throw invalid(`no kind ${JSON.stringify(kind)} is served in ${JSON.stringify(apiVersion)}`);
-    if (namespace && !found.namespaced) throw invalid(`a ${kind} is cluster-scoped: omit the namespace`);
-    if (name !== undefined && !name) throw invalid(`the name of the ${kind} is missing`);
-    if (name && found.namespaced && !namespace) throw invalid(`the namespace of the ${kind} ${JSON.stringify(name)} is missing`);
+    if (!found) throw invalidArgument(`no kind ${JSON.stringify(kind)} is served in ${JSON.stringify(apiVersion)}`);
+    if (namespace && !found.namespaced) throw invalidArgument(`a ${kind} is cluster-scoped: omit the namespace`);
+    if (name !== undefined && !name) throw invalidArgument(`the name of the ${kind} is missing`);
+    if (name && found.namespaced && !namespace) throw invalidArgument(`the namespace of the ${kind} ${JSON.stringify(name)} is missing`);
     return pathOf({ group, version, resource: found.resource, namespace, name });
   }
 
@@ -49,12 +49,12 @@ export class Paths {
     const found = this.#documents.collectionOf(kind);
     if (found) return found;
     // The CRD may have just been created.
-    const resource = this.#definedPlural(kind);
+    const resource = this.#pluralFromCrd(kind);
     if (resource) await this.#api.whenServed({ group: kind.group, version: kind.version, resource });
     return resource ? this.#documents.collectionOf(kind) : undefined;
   }
 
-  #definedPlural({ group, kind }: GroupVersionKind): string | undefined {
+  #pluralFromCrd({ group, kind }: GroupVersionKind): string | undefined {
     const { watchCache } = this.#api.registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
     const specs = watchCache.all().map(({ object }) => (object as CustomResourceDefinition).spec);
     return specs.find((spec) => spec.group === group && spec.names.kind === kind)?.names.plural;
@@ -65,6 +65,6 @@ function parseVersion(apiVersion: string) {
   try {
     return parseApiVersion(apiVersion);
   } catch (error) {
-    throw invalid((error as Error).message);
+    throw invalidArgument((error as Error).message);
   }
 }

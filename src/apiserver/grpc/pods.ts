@@ -4,9 +4,9 @@ import { MessageQueue } from "../../rpc/model/queue.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { exitCode, type RemoteCommand } from "../../rpc/remotecommand/mod.ts";
-import { invalid, rpcErrorFromStatus } from "./errors.ts";
-import { segment } from "./paths.ts";
-import type { Rest } from "./rest.ts";
+import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
+import { escapePathSegment } from "./paths.ts";
+import type { RestBridge } from "./rest.ts";
 
 /** The bytes of output that are buffered for the reader. */
 const MAX_BUFFERED = 256 * 1024;
@@ -19,8 +19,8 @@ interface PodName {
 }
 
 function podPath({ namespace, pod }: PodName, subresource: string, query: URLSearchParams): string {
-  if (!namespace || !pod) throw invalid(`the ${namespace ? "name" : "namespace"} of the pod is missing`);
-  return `/api/v1/namespaces/${segment(namespace)}/pods/${segment(pod)}/${subresource}?${query}`;
+  if (!namespace || !pod) throw invalidArgument(`the ${namespace ? "name" : "namespace"} of the pod is missing`);
+  return `/api/v1/namespaces/${escapePathSegment(namespace)}/pods/${escapePathSegment(pod)}/${subresource}?${query}`;
 }
 
 /**
@@ -69,7 +69,7 @@ function outputOf(command: RemoteCommand, inputTask?: Promise<void>): AsyncItera
 const isProxied = ({ requestFields }: HandlerContext): boolean =>
   requestFields.some((field, i) => i % 2 === 0 && /^(x-forwarded-.+|forwarded|via)$/.test(field));
 
-export function pods(rest: Rest, execThroughProxy: boolean): Service {
+export function podsService(rest: RestBridge, execThroughProxy: boolean): Service {
   const start = async (context: HandlerContext, given: Command): Promise<RemoteCommand> => {
     // A proxy that adds its own credentials blocks exec by matching the REST path, which these gRPC methods do not have.
     if (!execThroughProxy && isProxied(context))
@@ -78,7 +78,7 @@ export function pods(rest: Rest, execThroughProxy: boolean): Service {
         "running commands through a proxy is disabled: call the API server directly, or start the cluster with --apiserver-arg grpc-exec-through-proxy=true",
       );
     const { container, command, stdin, tty } = given;
-    if (command.length === 0) throw invalid("the command is missing");
+    if (command.length === 0) throw invalidArgument("the command is missing");
     const streams = { stdin, stdout: true, stderr: !tty, tty };
     const query = new URLSearchParams(Object.entries(streams).map(([name, on]) => [name, String(on)]));
     if (container) query.set("container", container);
@@ -96,20 +96,20 @@ export function pods(rest: Rest, execThroughProxy: boolean): Service {
       if (tailLines !== undefined) query.set("tailLines", String(tailLines));
       if (sinceSeconds !== undefined) query.set("sinceSeconds", String(sinceSeconds));
       const path = podPath(request, "log", query);
-      for await (const data of rest.chunks(context, { path, accept: "*/*" })) yield { data };
+      for await (const data of rest.stream(context, { path, accept: "*/*" })) yield { data };
     },
 
     async *exec(requests, context) {
       const input = requests[Symbol.asyncIterator]();
       const first = (await input.next()).value as ExecRequest | undefined;
-      if (first?.request.case !== "start") throw invalid("the first request must start a command");
+      if (first?.request.case !== "start") throw invalidArgument("the first request must start a command");
       const { stdin, tty } = first.request.value;
       const command = await start(context, first.request.value);
-      yield* outputOf(command, feed(command, input, { stdin, tty }));
+      yield* outputOf(command, forwardInput(command, input, { stdin, tty }));
     },
 
     async *run({ command: given, stdin }, context) {
-      if (!given) throw invalid("the command is missing");
+      if (!given) throw invalidArgument("the command is missing");
       const command = await start(context, { ...given, stdin: given.stdin || stdin.length > 0 });
       if (stdin.length > 0) void command.stdin?.write(stdin);
       command.stdin?.end();
@@ -119,16 +119,20 @@ export function pods(rest: Rest, execThroughProxy: boolean): Service {
 }
 
 /** Forwards client input to the command. Rejects on input for a stream that was not requested. */
-async function feed(command: RemoteCommand, input: AsyncIterator<ExecRequest>, has: { stdin: boolean; tty: boolean }): Promise<void> {
+async function forwardInput(
+  command: RemoteCommand,
+  input: AsyncIterator<ExecRequest>,
+  has: { stdin: boolean; tty: boolean },
+): Promise<void> {
   for (let next = await input.next(); !next.done; next = await input.next()) {
     const { request } = next.value;
     if (request.case === "stdin") {
-      if (!has.stdin) throw invalid("the command reads no input: start it with stdin");
+      if (!has.stdin) throw invalidArgument("the command reads no input: start it with stdin");
       await command.stdin!.write(request.value);
     } else if (request.case === "resize") {
-      if (!has.tty) throw invalid("the command has no terminal: start it with tty");
+      if (!has.tty) throw invalidArgument("the command has no terminal: start it with tty");
       command.resize({ width: request.value.columns, height: request.value.rows });
-    } else throw invalid("a command has been started already");
+    } else throw invalidArgument("a command has been started already");
   }
   command.stdin?.end();
 }

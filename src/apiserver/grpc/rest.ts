@@ -6,7 +6,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { dialExec, type ExecStreams, type RemoteCommand, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import { Incoming } from "../http/incoming.ts";
-import type { Port } from "../http/listener.ts";
+import type { ShutdownHooks } from "../http/listener.ts";
 import { responseOf } from "../http/response.ts";
 import type { Grant } from "../model/request.ts";
 import { rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
@@ -29,9 +29,9 @@ export interface RestRequest {
   body?: string;
 }
 
-interface Answer {
+interface RestResult {
   response: Response;
-  done(sent: number): void;
+  done(bytesSent: number): void;
   incoming: Incoming;
 }
 
@@ -49,48 +49,48 @@ const credentialsOf = ({ requestFields: fields }: HandlerContext): string[] =>
 const withoutPretty = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
 
 /** Marks the response as consumed or abandoned. Idempotent. */
-function finish(incoming: Incoming, sent: number): void {
+function finish(incoming: Incoming, bytesSent: number): void {
   const { onDone } = incoming;
   incoming.onDone = undefined;
-  onDone?.(sent);
+  onDone?.(bytesSent);
 }
 
-export class Rest {
+export class RestBridge {
   readonly #handler: RestHandler;
   readonly #timeout: number;
-  readonly #port: Port;
+  readonly #shutdownHooks: ShutdownHooks;
 
   /** @param timeout milliseconds for a request that is not long-running */
-  constructor(handler: RestHandler, timeout: number, port: Port) {
+  constructor(handler: RestHandler, timeout: number, shutdownHooks: ShutdownHooks) {
     this.#handler = handler;
     this.#timeout = timeout;
-    this.#port = port;
+    this.#shutdownHooks = shutdownHooks;
   }
 
   /** Makes a request and returns the response body. Throws an RpcError if the request fails. */
   async request(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
     const { response, done } = await this.#request(context, { ...request, path: withoutPretty(request.path) });
-    let sent = 0;
+    let bytesSent = 0;
     try {
       const body = await response.bytes();
-      sent = body.length;
+      bytesSent = body.length;
       return body;
     } finally {
-      done(sent);
+      done(bytesSent);
     }
   }
 
   /** Streams the response body. */
-  async *chunks(context: HandlerContext, request: RestRequest): AsyncGenerator<Uint8Array> {
+  async *stream(context: HandlerContext, request: RestRequest): AsyncGenerator<Uint8Array> {
     const { response, done } = await this.#request(context, request);
-    let sent = 0;
+    let bytesSent = 0;
     try {
       for await (const chunk of response.body ?? []) {
-        sent += chunk.length;
+        bytesSent += chunk.length;
         yield chunk;
       }
     } finally {
-      done(sent);
+      done(bytesSent);
     }
   }
 
@@ -103,7 +103,7 @@ export class Rest {
    * Runs work that has no REST equivalent under a request's protections: the caller must be allowed to read discovery, the work occupies
    * a flow control seat, and its signal aborts at the request timeout. The work must not make requests, which could wait for that seat.
    */
-  async guarded<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async runWithRequestLimits<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { done } = await this.#request(context, { path: "/api" });
     const deadline = new AbortController();
     const timer = setTimeout(() => deadline.abort(timeout("request did not complete within the allotted timeout")), this.#timeout);
@@ -136,7 +136,7 @@ export class Rest {
     return new HttpTransport({ server: ORIGIN }, { fetch });
   }
 
-  async #request(context: HandlerContext, request: RestRequest): Promise<Answer> {
+  async #request(context: HandlerContext, request: RestRequest): Promise<RestResult> {
     const answer = await this.#send(context, request);
     const { response, done } = answer;
     for (const [name, value] of response.headers) if (name === "warning") context.responseHeaders.append(name, value);
@@ -146,34 +146,34 @@ export class Rest {
     throw rpcErrorFromBody(response.status, errorBody);
   }
 
-  async #send(context: HandlerContext, request: RestRequest, signal = context.signal): Promise<Answer> {
+  async #send(context: HandlerContext, request: RestRequest, signal = context.signal): Promise<RestResult> {
     const { method = "GET", path, accept = "application/json", contentType, body } = request;
     const fields = [":method", method, ":path", path, "accept", accept, ...credentialsOf(context)];
     const bytes = Buffer.from(body ?? "");
     if (contentType) fields.push("content-type", contentType, "content-length", String(bytes.length));
     const incoming = new Incoming(fields, bytes.length === 0, context.client);
-    if (bytes.length > 0) incoming.rest.data(bytes, true);
-    const onAbort = () => incoming.rest.failed();
+    if (bytes.length > 0) incoming.bodyReader.data(bytes, true);
+    const onAbort = () => incoming.bodyReader.failed();
     if (signal.aborted) onAbort();
     signal.addEventListener("abort", onAbort, { once: true });
-    const done = (sent: number) => {
+    const done = (bytesSent: number) => {
       signal.removeEventListener("abort", onAbort);
-      finish(incoming, sent);
+      finish(incoming, bytesSent);
     };
-    return { response: responseOf(await this.#respond(incoming), incoming, this.#port.onShutdown), done, incoming };
+    return { response: responseOf(await this.#respond(incoming), incoming, this.#shutdownHooks.onShutdown), done, incoming };
   }
 
   async #respond(incoming: Incoming): Promise<Response> {
     const answer = this.#handler.fetch(incoming);
     if (incoming.longRunning) return answer;
-    const release = this.#port.enter();
+    const release = this.#shutdownHooks.trackOperation();
     const deadline = Promise.withResolvers<Response>();
     const timer = setTimeout(() => {
       deadline.resolve(this.#handler.timeoutResponse(incoming));
       // Release the flow control seats when the handler ends.
       void answer.then(() => finish(incoming, 0));
       // The running handler sees this as a client disconnect.
-      incoming.rest.failed();
+      incoming.bodyReader.failed();
     }, this.#timeout);
     try {
       return await Promise.race([answer, deadline.promise]);

@@ -4,15 +4,15 @@ import { Clock, Faults } from "../../rpc/gen/kubun/test/v1/test_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { TestControls } from "../faults/controls.ts";
-import { invalid } from "./errors.ts";
-import type { Rest } from "./rest.ts";
+import { invalidArgument } from "./errors.ts";
+import type { RestBridge } from "./rest.ts";
 
 /** Advancing the clock runs every timer that falls due, so a much longer step would keep the cluster busy for hours. */
 const MAX_ADVANCE = 366 * 86_400_000;
 
 const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfRule(rule), hits });
 
-export function testControls(rest: Rest, controls: TestControls | undefined): Service[] {
+export function testControlServices(rest: RestBridge, controls: TestControls | undefined): Service[] {
   const authorize = async (context: HandlerContext, method: "GET" | "POST", what: "clock" | "faults"): Promise<TestControls> => {
     await rest.request(context, { method, path: `/testing/${what}` });
     if (controls) return controls;
@@ -28,7 +28,8 @@ export function testControls(rest: Rest, controls: TestControls | undefined): Se
         const { clock } = await authorize(context, "POST", "clock");
         if (!clock)
           throw new RpcError(Code.FailedPrecondition, "the clock of a cluster with real nodes cannot be advanced: use simulated nodes");
-        if (milliseconds < 0n || milliseconds > MAX_ADVANCE) throw invalid(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
+        if (milliseconds < 0n || milliseconds > MAX_ADVANCE)
+          throw invalidArgument(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
         await clock.advance(Number(milliseconds));
         return time(clock);
       },
@@ -40,7 +41,7 @@ export function testControls(rest: Rest, controls: TestControls | undefined): Se
         try {
           return messageOf(faults.add(ruleOfMessage(rule)));
         } catch (error) {
-          throw error instanceof RangeError ? invalid(error.message) : error;
+          throw error instanceof RangeError ? invalidArgument(error.message) : error;
         }
       },
 

@@ -8,7 +8,7 @@
 import { isForbidden } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import type { Grant } from "../model/request.ts";
-import type { ChangeHead } from "./format.ts";
+import type { ChangeMetadata } from "./format.ts";
 import type { ObjectName } from "./query.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -38,7 +38,7 @@ export class HistoryAccess {
   }
 
   /** Resolves with the caller's grant, or with undefined if the caller may not currently read the target. */
-  grant(target: ObjectName): Promise<Grant | undefined> {
+  getGrant(target: ObjectName): Promise<Grant | undefined> {
     const { authorize, versionOf } = this.#options;
     return memoized(this.#grants, target, () =>
       authorize({ ...target, version: versionOf(target) }).catch((error: unknown) =>
@@ -47,13 +47,13 @@ export class HistoryAccess {
     );
   }
 
-  async shows(target: ObjectName, { path, revision }: ChangeHead): Promise<boolean> {
+  async isChangeVisible(target: ObjectName, { path, revision }: ChangeMetadata): Promise<boolean> {
     return revision >= (await memoized(this.#firstRevisions, target, () => this.#firstRevision(target, path)));
   }
 
   async #firstRevision(target: ObjectName, path: string): Promise<number> {
     const { group, resource, namespace, name } = target;
-    const grant = await this.grant(target);
+    const grant = await this.getGrant(target);
     if (!grant) return NEVER;
     const clusterWide = { group, version: this.#options.versionOf(target), resource };
     if (await grant.covers(clusterWide)) return 0;

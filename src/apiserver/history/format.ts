@@ -23,13 +23,13 @@ export interface Span {
   since: number;
   /** The time of the last change in this block, or `since` if the block is empty. */
   until: number;
-  /** Which resources were encrypted at rest: see `Encryption.scope`. */
+  /** Which resources were encrypted at rest: see `Encryption.resourceFingerprint`. */
   encrypted: string;
   /** The revision of the newest tombstone that has been applied to all earlier blocks, if any. */
   forgotten?: number | undefined;
 }
 
-export interface ChangeHead extends Author {
+export interface ChangeMetadata extends Author {
   /** The key, below the storage prefix. */
   path: string;
   revision: number;
@@ -47,7 +47,7 @@ export const isErased = (value: Uint8Array): boolean => erasedValue.equals(value
 
 export interface Block extends Span {
   /** The oldest first. */
-  changes: ChangeHead[];
+  changes: ChangeMetadata[];
   /** Returns the values of the change at this position. The first call decompresses all of them. */
   values(position: number): Values;
 }
@@ -63,7 +63,7 @@ type Row = [
   after: number,
 ];
 
-export function encodeBlock(span: Span, changes: readonly (ChangeHead & Values)[]): Buffer {
+export function encodeBlock(span: Span, changes: readonly (ChangeMetadata & Values)[]): Buffer {
   const rows = changes.map(
     (c): Row => [c.path, c.revision, c.time, c.user, c.impersonator ?? "", c.manager ?? "", c.before.length, c.after.length],
   );
@@ -117,7 +117,7 @@ export function splitSegment(file: Buffer): Buffer[] {
 export const decodeSegment = (file: Buffer): Block[] => splitSegment(file).map(decodeBlock);
 
 /** Re-encodes a block without the dropped changes. It keeps its span, so that it leaves no gap. */
-export function withoutChanges(block: Buffer, isDropped: (change: ChangeHead) => boolean): Buffer {
+export function withoutChanges(block: Buffer, isDropped: (change: ChangeMetadata) => boolean): Buffer {
   const { changes, values, ...span } = decodeBlock(block);
   if (!changes.some(isDropped)) return block;
   const kept = changes.flatMap((change, i) => (isDropped(change) ? [] : { ...change, ...values(i) }));

@@ -3,8 +3,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { objectJson } from "../../api/codec/object-json.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { GroupResource } from "../encryption/config.ts";
-import { locate } from "../storage/paths.ts";
-import { type Block, type ChangeHead, isErased, type Values } from "./format.ts";
+import { parseStoragePath } from "../storage/paths.ts";
+import { type Block, type ChangeMetadata, isErased, type Values } from "./format.ts";
 import { changedFields, hideSecretValues, isHeartbeat, type ObjectPair, withoutBookkeeping } from "./present.ts";
 
 const MAX_CHANGES = 1000;
@@ -21,11 +21,11 @@ export interface ObjectName extends GroupResource {
 
 export interface Query {
   /** Whether the caller wants this change, and may see it. */
-  selects(object: ObjectName, change: ChangeHead): boolean | Promise<boolean>;
+  filter(object: ObjectName, change: ChangeMetadata): boolean | Promise<boolean>;
   /** Milliseconds since the epoch. */
   since: number;
   /** Only changes before this revision are returned. */
-  below: number;
+  beforeRevision: number;
   /** The page size. Zero means the maximum. */
   limit: number;
   withObjects: boolean;
@@ -40,7 +40,7 @@ export interface HistorySource {
   decode(path: string, value: Uint8Array): Promise<KubeObject>;
 }
 
-export interface FoundChange extends Omit<ChangeHead, "path"> {
+export interface FoundChange extends Omit<ChangeMetadata, "path"> {
   object: ObjectName;
   type: "created" | "updated" | "deleted";
   fields: string[];
@@ -53,16 +53,16 @@ export interface FoundChange extends Omit<ChangeHead, "path"> {
 export interface Page {
   changes: FoundChange[];
   gaps: { from: number; to: number }[];
-  /** The value of `Query.below` for the next page, if there is one. */
+  /** The value of `Query.beforeRevision` for the next page, if there is one. */
   next?: number;
 }
 
-export const isCore = ({ group, resource }: GroupResource, plural: string): boolean => group === "" && resource === plural;
+export const isCoreResource = ({ group, resource }: GroupResource, plural: string): boolean => group === "" && resource === plural;
 
 /** Describes a change. Returns undefined for an update of only bookkeeping fields or Node heartbeats. */
 async function describe(
   source: HistorySource,
-  { path, ...head }: ChangeHead,
+  { path, ...head }: ChangeMetadata,
   object: ObjectName,
   { before, after }: Values,
   { withObjects, showSecrets }: Query,
@@ -84,10 +84,10 @@ async function describe(
   }
   if (type === "updated" && !isErased(before)) {
     change.fields = changedFields(...sides);
-    if (change.fields.length === 0 || (isCore(object, "nodes") && isHeartbeat(sides))) return undefined;
+    if (change.fields.length === 0 || (isCoreResource(object, "nodes") && isHeartbeat(sides))) return undefined;
   }
   if (!withObjects) return change;
-  const [old, next] = isCore(object, "secrets") && !showSecrets ? hideSecretValues(sides) : sides;
+  const [old, next] = isCoreResource(object, "secrets") && !showSecrets ? hideSecretValues(sides) : sides;
   return { ...change, before: old && objectJson(old), after: next && objectJson(next) };
 }
 
@@ -99,13 +99,13 @@ export async function findChanges(source: HistorySource, query: Query, signal?: 
   for await (const block of source.blocks()) {
     signal?.throwIfAborted();
     newer ??= { after: Math.max(block.through, source.revision), since: Date.now() };
-    if (block.through !== newer.after && newer.after < query.below) page.gaps.push({ from: block.until, to: newer.since });
+    if (block.through !== newer.after && newer.after < query.beforeRevision) page.gaps.push({ from: block.until, to: newer.since });
     newer = block;
     for (let i = block.changes.length - 1; i >= 0; i--) {
       const head = block.changes[i]!;
-      const object = head.revision < query.below && head.time >= query.since ? locate(head.path) : undefined;
+      const object = head.revision < query.beforeRevision && head.time >= query.since ? parseStoragePath(head.path) : undefined;
       if (performance.now() > sliceEnd) sliceEnd = await nextTurn().then(() => performance.now() + TIME_SLICE);
-      if (!object || !(await query.selects(object, head))) continue;
+      if (!object || !(await query.filter(object, head))) continue;
       const last = page.changes.at(-1)?.revision;
       if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision) return { ...page, next: head.revision + 1 };
       const change = await describe(source, head, object, block.values(i), query);

@@ -9,7 +9,7 @@ import { historyText } from "../../testing/history.ts";
 import { until } from "../../testing/until.ts";
 import { AUTHOR_KEY, authorOp } from "../storage/author.ts";
 import { Codec } from "../storage/codec.ts";
-import { protobufForm } from "../stored-form.ts";
+import { protobufSerializer } from "../stored-form.ts";
 import { decodeSegment } from "./format.ts";
 import { findChanges, type Page } from "./query.ts";
 import { HistoryRecorder } from "./recorder.ts";
@@ -44,7 +44,7 @@ function setUp(maxBytes = 2 ** 20) {
         dir: own,
         maxBytes,
         clock,
-        codec: new Codec(protobufForm, "application/json"),
+        codec: new Codec(protobufSerializer, "application/json"),
       });
       await recorder.start((await store.status()).revision);
       return { recorder, clock };
@@ -59,9 +59,9 @@ function setUp(maxBytes = 2 ** 20) {
 
 const all = (recorder: HistoryRecorder): Promise<Page> =>
   findChanges(recorder, {
-    selects: () => true,
+    filter: () => true,
     since: 0,
-    below: Number.POSITIVE_INFINITY,
+    beforeRevision: Number.POSITIVE_INFINITY,
     limit: 0,
     withObjects: false,
     showSecrets: false,

@@ -6,10 +6,10 @@ import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { Encryption } from "../encryption/mod.ts";
-import { AUTHOR_KEY, authorOp, hasHistory, parseAuthor, TOMBSTONE_PREFIX, type Writer } from "../storage/author.ts";
+import { AUTHOR_KEY, type AuthorContext, authorOp, hasHistory, parseAuthor, TOMBSTONE_PREFIX } from "../storage/author.ts";
 import type { Codec } from "../storage/codec.ts";
 import { prefixEnd } from "../storage/prefix.ts";
-import { type Block, type ChangeHead, encodeBlock, erasedValue, isErased, type Values } from "./format.ts";
+import { type Block, type ChangeMetadata, encodeBlock, erasedValue, isErased, type Values } from "./format.ts";
 import type { ObjectName } from "./query.ts";
 import { newestBlock, readBlocks, SegmentWriter } from "./segments.ts";
 import { Tombstones, tombstonePath, tombstonesOf } from "./tombstones.ts";
@@ -26,7 +26,7 @@ const RETRY_DELAY = 5000;
 const READ_TIMEOUT = 5000;
 const STOP_TIMEOUT = 200;
 
-const absent = new Uint8Array(0);
+const emptyValue = new Uint8Array(0);
 
 export interface RecorderOptions {
   /** The raw store client, which does not decrypt values. */
@@ -36,7 +36,7 @@ export interface RecorderOptions {
   codec: Codec;
   dir: string;
   maxBytes: number;
-  encryption?: Pick<Encryption, "scope" | "seal" | "unseal"> | undefined;
+  encryption?: Pick<Encryption, "resourceFingerprint" | "seal" | "unseal"> | undefined;
   /** The clock that drives the timers. */
   clock?: Clock;
 }
@@ -48,17 +48,17 @@ export class HistoryRecorder {
   /** The end revision, end time and encryption scope of the last written block. The next block starts there. */
   #written = { through: 0, until: 0, encrypted: "" };
   #seenRevision = 0;
-  #pending: (ChangeHead & Values)[] = [];
+  #pending: (ChangeMetadata & Values)[] = [];
   #pendingBytes = 0;
   #checkpointDue = 0;
   #watch: Watch | undefined;
   /** The timer that flushes the next block or, while the watch is down, retries the watch. */
   #timer: Timer | undefined;
   readonly #waiters = new Set<() => void>();
-  #problem: string | undefined;
+  #lastError: string | undefined;
   readonly #tombstones = new Tombstones();
-  /** See `Span.forgotten`. */
-  #forgotten: number | undefined;
+  /** The revision of the newest tombstone that has been applied to the segment files. Stored as `Span.forgotten`. */
+  #appliedTombstoneRevision: number | undefined;
   #erasing: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -75,7 +75,7 @@ export class HistoryRecorder {
       const last = await newestBlock(this.#options.dir);
       if (last && last.through <= revision) {
         this.#written = { through: last.through, until: last.until, encrypted: last.encrypted };
-        this.#forgotten = last.forgotten;
+        this.#appliedTombstoneRevision = last.forgotten;
       } else if (last) {
         log.warn("Deleting the object history, because etcd is at an earlier revision", { revision, recorded: last.through });
         this.#writer.clear();
@@ -105,7 +105,7 @@ export class HistoryRecorder {
    * Erases the history of objects; for a Namespace, also of everything in it. Resolves to the number of changes
    * once they are gone from this server's files.
    */
-  async forget(objects: readonly ObjectName[], writer: Writer): Promise<number> {
+  async forget(objects: readonly ObjectName[], writer: AuthorContext): Promise<number> {
     const { store, prefix } = this.#options;
     const paths = objects.map(tombstonePath);
     let count = 0;
@@ -137,11 +137,11 @@ export class HistoryRecorder {
   /** Waits until every acknowledged change is written to the segment files and all tombstones are applied. Otherwise rejects with 503. */
   async #sync(): Promise<void> {
     const isCurrent = await this.#catchUp(READ_TIMEOUT);
-    const { newest } = this.#tombstones;
+    const { newestRevision } = this.#tombstones;
     await this.#erasing;
     if (this.#pending.length > 0) this.#flush();
-    if (!isCurrent || !this.#watch || (this.#forgotten ?? 0) < newest)
-      throw serviceUnavailable(`the history is not up to date: ${this.#problem ?? "etcd did not respond in time"}`);
+    if (!isCurrent || !this.#watch || (this.#appliedTombstoneRevision ?? 0) < newestRevision)
+      throw serviceUnavailable(`the history is not up to date: ${this.#lastError ?? "etcd did not respond in time"}`);
   }
 
   #catchUp(timeout: number): Promise<boolean> {
@@ -189,10 +189,10 @@ export class HistoryRecorder {
 
   #applyTombstones(): void {
     const erase = async (): Promise<void> => {
-      const { newest } = this.#tombstones;
-      if (newest <= (this.#forgotten ?? 0) || this.#isStopped) return;
+      const { newestRevision } = this.#tombstones;
+      if (newestRevision <= (this.#appliedTombstoneRevision ?? 0) || this.#isStopped) return;
       await this.#writer.erase(({ path, revision }) => this.#tombstones.covers(path, revision));
-      this.#forgotten = newest;
+      this.#appliedTombstoneRevision = newestRevision;
       this.#flush();
     };
     this.#erasing = this.#erasing.then(erase).catch((error: Error) => this.#retry(error.message));
@@ -244,8 +244,8 @@ export class HistoryRecorder {
         if (this.#flush()) this.#restartAt(revision);
         return;
       }
-      const before = prevKv && this.#tombstones.covers(path, prevKv.modRevision) ? erasedValue : (prevKv?.value ?? absent);
-      const after = type === "put" ? kv.value : absent;
+      const before = prevKv && this.#tombstones.covers(path, prevKv.modRevision) ? erasedValue : (prevKv?.value ?? emptyValue);
+      const after = type === "put" ? kv.value : emptyValue;
       this.#pending.push({ ...author, path, revision, before, after });
       this.#pendingBytes += before.length + after.length;
     }
@@ -267,7 +267,7 @@ export class HistoryRecorder {
     const { through: after, until: since } = this.#written;
     // Use the time of the last change, not the current time: after a restart, the watch may still be replaying old changes.
     const until = this.#pending.reduce((latest, { time }) => Math.max(latest, time), since);
-    const next = { through: this.#seenRevision, until, encrypted: encryption?.scope ?? "" };
+    const next = { through: this.#seenRevision, until, encrypted: encryption?.resourceFingerprint ?? "" };
     try {
       // Older blocks, and the previous value of a change, may hold plaintext of resources that are now encrypted.
       if (next.encrypted !== "" && next.encrypted !== this.#written.encrypted) this.#writer.clear();
@@ -275,13 +275,13 @@ export class HistoryRecorder {
       const changes = this.#pending
         .filter((c) => !this.#tombstones.covers(c.path, c.revision))
         .map((c) => ({ ...c, before: seal(c.path, c.before), after: seal(c.path, c.after) }));
-      this.#writer.append(encodeBlock({ after, since, ...next, forgotten: this.#forgotten }, changes));
+      this.#writer.append(encodeBlock({ after, since, ...next, forgotten: this.#appliedTombstoneRevision }, changes));
     } catch (error) {
       this.#retry((error as Error).message);
       return false;
     }
     this.#written = next;
-    this.#problem = undefined;
+    this.#lastError = undefined;
     this.#checkpointDue = this.#clock.elapsed() + CHECKPOINT_INTERVAL;
     this.#dropPending();
     return true;
@@ -300,8 +300,8 @@ export class HistoryRecorder {
   }
 
   #retry(problem: string): void {
-    if (this.#problem === undefined) log.warn("Failed to record the object history; retrying", { err: problem });
-    this.#problem = problem;
+    if (this.#lastError === undefined) log.warn("Failed to record the object history; retrying", { err: problem });
+    this.#lastError = problem;
     this.#pause();
     if (!this.#isStopped) this.#timer = this.#clock.after(RETRY_DELAY, () => void this.#resume());
   }

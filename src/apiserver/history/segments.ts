@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { writeDurable } from "../../platform/files.ts";
-import { type Block, type ChangeHead, decodeSegment, segmentHeader, splitSegment, withoutChanges } from "./format.ts";
+import { type Block, type ChangeMetadata, decodeSegment, segmentHeader, splitSegment, withoutChanges } from "./format.ts";
 
 const MAX_SEGMENT_BYTES = 2 * 2 ** 20;
 /** The minimum number of segments, so that deleting one drops only a small part of the history. */
@@ -68,7 +68,7 @@ export class SegmentWriter {
    * Rewrites the existing segments without the changes that match `isDropped`. Corrupt blocks are removed too, because they
    * may contain such changes. Concurrent appends go to a new segment.
    */
-  async erase(isDropped: (change: ChangeHead) => boolean): Promise<void> {
+  async erase(isDropped: (change: ChangeMetadata) => boolean): Promise<void> {
     this.close();
     // Remove the temporary files that remain if the process was killed during an earlier erase.
     for (const name of readdirSync(this.#dir)) if (/\.history\..*\.tmp$/.test(name)) rmSync(join(this.#dir, name));

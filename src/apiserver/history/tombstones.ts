@@ -1,7 +1,7 @@
 // Tombstones record what `kubun history forget` has erased. Each is a key in etcd, so that every control plane applies it,
 // even one that is down at the time or is killed half-way. A tombstone erases the changes made before its own revision.
 import { TOMBSTONE_PREFIX } from "../storage/author.ts";
-import { locate } from "../storage/paths.ts";
+import { parseStoragePath } from "../storage/paths.ts";
 import type { ObjectName } from "./query.ts";
 
 /** A tombstone's key below the storage prefix. It has no slash or dot, so it cannot be mistaken for an object's key. */
@@ -10,7 +10,7 @@ export const tombstonePath = ({ group, resource, namespace, name }: ObjectName):
 
 /** Returns the paths of the two tombstones that can erase a key's history: one for the object and one for its namespace. */
 export function tombstonesOf(path: string): string[] {
-  const object = locate(path);
+  const object = parseStoragePath(path);
   return object ? [object, { group: "", resource: "namespaces", namespace: "", name: object.namespace }].map(tombstonePath) : [];
 }
 
@@ -19,7 +19,7 @@ export class Tombstones {
   #newest = 0;
 
   /** The revision of the newest tombstone, or 0 if there is none. */
-  get newest(): number {
+  get newestRevision(): number {
     return this.#newest;
   }
 

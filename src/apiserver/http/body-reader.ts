@@ -27,7 +27,7 @@ const MAX_DRAIN_BYTES = 16 * 1024 * 1024;
 const STREAM_BUFFER_BYTES = 256 * 1024;
 
 interface BodyConsumer {
-  take(chunk: Uint8Array): void;
+  write(chunk: Uint8Array): void;
   end(): void;
   fail(error: BodyError): void;
 }
@@ -40,14 +40,14 @@ export class BodyReader implements StreamListener {
   #complete: boolean;
   /** Set once the body has been read or has exceeded the limit. Later chunks are discarded. */
   #closed = false;
-  #waiting: PendingRead | undefined;
+  #pendingRead: PendingRead | undefined;
   #consumer: BodyConsumer | undefined;
   #disconnected = false;
   #abort: AbortController | undefined;
-  #wake: (() => void) | undefined;
-  #arrived: (() => void) | undefined;
+  #onDrain: (() => void) | undefined;
+  #onComplete: (() => void) | undefined;
 
-  /** @param complete there is no body */
+  /** @param complete true if the request has no body */
   constructor(complete: boolean, exchange: Exchange | undefined) {
     this.#complete = complete;
     this.#exchange = exchange;
@@ -72,15 +72,15 @@ export class BodyReader implements StreamListener {
 
   /** Resolves when the send buffer has drained or the client has disconnected. */
   drained(): Promise<void> {
-    return this.#disconnected ? Promise.resolve() : new Promise((resolve) => (this.#wake = resolve));
+    return this.#disconnected ? Promise.resolve() : new Promise((resolve) => (this.#onDrain = resolve));
   }
 
   /** Resolves when the body has arrived, the client has disconnected, or `timeout` milliseconds have passed. */
-  arrived(timeout: number): Promise<void> {
+  waitUntilComplete(timeout: number): Promise<void> {
     if (this.#complete || this.#disconnected) return Promise.resolve();
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeout);
-      this.#arrived = () => {
+      this.#onComplete = () => {
         clearTimeout(timer);
         resolve();
       };
@@ -95,34 +95,34 @@ export class BodyReader implements StreamListener {
    */
   read(limit: number, contentLength: number, timeout: number): Promise<Uint8Array | undefined> {
     if (this.#disconnected) return Promise.reject(new BodyError("the client closed the request"));
-    if (contentLength > limit && (this.#exchange?.withheld || contentLength > limit + MAX_DRAIN_BYTES)) {
-      this.#close();
+    if (contentLength > limit && (this.#exchange?.expectsContinue || contentLength > limit + MAX_DRAIN_BYTES)) {
+      this.#takeBuffered();
       return Promise.resolve(undefined);
     }
-    this.#exchange?.proceed?.();
+    this.#exchange?.sendContinue?.();
     this.#exchange?.consume(this.#length);
-    if (this.#complete) return Promise.resolve(this.#length > limit ? undefined : this.#close());
+    if (this.#complete) return Promise.resolve(this.#length > limit ? undefined : this.#takeBuffered());
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => this.#fail(new BodyError("request did not complete within requested timeout", true)), timeout);
-      this.#waiting = { limit, resolve, reject, timer };
+      this.#pendingRead = { limit, resolve, reject, timer };
     });
   }
 
   /** Streams the body with backpressure, as an alternative to read(). The stream fails with a BodyError. */
   stream(): ReadableStream<Uint8Array> {
-    this.#exchange?.proceed?.();
+    this.#exchange?.sendContinue?.();
     let unacknowledged = 0;
     const start = (to: ReadableStreamDefaultController<Uint8Array>) => {
-      const take = (chunk: Uint8Array) => {
+      const write = (chunk: Uint8Array) => {
         to.enqueue(chunk);
         unacknowledged += chunk.length;
         if ((to.desiredSize ?? 0) > 0) pull();
       };
-      const before = this.#close();
-      if (before.length > 0) take(before);
+      const before = this.#takeBuffered();
+      if (before.length > 0) write(before);
       if (this.#disconnected) return to.error(new BodyError("the client closed the request"));
       if (this.#complete) return to.close();
-      this.#consumer = { take, end: () => to.close(), fail: (error) => to.error(error) };
+      this.#consumer = { write, end: () => to.close(), fail: (error) => to.error(error) };
     };
     const pull = () => {
       this.#exchange?.consume(unacknowledged);
@@ -135,7 +135,7 @@ export class BodyReader implements StreamListener {
   }
 
   /** Returns the buffered bytes and stops buffering. */
-  #close(): Uint8Array {
+  #takeBuffered(): Uint8Array {
     const chunks = this.#chunks;
     this.#chunks = [];
     this.#closed = true;
@@ -143,16 +143,16 @@ export class BodyReader implements StreamListener {
   }
 
   #settle(body: Uint8Array | undefined): void {
-    const waiting = this.#waiting!;
-    this.#waiting = undefined;
+    const waiting = this.#pendingRead!;
+    this.#pendingRead = undefined;
     clearTimeout(waiting.timer);
     waiting.resolve(body);
   }
 
   #fail(error: BodyError): void {
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    this.#close();
+    const waiting = this.#pendingRead;
+    this.#pendingRead = undefined;
+    this.#takeBuffered();
     if (!waiting) return;
     clearTimeout(waiting.timer);
     waiting.reject(error);
@@ -167,28 +167,28 @@ export class BodyReader implements StreamListener {
 
   data(chunk: Uint8Array, end: boolean): void {
     this.#complete ||= end;
-    if (end) this.#arrived?.();
+    if (end) this.#onComplete?.();
     if (this.#consumer) {
-      if (chunk.length > 0) this.#consumer.take(chunk);
+      if (chunk.length > 0) this.#consumer.write(chunk);
       if (end) this.#consumer.end();
       return;
     }
-    const waiting = this.#waiting;
+    const waiting = this.#pendingRead;
     if (this.#closed && !waiting) return;
     this.#length += chunk.length;
     if (waiting && this.#length > waiting.limit) {
-      this.#close();
+      this.#takeBuffered();
       if (end || this.#length > waiting.limit + MAX_DRAIN_BYTES) return this.#settle(undefined);
     } else {
       if (chunk.length > 0) this.#chunks.push(chunk);
-      if (end && waiting) return this.#settle(this.#close());
+      if (end && waiting) return this.#settle(this.#takeBuffered());
     }
     if (waiting) this.#exchange?.consume(chunk.length);
   }
 
   drain(): void {
-    this.#wake?.();
-    this.#wake = undefined;
+    this.#onDrain?.();
+    this.#onDrain = undefined;
   }
 
   failed(): void {
@@ -199,7 +199,7 @@ export class BodyReader implements StreamListener {
     this.#consumer = undefined;
     this.#fail(error);
     this.#abort?.abort();
-    this.#arrived?.();
+    this.#onComplete?.();
     this.drain();
   }
 }

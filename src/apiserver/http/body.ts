@@ -22,13 +22,13 @@ async function bytesOf(request: Incoming): Promise<Uint8Array> {
   } catch (error) {
     throw error instanceof BodyError && error.isTimeout ? timeout(error.message) : error;
   }
-  request.resumed?.();
+  request.markActive?.();
   if (bytes) return bytes;
   throw entityTooLarge(`limit is ${MAX_BODY_BYTES}`);
 }
 
 /** Rethrows a parser's error with upstream's message. */
-const reworded =
+const rethrowWithMessage =
   (text: (cause: string) => string) =>
   (error: unknown): never => {
     throw isReason(error, "BadRequest") ? badRequest(text((error as Error).message)) : error;
@@ -52,14 +52,14 @@ function patchError(type: PatchType, format: Format, gates: FeatureGates, cause:
 
 /**
  * Reads and parses the body of a create, update or delete. Returns undefined if it is empty. Throws 415 for an unknown Content-Type.
- * @param isExact preserves integers beyond 2^53, which only custom resources accept
+ * @param preserveBigInts preserves integers beyond 2^53, which only custom resources accept
  */
-export async function readBody({ incoming, user }: Sender, kind: string, isExact = false): Promise<Body | undefined> {
+export async function readBody({ incoming, user }: Sender, kind: string, preserveBigInts = false): Promise<Body | undefined> {
   const format = bodyFormat(incoming.header("content-type"));
   if (!format) throw unsupportedMediaType(Object.values(mediaTypes));
   const bytes = await bytesOf(incoming);
   if (bytes.length === 0) return undefined;
-  return parseBody(bytes, format, isExact, user.name).catch(reworded((cause) => objectError(format, kind, cause)));
+  return parseBody(bytes, format, preserveBigInts, user.name).catch(rethrowWithMessage((cause) => objectError(format, kind, cause)));
 }
 
 /** The type of a patch, and a function that reads its body. Throws 415 with the supported media types. */
@@ -67,11 +67,11 @@ export function patchOf(
   { incoming, user }: Sender,
   types: readonly string[],
   gates: FeatureGates,
-  isExact = false,
+  preserveBigInts = false,
 ): { type: PatchType; read(): Promise<Body> } {
   const found = patchFormat(incoming.header("content-type"));
   if (!found) throw unsupportedMediaType([...types]);
   const { patch: type, format } = found;
-  const failed = reworded((cause) => patchError(type, format, gates, cause));
-  return { type, read: async () => parseBody(await bytesOf(incoming), format, isExact, user.name).catch(failed) };
+  const failed = rethrowWithMessage((cause) => patchError(type, format, gates, cause));
+  return { type, read: async () => parseBody(await bytesOf(incoming), format, preserveBigInts, user.name).catch(failed) };
 }

@@ -2,8 +2,8 @@
 import { RE2JS } from "re2js";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
-import { fieldOf } from "../../rpc/web/base.ts";
-import { addingHeaders, callHeaders, callPreflightHeaders } from "../../rpc/web/cors.ts";
+import { headerValue } from "../../rpc/web/base.ts";
+import { corsExposeHeaders, corsPreflightHeaders, withResponseHeaders } from "../../rpc/web/cors.ts";
 
 /** The CORS response headers that kube-apiserver sends. */
 const restHeaders = Object.entries({
@@ -40,15 +40,15 @@ export class AllowedOrigins {
   /**
    * Adds CORS headers to the exchange of an allowed origin. Returns "answered" after responding to a preflight.
    *
-   * @param isCall whether the request is for a gRPC service, whose clients send and read more headers
+   * @param isGrpc whether the request is for a gRPC service, whose clients send and read more headers
    */
-  admit(exchange: Exchange, fields: readonly string[], isCall: boolean): Exchange | "answered" | undefined {
-    const origin = fieldOf(fields, "origin");
+  admit(exchange: Exchange, fields: readonly string[], isGrpc: boolean): Exchange | "answered" | undefined {
+    const origin = headerValue(fields, "origin");
     if (!origin || origin.length > MAX_ORIGIN_LENGTH || !this.#patterns.some((pattern) => pattern.matcher(origin).find())) return undefined;
     const allow = ["access-control-allow-origin", origin, "access-control-allow-credentials", "true", "vary", "origin"];
-    if (fieldOf(fields, ":method") !== "OPTIONS")
-      return addingHeaders(exchange, (head) => [...allow, ...(isCall ? callHeaders(head) : restHeaders)]);
-    exchange.sendHeaders([":status", "204", ...allow, ...(isCall ? callPreflightHeaders(fields) : restHeaders)], true);
+    if (headerValue(fields, ":method") !== "OPTIONS")
+      return withResponseHeaders(exchange, (head) => [...allow, ...(isGrpc ? corsExposeHeaders(head) : restHeaders)]);
+    exchange.sendHeaders([":status", "204", ...allow, ...(isGrpc ? corsPreflightHeaders(fields) : restHeaders)], true);
     return "answered";
   }
 }

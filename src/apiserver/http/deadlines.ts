@@ -3,9 +3,9 @@ export class Deadlines<T> {
   readonly #limit: number;
   readonly #onExpired: (operation: T) => void;
   /** Start times, oldest first. That is also the order of expiry. */
-  readonly #since = new Map<T, number>();
+  readonly #startTimes = new Map<T, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #idle: (() => void) | undefined;
+  #onEmpty: (() => void) | undefined;
 
   /**
    * @param limit milliseconds; expiry is detected up to 25% late
@@ -17,26 +17,26 @@ export class Deadlines<T> {
   }
 
   get size(): number {
-    return this.#since.size;
+    return this.#startTimes.size;
   }
 
   add(operation: T): void {
-    this.#since.set(operation, performance.now());
+    this.#startTimes.set(operation, performance.now());
     if (this.#timer) return;
     this.#timer = setInterval(() => this.#sweep(), this.#limit / 4);
     this.#timer.unref();
   }
 
   delete(operation: T): void {
-    this.#since.delete(operation);
-    if (this.#since.size === 0) this.#idle?.();
+    this.#startTimes.delete(operation);
+    if (this.#startTimes.size === 0) this.#onEmpty?.();
   }
 
   /** Resolves when no operations remain, or after `limit` milliseconds. */
-  async idle(limit: number): Promise<void> {
-    if (this.#since.size === 0) return;
+  async waitUntilEmpty(limit: number): Promise<void> {
+    if (this.#startTimes.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#idle = resolve;
+    this.#onEmpty = resolve;
     const timer = setTimeout(resolve, limit);
     await promise;
     clearTimeout(timer);
@@ -44,12 +44,12 @@ export class Deadlines<T> {
 
   #sweep(): void {
     const now = performance.now();
-    for (const [operation, since] of this.#since) {
+    for (const [operation, since] of this.#startTimes) {
       if (now - since < this.#limit) return;
       this.delete(operation);
       this.#onExpired(operation);
     }
-    if (this.#since.size > 0) return;
+    if (this.#startTimes.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }

@@ -1,7 +1,7 @@
 // Serves and caches the version, discovery, OpenAPI and service account key documents.
 
 import { createHash, createPublicKey } from "node:crypto";
-import { mediaTypes, type Negotiated, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
+import { mediaTypes, type NegotiatedMedia, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
 import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
@@ -12,7 +12,7 @@ import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
 import { type KubernetesVersion, versionInfo } from "../../api/version.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
-import { encoderOf, terminated, wantsPretty } from "./encode.ts";
+import { encoderOf, wantsPretty, withTrailingNewline } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
 import { parseRequestInfo } from "./request-info.ts";
@@ -21,7 +21,7 @@ const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidisco
 
 const keysCaching = { "cache-control": "public, max-age=3600" };
 
-export interface DocumentsOptions {
+export interface DiscoveryDocumentsOptions {
   version: KubernetesVersion;
   /** Returns all kinds that this server currently serves. */
   resources(): Iterable<Kind>;
@@ -36,25 +36,25 @@ export interface DocumentsOptions {
   signer?: Signer | undefined;
 }
 
-export class Documents {
-  readonly #options: DocumentsOptions;
+export class DiscoveryDocuments {
+  readonly #options: DiscoveryDocumentsOptions;
   #discovery: Discovery | undefined;
   #api: Promise<OpenApi> | undefined;
   readonly #cache = new Map<string, { body: Uint8Array; etag: string }>();
 
-  constructor(options: DocumentsOptions) {
+  constructor(options: DiscoveryDocumentsOptions) {
     this.#options = options;
   }
 
   /** Invalidates the documents that depend on the set of resources. */
-  changed(): void {
+  invalidate(): void {
     this.#discovery = undefined;
     this.#api = undefined;
     this.#cache.clear();
   }
 
   /** Invalidates the documents that depend on the resources of peers. */
-  peersChanged(): void {
+  invalidatePeerDiscovery(): void {
     this.#cache.clear();
   }
 
@@ -93,7 +93,7 @@ export class Documents {
     if (hash && hash !== document.hash) return new Reply(301, { location: `/openapi/v3/${path}?hash=${document.hash}` });
     const reply = this.#openapiReply(document, "application/json", incoming);
     // A URL with a hash is immutable.
-    if (hash) reply.fields["cache-control"] = "public, immutable";
+    if (hash) reply.headerFields["cache-control"] = "public, immutable";
     return reply;
   }
 
@@ -143,15 +143,15 @@ export class Documents {
 
   /** /apis/GROUP */
   group(name: string, incoming: Incoming): Promise<Reply | undefined> {
-    return this.#plain(`group ${name}`, incoming, () => this.discovery.group(name));
+    return this.#legacyDiscovery(`group ${name}`, incoming, () => this.discovery.group(name));
   }
 
   /** /api/v1 and /apis/GROUP/VERSION */
   resources(group: string, v: string, incoming: Incoming): Promise<Reply | undefined> {
-    return this.#plain(`resources ${group}/${v}`, incoming, () => this.discovery.resources({ group, version: v }));
+    return this.#legacyDiscovery(`resources ${group}/${v}`, incoming, () => this.discovery.resources({ group, version: v }));
   }
 
-  async #plain(name: string, incoming: Incoming, make: () => object | undefined): Promise<Reply | undefined> {
+  async #legacyDiscovery(name: string, incoming: Incoming, make: () => object | undefined): Promise<Reply | undefined> {
     const negotiated = negotiate(incoming.header("accept"), { formats: ["json", "yaml"] });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { format } = negotiated;
@@ -163,7 +163,7 @@ export class Documents {
     name: string,
     type: string,
     incoming: Incoming,
-    { format, as }: Negotiated,
+    { format, as }: NegotiatedMedia,
     make: () => object | undefined,
   ): Promise<Reply> {
     const pretty = wantsPretty(incoming, parseRequestInfo(incoming).query);
@@ -171,7 +171,7 @@ export class Documents {
     const key = `${name} ${pretty}`;
     let found = this.#cache.get(key);
     if (!found) {
-      const body = Buffer.concat(terminated({ format, pretty }, encoder.object(make() ?? {})));
+      const body = Buffer.concat(withTrailingNewline({ format, pretty }, encoder.object(make() ?? {})));
       found = { body, etag: `"${createHash("sha512").update(body).digest("hex").toUpperCase()}"` };
       this.#cache.set(key, found);
     }

@@ -20,6 +20,6 @@ function head(type: string): Uint8Array {
 export const cborEncoder: Encoder = {
   object: (o) => encodeCbor(o),
   item: (_info, o) => encodeCbor(o),
-  single: (_info, item) => item,
+  wrapItem: (_info, item) => item,
   event: (type, object) => [head(type), object.subarray(TAG_LENGTH)],
 };

@@ -15,7 +15,7 @@ function schemaOf(object: { apiVersion?: string; kind?: string }): MessageSchema
 export const protobufEncoder: Encoder = {
   object: (o) => encodeProtobuf(schemaOf(o), o),
   item: (info, o: KubeObject) => encodeMessage(info.schema, o),
-  single: (info, item) => wrapMessage({ apiVersion: apiVersion(info), kind: info.kind }, item),
+  wrapItem: (info, item) => wrapMessage({ apiVersion: apiVersion(info), kind: info.kind }, item),
   list: (info, metadata, items) => encodeList({ apiVersion: apiVersion(info), kind: info.listKind }, metadata, items),
   event: (type, object) => [encodeWatchEvent(type, object)],
 };

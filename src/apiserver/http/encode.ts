@@ -3,15 +3,15 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { goEscaped, goJson } from "../../api/codec/go-json.ts";
 import { responseJson, withGoKeyOrder } from "../../api/codec/key-order.ts";
-import type { Format, Negotiated } from "../../api/codec/media.ts";
+import type { Format, NegotiatedMedia } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
-import { type Printer, printerIn } from "../../api/printers/column.ts";
+import { type Printer, printerForVersion } from "../../api/printers/column.ts";
 import { messageSchema } from "../../api/schema.ts";
-import { notAcceptableAs } from "../../api/status.ts";
+import { notAcceptableWithMessage } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { isLarge } from "../offload/weight.ts";
 import type { ListResult } from "../registry/read.ts";
@@ -23,15 +23,15 @@ import type { Incoming } from "./incoming.ts";
 
 const utf8 = (s: string): Buffer => Buffer.from(s);
 const comma = utf8(",");
-const open = utf8("{");
-const next = utf8(",{");
-const heads: Record<string, Uint8Array> = Object.fromEntries(
+const openBrace = utf8("{");
+const commaOpenBrace = utf8(",{");
+const eventPrefixes: Record<string, Uint8Array> = Object.fromEntries(
   ["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"].map((t) => [t, utf8(`{"type":"${t}","object":`)]),
 );
-const tail = utf8("}\n");
+const eventSuffix = utf8("}\n");
 
 /** As upstream, list items have a kind only if they are custom resources. */
-const itemsHaveKind = (info: Kind): boolean => info.schema.own !== undefined;
+const itemsHaveKind = (info: Kind): boolean => info.schema.customShape !== undefined;
 
 /** Builds a list object. Upstream encodes a custom resource list from a Go map, so its keys are sorted and `continue` is always set. */
 const listOf = (info: Kind, metadata: object, items: readonly object[]): object =>
@@ -49,7 +49,7 @@ function asListItem(info: Kind, entry: Entry): object {
 export const jsonEncoder: Encoder = {
   object: (o) => utf8(goEscaped(JSON.stringify(o))),
   item: (info, o) => utf8(responseJson(info.schema, o)),
-  single: (_info, item) => item,
+  wrapItem: (_info, item) => item,
   list(info, metadata, items) {
     const [head, end] = JSON.stringify(listOf(info, metadata, [])).split('"items":[');
     const parts: Uint8Array[] = [utf8(`${head}"items":[`)];
@@ -57,14 +57,14 @@ export const jsonEncoder: Encoder = {
     const keepsKind = itemsHaveKind(info);
     items.forEach((item, i) => {
       const stripsTypeMeta = !keepsKind && typeMetaPrefix.compare(item, 0, typeMetaPrefix.length) === 0;
-      if (stripsTypeMeta) parts.push(i > 0 ? next : open, item.subarray(typeMetaPrefix.length));
+      if (stripsTypeMeta) parts.push(i > 0 ? commaOpenBrace : openBrace, item.subarray(typeMetaPrefix.length));
       else if (i > 0) parts.push(comma, item);
       else parts.push(item);
     });
     parts.push(utf8(end!));
     return parts;
   },
-  event: (type, object) => [heads[type]!, object, tail],
+  event: (type, object) => [eventPrefixes[type]!, object, eventSuffix],
 };
 
 /** Returns the encoder of a format, loading its code on first use. */
@@ -85,7 +85,7 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   return {
     object,
     item: (_info, o) => object(o),
-    single: (_info, item) => item,
+    wrapItem: (_info, item) => item,
     event: (type, object) => [
       utf8(`type: ${type}\nobject:\n`),
       utf8(Buffer.from(object).toString().replace(/^/gm, "  ").trimEnd()),
@@ -101,7 +101,10 @@ export const wantsPretty = (incoming: Incoming, query: URLSearchParams): boolean
 const newline = utf8("\n");
 
 /** Adds the final newline to a response body, if needed. Go ends compact JSON with a newline, and indented JSON without one. */
-export function terminated({ format, pretty }: Pick<Negotiated, "format" | "pretty">, body: Uint8Array | Uint8Array[]): Uint8Array[] {
+export function withTrailingNewline(
+  { format, pretty }: Pick<NegotiatedMedia, "format" | "pretty">,
+  body: Uint8Array | Uint8Array[],
+): Uint8Array[] {
   const parts = body instanceof Uint8Array ? [body] : body;
   return format === "json" && !pretty ? parts.concat([newline]) : parts;
 }
@@ -109,7 +112,7 @@ export function terminated({ format, pretty }: Pick<Negotiated, "format" | "pret
 export type IncludeObject = "None" | "Metadata" | "Object";
 
 export interface ResponseFormat {
-  readonly negotiated: Negotiated;
+  readonly negotiated: NegotiatedMedia;
   readonly include: IncludeObject;
   readonly encoder: Encoder;
   /** The Kubernetes version, which determines the columns of a table. */
@@ -120,7 +123,7 @@ const metaVersion = ({ negotiated }: ResponseFormat): string => `meta.k8s.io/${n
 
 const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 
-const partial = (form: ResponseFormat, object: KubeObject): KubeObject => ({
+const toPartialMetadata = (form: ResponseFormat, object: KubeObject): KubeObject => ({
   kind: "PartialObjectMetadata",
   apiVersion: metaVersion(form),
   metadata: withGoKeyOrder(objectMeta, object.metadata),
@@ -133,30 +136,30 @@ interface Row {
 }
 
 /** Returns a kind's table printer. Every version of a kind uses the columns of the storage version. */
-const printerOf = (info: Kind, { version }: ResponseFormat) => printerIn(version, (info.storedAs ?? info).table);
+const printerOf = (info: Kind, { version }: ResponseFormat) => printerForVersion(version, (info.storedAs ?? info).table);
 
-const printed = (entry: Entry): KubeObject => (entry.stored ?? entry).object;
+const objectToPrint = (entry: Entry): KubeObject => (entry.storedEntry ?? entry).object;
 
 function row(printer: Printer<KubeObject>, entry: Entry, form: ResponseFormat, listed?: readonly KubeObject[]): Row {
   const { include } = form;
-  const object = printed(entry);
+  const object = objectToPrint(entry);
   const conditions = printer.conditions?.(object);
   return {
     cells: printer.cells(object, listed),
     ...(conditions ? { conditions } : {}),
-    object: include === "None" ? null : include === "Object" ? entry.object : partial(form, entry.object),
+    object: include === "None" ? null : include === "Object" ? entry.object : toPartialMetadata(form, entry.object),
   };
 }
 
 function table(info: Kind, form: ResponseFormat, metadata: object, entries: Entry | readonly Entry[], withColumns = true) {
   const printer = printerOf(info, form);
-  const listed = Array.isArray(entries) ? entries.map(printed) : undefined;
+  const listed = Array.isArray(entries) ? entries.map(objectToPrint) : undefined;
   const rows = [entries].flat().map((entry) => row(printer, entry, form, listed));
   return { kind: "Table", apiVersion: metaVersion(form), metadata, columnDefinitions: withColumns ? printer.columns : null, rows };
 }
 
-const isTable = (n: Negotiated) => n.as?.kind === "Table";
-const isPartial = (n: Negotiated) => n.as?.kind === "PartialObjectMetadata" || n.as?.kind === "PartialObjectMetadataList";
+const isTable = (n: NegotiatedMedia) => n.as?.kind === "Table";
+const isPartial = (n: NegotiatedMedia) => n.as?.kind === "PartialObjectMetadata" || n.as?.kind === "PartialObjectMetadataList";
 
 /** Kinds that embed a raw object, such as ControllerRevision. Controllers compare its bytes. */
 const kindsWithRawObjects = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")));
@@ -176,11 +179,11 @@ export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uin
     return encoder.object(table(info, form, resourceVersion ? { resourceVersion } : {}, entry));
   }
   if (n.as?.kind === "PartialObjectMetadataList")
-    throw notAcceptableAs("you requested PartialObjectMetadataList, but the requested object is not a list");
-  if (isPartial(n)) return encoder.object(partial(form, entry.object));
+    throw notAcceptableWithMessage("you requested PartialObjectMetadataList, but the requested object is not a list");
+  if (isPartial(n)) return encoder.object(toPartialMetadata(form, entry.object));
   if (entry.object.kind !== info.kind) return encoder.object(entry.object);
   if (n.pretty) return encoder.object(withGoKeyOrder(info.schema, entry.object));
-  return encoder.single(info, itemOf(info, entry, form));
+  return encoder.wrapItem(info, itemOf(info, entry, form));
 }
 
 /**
@@ -191,7 +194,7 @@ const MIN_SLICE_MS = 1;
 const MAX_SLICE_MS = 50;
 
 /** Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates. */
-export async function encodeItems(info: Kind, { entries }: ListResult, form: ResponseFormat, resumed?: () => void): Promise<void> {
+export async function encodeItems(info: Kind, { entries }: ListResult, form: ResponseFormat, markActive?: () => void): Promise<void> {
   if (form.negotiated.as || !form.encoder.list) return;
   let end = performance.now() + MIN_SLICE_MS;
   for (const entry of entries) {
@@ -199,7 +202,7 @@ export async function encodeItems(info: Kind, { entries }: ListResult, form: Res
     const paused = performance.now();
     if (paused < end) continue;
     await nextTurn();
-    resumed?.();
+    markActive?.();
     const now = performance.now();
     end = now + Math.min(Math.max(now - paused, MIN_SLICE_MS), MAX_SLICE_MS);
   }
@@ -209,7 +212,7 @@ export async function encodeItems(info: Kind, { entries }: ListResult, form: Res
 export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): Uint8Array[] {
   const { negotiated: n, encoder } = form;
   if (n.as?.kind === "PartialObjectMetadata")
-    throw notAcceptableAs("you requested PartialObjectMetadata, but the requested object is a list");
+    throw notAcceptableWithMessage("you requested PartialObjectMetadata, but the requested object is a list");
   const metadata = {
     resourceVersion: list.resourceVersion,
     ...(list.continue ? { continue: list.continue } : {}),
@@ -223,7 +226,7 @@ export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): 
         kind: "PartialObjectMetadataList",
         apiVersion: metaVersion(form),
         metadata,
-        items: list.entries.map((e) => partial(form, e.object)),
+        items: list.entries.map((e) => toPartialMetadata(form, e.object)),
       }),
     ];
   if (encoder.list)
@@ -243,7 +246,7 @@ export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): 
   ];
 }
 
-interface Framed {
+interface CachedFrame {
   readonly type: string;
   readonly info: Kind;
   readonly encoder: Encoder;
@@ -252,14 +255,14 @@ interface Framed {
 
 /** A small cache suffices, because all watchers receive a change in the same event loop turn. */
 const MAX_CACHED_FRAMES = 100;
-const frameCache = new Map<Entry, Framed>();
+const frameCache = new Map<Entry, CachedFrame>();
 
 /** The frame of a full-object event, shared by all watchers that use this encoding. */
-function framed(type: string, info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
+function cachedEventFrame(type: string, info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
   const { encoder } = form;
   const cached = frameCache.get(entry);
   if (cached && cached.type === type && cached.info === info && cached.encoder === encoder) return cached.bytes;
-  const parts = encoder.event(type, encoder.single(info, itemOf(info, entry, form)));
+  const parts = encoder.event(type, encoder.wrapItem(info, itemOf(info, entry, form)));
   const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   if (frameCache.size >= MAX_CACHED_FRAMES) frameCache.clear();
   frameCache.set(entry, { type, info, encoder, bytes });
@@ -282,7 +285,7 @@ export class EventEncoder {
     const parts: Uint8Array[] = [];
     const { encoder, negotiated: n } = this.#form;
     for (const item of items)
-      if ("entry" in item && !n.as) parts.push(framed(item.type, this.#info, item.entry, this.#form));
+      if ("entry" in item && !n.as) parts.push(cachedEventFrame(item.type, this.#info, item.entry, this.#form));
       else parts.push(...encoder.event(item.type, this.#bytes(item)));
     return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }
@@ -291,7 +294,7 @@ export class EventEncoder {
     const { negotiated: n, encoder } = this.#form;
     if (item.type === "ERROR") return encoder.object(item.status);
     if (item.type === "BOOKMARK") return encoder.object(this.#bookmark(item.resourceVersion, item.initialEventsEnd));
-    if (isPartial(n)) return encoder.object(partial(this.#form, item.entry.object));
+    if (isPartial(n)) return encoder.object(toPartialMetadata(this.#form, item.entry.object));
     const first = this.#first;
     this.#first = false;
     const { resourceVersion } = item.entry.object.metadata;
@@ -301,9 +304,9 @@ export class EventEncoder {
   #bookmark(resourceVersion: string, initialEventsEnd?: boolean): object {
     const { negotiated: n } = this.#form;
     const mark = bookmark(this.#info.kind, apiVersion(this.#info), resourceVersion, initialEventsEnd);
-    if (isPartial(n)) return partial(this.#form, mark);
+    if (isPartial(n)) return toPartialMetadata(this.#form, mark);
     if (!isTable(n)) return mark;
-    const rows = [{ cells: printerOf(this.#info, this.#form).columns.map(() => ""), object: partial(this.#form, mark) }];
+    const rows = [{ cells: printerOf(this.#info, this.#form).columns.map(() => ""), object: toPartialMetadata(this.#form, mark) }];
     return { ...table(this.#info, this.#form, { resourceVersion }, [], false), rows };
   }
 }

@@ -8,7 +8,7 @@ export interface Encoder {
   /** Encodes an item for `list` or `event`. The entry caches the result. */
   item(info: Kind, object: KubeObject): Uint8Array;
   /** Turns an encoded item into a top-level object. */
-  single(info: Kind, item: Uint8Array): Uint8Array;
+  wrapItem(info: Kind, item: Uint8Array): Uint8Array;
   /** Joins encoded items into a list. Absent if the format has to encode the list as a whole. */
   list?(info: Kind, metadata: object, items: Uint8Array[]): Uint8Array[];
   /** Wraps an encoded object in a watch event. */

@@ -7,7 +7,7 @@ import type { Status } from "../../api/status.ts";
 import { unknownPath } from "../verbs/api.ts";
 import { encoderOf, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
-import { Reply, text } from "./reply.ts";
+import { Reply, textReply } from "./reply.ts";
 import type { RequestInfo } from "./request-info.ts";
 
 /** Whether a path is in a built-in API group. Upstream's 404 for an unknown path is a Status there, and plain text elsewhere. */
@@ -17,21 +17,21 @@ function isBuiltIn(path: string): boolean {
 }
 
 /** A Status as compact JSON. */
-export class Failure extends Reply {
+export class ErrorReply extends Reply {
   readonly #status: Status;
 
-  constructor(code: number, fields: Reply["fields"], status: Status) {
+  constructor(code: number, fields: Reply["headerFields"], status: Status) {
     super(code, fields, `${goEscaped(JSON.stringify(status))}\n`);
     this.#status = status;
   }
 
   /** Returns the Status in the format that the client asked for. */
-  async negotiated(incoming: Incoming, { path, query }: RequestInfo): Promise<Reply> {
-    const { code, fields } = this;
-    if (code === 404 && !isBuiltIn(path) && this.#status.message === unknownPath().message) return text(404, "404 page not found\n");
+  async inNegotiatedFormat(incoming: Incoming, { path, query }: RequestInfo): Promise<Reply> {
+    const { code, headerFields } = this;
+    if (code === 404 && !isBuiltIn(path) && this.#status.message === unknownPath().message) return textReply(404, "404 page not found\n");
     const { format = "json", pretty = true } = negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
     if (format !== "json" && code !== 406)
-      return new Reply(code, { ...fields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.#status));
-    return pretty || wantsPretty(incoming, query) ? new Reply(code, fields, goEscaped(JSON.stringify(this.#status, null, 2))) : this;
+      return new Reply(code, { ...headerFields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.#status));
+    return pretty || wantsPretty(incoming, query) ? new Reply(code, headerFields, goEscaped(JSON.stringify(this.#status, null, 2))) : this;
   }
 }

@@ -1,6 +1,6 @@
 // Applies injected faults to HTTP requests.
 import type { FaultInjector } from "../faults/injector.ts";
-import { resumes } from "../faults/rules.ts";
+import { needsHistory } from "../faults/rules.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Incoming } from "./incoming.ts";
 import { type RequestInfo, resourceVerb } from "./request-info.ts";
@@ -17,8 +17,8 @@ export async function injectFaults(
 ): Promise<(() => Promise<void>) | undefined> {
   const verb = target && resourceVerb(incoming.method, target, watch);
   if (!verb) return undefined;
-  const request = { ...target, user: user.name, verb, resumes: resumes(verb, Object.fromEntries(query)) };
-  if (watch) incoming.followFaults = (next, end) => faults.follow(request, next, end);
+  const request = { ...target, user: user.name, verb, needsHistory: needsHistory(verb, Object.fromEntries(query)) };
+  if (watch) incoming.registerWatchForFaults = (next, end) => faults.registerWatch(request, next, end);
   await faults.admit(request);
   return incoming.longRunning ? undefined : () => faults.afterWrite(request);
 }

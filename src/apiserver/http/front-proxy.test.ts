@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type CertificateSpec, issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { type CertificateSpec, issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 import { FrontProxy } from "./front-proxy.ts";
@@ -7,10 +7,10 @@ import { Incoming } from "./incoming.ts";
 
 const HOUR = 3_600_000;
 const times = { notBefore: new Date(Date.now() - 2 * HOUR), notAfter: new Date(Date.now() + HOUR) };
-const newCa = () => issue({ commonName: "proxies", isCa: true, ...times });
+const newCa = () => issueCertificate({ commonName: "proxies", isCa: true, ...times });
 const ca = newCa();
 const signed = (spec: Partial<CertificateSpec> = {}, by = ca) =>
-  issue({ commonName: "proxy", usages: ["clientAuth"], ...times, ...spec }, by);
+  issueCertificate({ commonName: "proxy", usages: ["clientAuth"], ...times, ...spec }, by);
 const requestHeaders = {
   clientCa: ca.cert,
   allowedNames: ["proxy"],

@@ -5,7 +5,7 @@ import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { RequestHeaders } from "../model/request-headers.ts";
 import type { Incoming } from "./incoming.ts";
-import { extraOf, textsOf } from "./user-headers.ts";
+import { parseExtraHeaders, utf8HeaderValues } from "./user-headers.ts";
 
 /** The extKeyUsage OIDs clientAuth and anyExtendedKeyUsage. */
 const clientUsages = new Set(["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"]);
@@ -52,12 +52,12 @@ export class FrontProxy {
   }
 
   #userOf(incoming: Incoming): UserInfo | undefined {
-    const first = (names: readonly string[]) => names.map((name) => textsOf(incoming, name)[0]).find(Boolean);
+    const first = (names: readonly string[]) => names.map((name) => utf8HeaderValues(incoming, name)[0]).find(Boolean);
     const name = first(this.#names.user);
     if (!name) return undefined;
     const uid = first(this.#names.uid);
-    const extra = extraOf(incoming, this.#names.extra);
-    const groups = this.#names.group.flatMap((header) => textsOf(incoming, header)).filter(Boolean);
+    const extra = parseExtraHeaders(incoming, this.#names.extra);
+    const groups = this.#names.group.flatMap((header) => utf8HeaderValues(incoming, header)).filter(Boolean);
     const hasAuthGroup =
       name === "system:anonymous" || groups.includes("system:authenticated") || groups.includes("system:unauthenticated");
     return { name, groups: hasAuthGroup ? groups : [...groups, "system:authenticated"], ...(uid && { uid }), ...(extra && { extra }) };

@@ -5,7 +5,7 @@ import type { Sink } from "./reply.ts";
 
 const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 /** The minimum chunk size for compression, in bytes. Single events are smaller, and would cost CPU once per watcher. */
-const COMPRESS_FROM = 16 * 1024;
+const MIN_COMPRESS_BYTES = 16 * 1024;
 
 const deflate = promisify(deflateRaw);
 
@@ -35,7 +35,9 @@ export async function writeGzipped(write: (sink: Sink) => Promise<void>, sink: S
       crc = crc32(bytes, crc);
       size += bytes.length;
       const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
-      await sink.write(bytes.length < COMPRESS_FROM ? Buffer.concat([storedBlock(bytes), flushMarker]) : await deflate(bytes, options));
+      await sink.write(
+        bytes.length < MIN_COMPRESS_BYTES ? Buffer.concat([storedBlock(bytes), flushMarker]) : await deflate(bytes, options),
+      );
     },
   });
   const trailer = Buffer.alloc(8);

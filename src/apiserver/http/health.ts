@@ -1,6 +1,6 @@
 // Serves /healthz, /livez and /readyz. Each endpoint runs a list of named checks, and the results are exported at /metrics/slis.
 import type { HealthResults } from "../../platform/health-results.ts";
-import { type Reply, text } from "./reply.ts";
+import { type Reply, textReply } from "./reply.ts";
 
 /** Returns the failure's reason, or undefined if healthy. */
 export type Check = () => string | undefined | Promise<string | undefined>;
@@ -34,7 +34,7 @@ export async function health(
     const problem = await check();
     results.add(name, kind, problem === undefined);
     // Only a request for an individual check gets the reason.
-    if (problem !== undefined && single !== undefined) return text(500, `internal server error: ${problem}\n`);
+    if (problem !== undefined && single !== undefined) return textReply(500, `internal server error: ${problem}\n`);
     if (problem === undefined) lines.push(`[+]${name} ok`);
     else {
       failed++;
@@ -42,6 +42,6 @@ export async function health(
     }
   }
   const verbose = query.has("verbose");
-  if (failed) return text(500, `${lines.join("\n")}\n${kind} check failed\n`);
-  return text(200, verbose ? `${lines.join("\n")}\n${kind} check passed\n` : "ok");
+  if (failed) return textReply(500, `${lines.join("\n")}\n${kind} check failed\n`);
+  return textReply(200, verbose ? `${lines.join("\n")}\n${kind} check passed\n` : "ok");
 }

@@ -6,9 +6,9 @@ import type { StatusError } from "../../api/status.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";
-import type { FollowRevocation } from "../auth/node-revocation.ts";
-import type { FollowedWatch } from "../faults/injector.ts";
-import { Waits } from "../model/waits.ts";
+import type { SubscribeToRevocation } from "../auth/node-revocation.ts";
+import type { RegisteredWatch } from "../faults/injector.ts";
+import { WaitTracker } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
 
 const none: readonly string[] = [];
@@ -19,7 +19,7 @@ export class Incoming {
   readonly target: string;
   /** Alternating header names (lower case) and values, pseudo-headers first. FrontProxy strips the identity headers. */
   fields: readonly string[];
-  readonly rest: BodyReader;
+  readonly bodyReader: BodyReader;
   /** Extra response headers, as alternating names and values. */
   responseHeaders: readonly string[] = none;
   /** Whether the response headers have been sent. */
@@ -31,22 +31,24 @@ export class Incoming {
   /** Called with the body's size when the response is complete or aborted. */
   onDone: ((bytes: number) => void) | undefined;
   /** Reports to the stall monitor that the thread is now working on this request. */
-  resumed: (() => void) | undefined;
+  markActive: (() => void) | undefined;
   /** On a test cluster, lets injected faults end and delay this watch. */
-  followFaults: (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => FollowedWatch<T>) | undefined;
+  registerWatchForFaults:
+    | (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => RegisteredWatch<T>)
+    | undefined;
   /** Set if the client uses a node certificate, so that a long-running request can be ended when the certificate is revoked. */
-  followRevocation: FollowRevocation | undefined;
-  readonly waits = new Waits();
+  subscribeToRevocation: SubscribeToRevocation | undefined;
+  readonly waitTracker = new WaitTracker();
   /** Bytes of the response body sent so far. */
   bytesSent = 0;
   #body: Promise<Uint8Array | undefined> | undefined;
   readonly #peer: Peer | undefined;
   readonly #exchange: Exchange | undefined;
 
-  /** @param complete there is no body */
+  /** @param complete true if the request has no body */
   constructor(fields: readonly string[], complete: boolean, peer?: Peer, exchange?: Exchange) {
     this.fields = fields;
-    this.rest = new BodyReader(complete, exchange);
+    this.bodyReader = new BodyReader(complete, exchange);
     this.#peer = peer;
     this.#exchange = exchange;
     this.method = this.header(":method")!;
@@ -80,7 +82,7 @@ export class Incoming {
   }
 
   /** The client's "host:port". Empty for an in-process request. */
-  get remote(): string {
+  get remoteAddress(): string {
     return this.#peer?.address ?? "";
   }
 
@@ -99,7 +101,7 @@ export class Incoming {
   /** The headers, without HTTP/2 pseudo-headers. */
   get headers(): Headers {
     const headers = new Headers();
-    this.#each((name, value) => {
+    this.#forEachHeader((name, value) => {
       // A browser may send each cookie as a separate header field (RFC 9113, section 8.2.3).
       const cookies = name === "cookie" ? headers.get(name) : null;
       if (cookies) headers.set(name, `${cookies}; ${value}`);
@@ -109,28 +111,28 @@ export class Incoming {
   }
 
   /** The request in the shape of node:http, for upgrade handlers. */
-  get message(): { method: string; url: string; headers: IncomingHttpHeaders } {
+  get nodeRequest(): { method: string; url: string; headers: IncomingHttpHeaders } {
     const headers: Record<string, string> = {};
-    this.#each((name, value) => {
+    this.#forEachHeader((name, value) => {
       headers[name] = headers[name] === undefined ? value : `${headers[name]}, ${value}`;
     });
     return { method: this.method, url: this.target, headers };
   }
 
-  #each(take: (name: string, value: string) => void): void {
+  #forEachHeader(visit: (name: string, value: string) => void): void {
     const { fields } = this;
-    for (let i = 0; i < fields.length; i += 2) if (fields[i]!.charCodeAt(0) !== 58) take(fields[i]!, fields[i + 1]!);
+    for (let i = 0; i < fields.length; i += 2) if (fields[i]!.charCodeAt(0) !== 58) visit(fields[i]!, fields[i + 1]!);
   }
 
   /** Aborts when the client disconnects before the response is complete. */
   get signal(): AbortSignal {
-    return this.rest.signal;
+    return this.bodyReader.signal;
   }
 
   /** Sends 100 Continue if the client expects it. */
   #sendContinue(): void {
     // The HTTP/1.1 layer sends 100 Continue itself.
-    if (this.header("expect") === "100-continue" && !this.rest.complete) this.#exchange?.sendHeaders([":status", "100"]);
+    if (this.header("expect") === "100-continue" && !this.bodyReader.complete) this.#exchange?.sendHeaders([":status", "100"]);
   }
 
   /** The Content-Length, if any. */
@@ -142,7 +144,7 @@ export class Incoming {
   /** Streams the body, as an alternative to body(). */
   bodyStream(): ReadableStream<Uint8Array> {
     this.#sendContinue();
-    return this.rest.stream();
+    return this.bodyReader.stream();
   }
 
   /**
@@ -153,7 +155,7 @@ export class Incoming {
   body(limit: number, timeout = 60_000): Promise<Uint8Array | undefined> {
     if (!this.#body) {
       this.#sendContinue();
-      this.#body = this.rest.read(limit, this.length ?? 0, timeout);
+      this.#body = this.bodyReader.read(limit, this.length ?? 0, timeout);
     }
     return this.#body;
   }
@@ -164,7 +166,7 @@ export function sourceIPsOf(incoming: Incoming): string[] {
   const forwardedFor = incoming.headerValues("x-forwarded-for").flatMap((value) => value.split(","));
   const real = incoming.header("x-real-ip");
   const ips = (forwardedFor.length > 0 ? forwardedFor : real ? [real] : []).map((text) => text.trim()).filter((text) => isIP(text) !== 0);
-  const peer = incoming.remote
+  const peer = incoming.remoteAddress
     .replace(/:\d*$/, "")
     .replace(/^\[|\]$/g, "")
     .replace(/^::ffff:(?=\d+\.)/, "");

@@ -8,7 +8,7 @@ import { type KeyPair, Pki } from "../../cluster/certificates/pki.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import type { Incoming } from "./incoming.ts";
 import { Listener } from "./listener.ts";
-import { json, Reply, text } from "./reply.ts";
+import { jsonReply, Reply, textReply } from "./reply.ts";
 
 let dir: string;
 let ca: string;
@@ -30,7 +30,7 @@ beforeAll(async () => {
     maxStreams: 0,
     tls: { ...serving, clientCa: ca },
     async handler(request: Incoming) {
-      if (request.target === "/who") return json(200, request.certificate ? subjectOf(request.certificate) : null);
+      if (request.target === "/who") return jsonReply(200, request.certificate ? subjectOf(request.certificate) : null);
       if (request.target === "/endless")
         return new Reply(200, {}, async (sink) => {
           while (!sink.signal.aborted) {
@@ -39,7 +39,7 @@ beforeAll(async () => {
           }
           cancelled++;
         });
-      return text(200, String((await request.body(10_000_000))?.byteLength));
+      return textReply(200, String((await request.body(10_000_000))?.byteLength));
     },
     upgrade: (_request, socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"),
   });
@@ -158,7 +158,7 @@ test("a port in use is reported", async () => {
     requestTimeout: 60_000,
     maxStreams: 0,
     tls: { ...jane },
-    handler: () => text(200, ""),
+    handler: () => textReply(200, ""),
     upgrade: () => {},
   });
   await expect(again.listen()).rejects.toMatchObject({ code: "EADDRINUSE" });

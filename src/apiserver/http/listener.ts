@@ -15,7 +15,7 @@ import type { AllowedOrigins } from "./cors.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Incoming } from "./incoming.ts";
 import type { Sink } from "./reply.ts";
-import { fail, send } from "./send.ts";
+import { abortResponse, send } from "./send.ts";
 import { withProtocolToken } from "./websocket-token.ts";
 
 const log = logger("kube-apiserver");
@@ -24,11 +24,11 @@ export type Handler = (request: Incoming) => Promise<Response> | Response;
 export type UpgradeHandler = (request: Incoming, socket: Duplex, head: Uint8Array) => void;
 
 /** Lets gRPC handlers take part in the listener's graceful shutdown. */
-export interface Port {
+export interface ShutdownHooks {
   /** See {@link Sink.onShutdown}. */
   readonly onShutdown: Sink["onShutdown"];
   /** Registers an operation that shutdown waits for. Returns a function that marks it as done. */
-  enter(): () => void;
+  trackOperation(): () => void;
 }
 
 export interface ListenerOptions {
@@ -42,7 +42,7 @@ export interface ListenerOptions {
   upgrade: UpgradeHandler;
   cors?: AllowedOrigins | undefined;
   /** Creates the gRPC, gRPC-Web and Connect handler on first use. Without it, calls go to `handler`. */
-  calls?(port: Port): RpcHandler;
+  createGrpcHandler?(shutdownHooks: ShutdownHooks): RpcHandler;
   /** The response to a request that timed out. Without it, the request is aborted. */
   timeoutResponse?(request: Incoming): Response;
   /** The timeout for handling a request and sending its response, in milliseconds. Long-running requests are exempt. */
@@ -77,18 +77,18 @@ const BODY_WAIT = 1000;
  * Whether a response, such as 401, would precede the end of the request body. HTTP/2 then resets the stream, and some
  * clients discard the response (curl 7.88 does).
  */
-const isEarly = ({ exchange, incoming }: ActiveRequest): boolean =>
-  !incoming.rest.complete &&
+const isEarlyResponse = ({ exchange, incoming }: ActiveRequest): boolean =>
+  !incoming.bodyReader.complete &&
   // Over HTTP/1.1, an early response always reaches the client.
-  !exchange.proceed &&
+  !exchange.sendContinue &&
   (incoming.length ?? Number.POSITIVE_INFINITY) <= STREAM_WINDOW &&
   incoming.header("expect") === undefined;
 
-const CALL_PATH = /^\/(kubun|grpc\.reflection)\./;
+const GRPC_PATH = /^\/(kubun|grpc\.reflection)\./;
 
 /** Whether a request is for one of kubun's gRPC services, such as "/kubun.cluster.v1.Objects/Get". */
-function isCall(fields: readonly string[]): boolean {
-  for (let i = 0; i < fields.length; i += 2) if (fields[i] === ":path") return CALL_PATH.test(fields[i + 1]!);
+function isGrpcRequest(fields: readonly string[]): boolean {
+  for (let i = 0; i < fields.length; i += 2) if (fields[i] === ":path") return GRPC_PATH.test(fields[i + 1]!);
   return false;
 }
 
@@ -100,7 +100,7 @@ interface ActiveRequest {
 export class Listener {
   readonly #options: ListenerOptions;
   #listener: Http2Listener | undefined;
-  #calls: RpcHandler | undefined;
+  #grpcHandler: RpcHandler | undefined;
   readonly #activeRequests: Deadlines<ActiveRequest>;
   /** Requests made for gRPC calls, which have their own deadlines. */
   readonly #activeCalls: Deadlines<object>;
@@ -116,7 +116,7 @@ export class Listener {
   async listen(): Promise<number> {
     const { host, port, tls, upgrade, goawayChance, idleTimeout = 90_000, headTimeout = 32_000 } = this.#options;
     const maxStreams = this.#options.maxStreams || 100;
-    const callsOf = (fields: readonly string[]) => (isCall(fields) ? this.#callHandler() : undefined);
+    const grpcHandlerFor = (fields: readonly string[]) => (isGrpcRequest(fields) ? this.#getGrpcHandler() : undefined);
     this.#listener = await listen(
       { host, port },
       {
@@ -131,14 +131,14 @@ export class Listener {
         goawayChance,
         request: (stream, fields, end, peer) =>
           this.#crossOrigin(stream, fields, end, peer) ??
-          callsOf(fields)?.request(stream, fields, end, peer) ??
-          this.#answer(stream, fields, end, peer),
+          grpcHandlerFor(fields)?.request(stream, fields, end, peer) ??
+          this.#handleRest(stream, fields, end, peer),
         request1: (exchange, fields, end, peer) =>
           this.#crossOrigin(exchange, fields, end, peer) ??
-          callsOf(fields)?.request1(exchange, fields, end, peer) ??
-          this.#answer(exchange, fields, end, peer),
+          grpcHandlerFor(fields)?.request1(exchange, fields, end, peer) ??
+          this.#handleRest(exchange, fields, end, peer),
         upgrades: {
-          takes: (protocol) => protocols.has(protocol),
+          supports: (protocol) => protocols.has(protocol),
           accept(socket, fields, head, peer) {
             // The upgrade handler listens for errors only while it uses the socket.
             socket.on("error", () => socket.destroy());
@@ -169,34 +169,34 @@ export class Listener {
   async close(grace = 0): Promise<void> {
     this.#listener?.drain();
     for (const end of [...this.#shutdownCallbacks]) end();
-    if (grace > 0) await Promise.all([this.#activeRequests.idle(grace), this.#activeCalls.idle(grace)]);
+    if (grace > 0) await Promise.all([this.#activeRequests.waitUntilEmpty(grace), this.#activeCalls.waitUntilEmpty(grace)]);
     await this.#listener?.close(Math.min(grace, STREAM_CLOSE_GRACE));
   }
 
   /** Handles a cross-origin request from an allowed origin, which is never native gRPC. Returns undefined for other requests. */
   #crossOrigin(plain: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined {
-    const exchange = this.#options.cors?.admit(plain, fields, isCall(fields));
+    const exchange = this.#options.cors?.admit(plain, fields, isGrpcRequest(fields));
     if (!exchange) return undefined;
     if (exchange === "answered") return { headers() {}, data() {}, failed() {} };
-    const calls = isCall(fields) ? this.#callHandler() : undefined;
-    return calls?.request1(exchange, fields, end, peer) ?? this.#answer(exchange, fields, end, peer);
+    const calls = isGrpcRequest(fields) ? this.#getGrpcHandler() : undefined;
+    return calls?.request1(exchange, fields, end, peer) ?? this.#handleRest(exchange, fields, end, peer);
   }
 
-  #callHandler(): RpcHandler | undefined {
-    const enter = () => {
+  #getGrpcHandler(): RpcHandler | undefined {
+    const trackOperation = () => {
       const token = {};
       this.#activeCalls.add(token);
       return () => this.#activeCalls.delete(token);
     };
-    this.#calls ??= this.#options.calls?.({ onShutdown: this.#onShutdown, enter });
-    return this.#calls;
+    this.#grpcHandler ??= this.#options.createGrpcHandler?.({ onShutdown: this.#onShutdown, trackOperation });
+    return this.#grpcHandler;
   }
 
-  #answer(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
+  #handleRest(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
     const incoming = new Incoming(fields, end, peer, exchange);
     if (this.#options.headers) incoming.responseHeaders = this.#options.headers;
     void this.#run({ exchange, incoming });
-    return incoming.rest;
+    return incoming.bodyReader;
   }
 
   async #run(active: ActiveRequest): Promise<void> {
@@ -205,12 +205,12 @@ export class Listener {
       const response = this.#options.handler(incoming);
       if (!incoming.longRunning) this.#activeRequests.add(active);
       const answer = await response;
-      if (isEarly(active)) await incoming.rest.arrived(BODY_WAIT);
+      if (isEarlyResponse(active)) await incoming.bodyReader.waitUntilComplete(BODY_WAIT);
       await send(exchange, incoming, answer, this.#onShutdown);
     } catch (error) {
-      if (!incoming.rest.disconnected) {
+      if (!incoming.bodyReader.disconnected) {
         log.error("Failed to handle request", error, { path: incoming.target });
-        fail(exchange, incoming);
+        abortResponse(exchange, incoming);
       }
     } finally {
       this.#activeRequests.delete(active);
@@ -225,7 +225,7 @@ export class Listener {
     if (response) void send(exchange, incoming, response, this.#onShutdown);
     else exchange.reset(ErrorCode.INTERNAL_ERROR);
     // The running handler sees this as a client disconnect.
-    incoming.rest.failed();
+    incoming.bodyReader.failed();
   }
 
   readonly #onShutdown = (callback: () => void): (() => void) => {

@@ -1,8 +1,8 @@
 // The API server's request metrics, with upstream's names.
 import { X509Certificate } from "node:crypto";
-import { deleteSeries, exponentialBounds, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
+import { deleteSeries, exponentialBuckets, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
-const sizes = exponentialBounds(1000, 10, 7);
+const sizes = exponentialBuckets(1000, 10, 7);
 const durations = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60];
 const sliDurations = durations.filter((seconds) => seconds >= 0.05);
 const lifetimes = [0, 1800, 3600, 7200, 21_600, 43_200, 86_400, 172_800, 345_600, 604_800, 2_592_000, 7_776_000, 15_552_000, 31_104_000];
@@ -51,7 +51,7 @@ export class ApiMetrics {
   readonly #sizes = this.#set.histogram("apiserver_response_sizes", "Size in bytes of responses to read requests.", sizes);
   readonly #handshakes = this.#set.counter("apiserver_tls_handshake_errors_total", "Number of failed TLS handshakes.");
   readonly #inflight = this.#set.gauge("apiserver_current_inflight_requests", "Number of requests in flight, by request kind.");
-  readonly #watches = this.#set.gauge(
+  readonly #longRunning = this.#set.gauge(
     "apiserver_longrunning_requests",
     "Number of open long-running requests: watches, logs, proxies and streams.",
   );
@@ -87,16 +87,16 @@ export class ApiMetrics {
   }
 
   /** Records the use of a deprecated API. removed_release is empty, since none that kubun serves by default has a removal date. */
-  deprecated({ group, version, resource, subresource }: RequestLabels): void {
+  recordDeprecatedRequest({ group, version, resource, subresource }: RequestLabels): void {
     this.#deprecated.set(1, { group, removed_release: "", resource, subresource, version });
   }
 
-  terminated(labels: RequestLabels, code: number): void {
+  recordTermination(labels: RequestLabels, code: number): void {
     this.#terminations.inc(1, { ...labels, component: "apiserver", code: String(code) });
   }
 
   /** @param certificate the verified client certificate of a request, in DER */
-  authenticated(certificate: Uint8Array): void {
+  observeClientCertificate(certificate: Uint8Array): void {
     let expiry = expiries.get(certificate);
     if (expiry === undefined) {
       expiry = new X509Certificate(certificate).validToDate.getTime();
@@ -106,7 +106,7 @@ export class ApiMetrics {
   }
 
   /** Drops the series of a resource that is no longer served. */
-  forget(labels: Pick<RequestLabels, "group" | "version" | "resource">): void {
+  deleteResourceSeries(labels: Pick<RequestLabels, "group" | "version" | "resource">): void {
     this.#set.delete(labels);
     deleteSeries(this.#series, labels);
   }
@@ -116,12 +116,12 @@ export class ApiMetrics {
   }
 
   /** Counts an open long-running request. Returns a function to call when it ends. */
-  enter(labels: RequestLabels): () => void {
+  trackLongRunning(labels: RequestLabels): () => void {
     const all = { ...labels, component: "apiserver" };
-    this.#watches.inc(1, all);
+    this.#longRunning.inc(1, all);
     return () => {
-      // A watch can end after `forget` deleted its resource's series. Do not recreate the series with a negative value.
-      if (this.#watches.get(all) > 0) this.#watches.inc(-1, all);
+      // A watch can end after `deleteResourceSeries` deleted its resource's series. Do not recreate the series with a negative value.
+      if (this.#longRunning.get(all) > 0) this.#longRunning.inc(-1, all);
     };
   }
 

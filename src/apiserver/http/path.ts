@@ -3,7 +3,7 @@ import type { Target } from "../../client/transport.ts";
 
 export interface ResourcePath extends Target {
   /** The path after "proxy", with its leading slash. */
-  rest?: string;
+  proxyPath?: string;
 }
 
 /** The subresources of a Namespace. Any other segment in that position names a namespaced resource. */
@@ -78,13 +78,13 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   if (watch && target.subresource !== undefined) return undefined;
   if (parts.length > at + 3) {
     if (target.subresource !== "proxy") return undefined;
-    target.rest = restOf(path, raw, at + 3);
+    target.proxyPath = rawPathSuffix(path, raw, at + 3);
   }
   return target;
 }
 
 /** The undecoded path from the given segment on. */
-function restOf(path: string, raw: string, from: number): string {
+function rawPathSuffix(path: string, raw: string, from: number): string {
   const parts = raw.split("/");
   const before = parts.slice(0, from).join("/");
   // After an escaped slash, the segments of the raw and decoded paths no longer line up.

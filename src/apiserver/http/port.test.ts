@@ -11,7 +11,7 @@ import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
 import type { Incoming } from "./incoming.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
-import { json, Reply, text } from "./reply.ts";
+import { jsonReply, Reply, textReply } from "./reply.ts";
 
 let dir: string;
 let ca: string;
@@ -32,19 +32,19 @@ async function handler(request: Incoming): Promise<Response> {
   const path = request.target.split("?")[0];
   switch (path) {
     case "/who":
-      return json(200, {
+      return jsonReply(200, {
         subject: request.certificate ? subjectOf(request.certificate) : null,
         error: request.certificateError ?? null,
-        remote: request.remote,
+        remote: request.remoteAddress,
       });
     case "/limited": {
       const body = await request.body(1000);
-      return body === undefined ? text(413, "too large") : text(200, String(body.length));
+      return body === undefined ? textReply(413, "too large") : textReply(200, String(body.length));
     }
     case "/hurried":
-      return text(504, await request.body(1000, 300).then(String, (error: Error) => error.message));
+      return textReply(504, await request.body(1000, 300).then(String, (error: Error) => error.message));
     case "/unread":
-      return text(401, "no");
+      return textReply(401, "no");
     case "/headers":
       return new Reply(200, { warning: ['299 - "spec.č\r\nevil: 1"', "299 - two"], "x-latin": "\u010a\u010d" }, "x");
     case "/throws":
@@ -90,7 +90,7 @@ async function handler(request: Incoming): Promise<Response> {
         seen.ended++;
       });
   }
-  return text(404, "");
+  return textReply(404, "");
 }
 
 const start = async (options: Partial<ListenerOptions> = {}) => {
@@ -103,7 +103,7 @@ const start = async (options: Partial<ListenerOptions> = {}) => {
     handler,
     upgrade(request, socket, head) {
       seen.tunnels++;
-      socket.write(`HTTP/1.1 101 Switching Protocols\r\nupgrade: ${request.message.headers.upgrade}\r\nconnection: upgrade\r\n\r\n`);
+      socket.write(`HTTP/1.1 101 Switching Protocols\r\nupgrade: ${request.nodeRequest.headers.upgrade}\r\nconnection: upgrade\r\n\r\n`);
       if (head.length > 0) socket.write(head);
       socket.pipe(socket);
       socket.once("close", () => seen.tunnels--);
@@ -501,7 +501,7 @@ test("idle connections, and those that never send a request, are closed", async 
 test("closing sends GOAWAY, drains responses and ends streams", async () => {
   const release = Promise.withResolvers<void>();
   const own = await start({
-    handler: async (request) => (request.target === "/slow" ? release.promise.then(() => text(200, "whole")) : handler(request)),
+    handler: async (request) => (request.target === "/slow" ? release.promise.then(() => textReply(200, "whole")) : handler(request)),
   });
   const two = await session(own.port);
   let goaway = false;
@@ -542,7 +542,7 @@ test("slow handlers and slow readers time out", async () => {
   let open = 0;
   await using own = await start({
     requestTimeout: 200,
-    timeoutResponse: () => text(504, "too late"),
+    timeoutResponse: () => textReply(504, "too late"),
     handler(request) {
       requested++;
       open++;

@@ -36,7 +36,7 @@ export async function pipeBody(body: ReadableStream<Uint8Array>, sink: Sink): Pr
 export class Reply extends Response {
   readonly code: number;
   /** The response headers, with lowercase names. */
-  readonly fields: Record<string, string | string[]>;
+  readonly headerFields: Record<string, string | string[]>;
   readonly payload: Payload;
   /** A streamed payload is sent with gzip to clients that accept it. */
   isCompressible = false;
@@ -44,21 +44,22 @@ export class Reply extends Response {
   constructor(code: number, fields: Record<string, string | string[]>, payload?: Payload) {
     super(null, { status: code === 101 ? 200 : code });
     this.code = code;
-    this.fields = fields;
+    this.headerFields = fields;
     this.payload = payload;
   }
 }
 
-export const text = (code: number, body: string): Reply =>
+export const textReply = (code: number, body: string): Reply =>
   new Reply(code, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" }, body);
-export const json = (code: number, value: unknown): Reply => new Reply(code, { "content-type": "application/json" }, JSON.stringify(value));
+export const jsonReply = (code: number, value: unknown): Reply =>
+  new Reply(code, { "content-type": "application/json" }, JSON.stringify(value));
 
 /** A Reply's parsed JSON or text, for in-process callers. Throws a StatusError for an error response. */
-export function contentOf(reply: Response): unknown {
+export function parseReplyBody(reply: Response): unknown {
   if (!(reply instanceof Reply) || typeof reply.payload === "function") throw new TypeError("a streamed response has no value");
   const { payload = "" } = reply;
   const body = typeof payload === "string" ? payload : Buffer.concat(payload instanceof Uint8Array ? [payload] : payload).toString();
-  const isJson = String(reply.fields["content-type"] ?? "").startsWith("application/json");
+  const isJson = String(reply.headerFields["content-type"] ?? "").startsWith("application/json");
   const value = isJson ? (JSON.parse(body) as unknown) : body;
   if (reply.code < 400) return value;
   if (isJson) throw new StatusError(value as Status);

@@ -55,7 +55,7 @@ test("a path is percent-decoded, as in Go", () => {
   expect(decodePath("/\xc3\xa4")).toBe("/ä");
   expect(() => decodePath("/%zz")).toThrow('invalid URL escape "%zz"');
   expect(() => decodePath("/a%4")).toThrow('invalid URL escape "%4"');
-  const proxy = (raw: string) => resourcePath(decodePath(raw), raw)?.rest;
+  const proxy = (raw: string) => resourcePath(decodePath(raw), raw)?.proxyPath;
   expect(proxy("/api/v1/namespaces/d/pods/p/proxy/a%2Fb/c%3Fd/")).toBe("/a%2Fb/c%3Fd/");
   expect(proxy("/api/v1/namespaces/d/pods%2Fp/proxy/c%3Fd")).toBe("/c%3Fd");
   expect(resourcePath(decodePath("/api/v1/namespaces/d%2Fpods/p"))).toMatchObject({ namespace: "d", resource: "pods", name: "p" });

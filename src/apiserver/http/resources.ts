@@ -6,9 +6,9 @@ import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.
 import { badRequest, methodNotAllowed, notAcceptable, notFound, type Status, StatusError } from "../../api/status.ts";
 import type { ListOptions, WatchOptions } from "../../client/transport.ts";
 import type { RequestContext, UserInfo } from "../model/request.ts";
-import { yamlOf } from "../offload/codec.ts";
+import { jsonToYaml } from "../offload/codec.ts";
 import { requireCustomType } from "../registry/body.ts";
-import type { Deleted, DeleteOptions } from "../registry/delete.ts";
+import type { DeleteOptions, DeleteResult } from "../registry/delete.ts";
 import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
@@ -23,8 +23,8 @@ import {
   type IncludeObject,
   jsonEncoder,
   type ResponseFormat,
-  terminated,
   wantsPretty,
+  withTrailingNewline,
 } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import type { ResourcePath } from "./path.ts";
@@ -44,7 +44,7 @@ export interface ResourceRequest {
   readonly target: ResourcePath;
   readonly query: URLSearchParams;
   /** The path had the old /watch/ form. */
-  readonly oldWatch: boolean;
+  readonly isLegacyWatch: boolean;
 }
 
 const withoutTable = metaTransforms.filter((t) => t.kind !== "Table");
@@ -62,7 +62,7 @@ async function negotiateFormat(
 ): Promise<ResponseFormat> {
   const { formats = allFormats } = kind ?? {};
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
-  const negotiated = negotiate(incoming.header("accept"), { formats, transformed: allFormats, transforms, stream });
+  const negotiated = negotiate(incoming.header("accept"), { formats, transformFormats: allFormats, transforms, stream });
   if (!negotiated) throw notAcceptable(formats.map((f) => mediaTypes[f]));
   negotiated.pretty = !stream && (negotiated.pretty || wantsPretty(incoming, query));
   const { includeObject: include = "" } = decodeParameters(query, ["includeObject"]);
@@ -78,17 +78,17 @@ type Encode = (form: ResponseFormat) => Uint8Array | Uint8Array[];
 const joined = (payload: Uint8Array | Uint8Array[]) => (payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload));
 
 function respond(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode, warnings: Warnings): Reply | Promise<Reply> {
-  request.incoming.resumed?.();
+  request.incoming.markActive?.();
   const { format } = form.negotiated;
   const { audit } = request.incoming;
-  const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...warnings.fields };
+  const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...warnings.headerFields };
   const isAudited = audit?.hasLevel("RequestResponse");
-  if (format !== "yaml" && !isAudited) return new Reply(code, fields, terminated(form.negotiated, encode(form)));
+  if (format !== "yaml" && !isAudited) return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
   // Encode as JSON first: the audit log always records bodies as JSON, and YAML responses are converted from JSON.
   const json = joined(encode({ ...form, negotiated: { ...form.negotiated, format: "json", pretty: false }, encoder: jsonEncoder }));
   if (isAudited) audit!.logResponseObject(json.toString());
-  if (format !== "yaml") return new Reply(code, fields, terminated(form.negotiated, encode(form)));
-  return yamlOf(json, request.user.name).then((yaml) => new Reply(code, fields, yaml));
+  if (format !== "yaml") return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
+  return jsonToYaml(json, request.user.name).then((yaml) => new Reply(code, fields, yaml));
 }
 
 /**
@@ -105,11 +105,11 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   const baseContext: RequestContext = {
     user: request.user,
     audit,
-    resumed: incoming.resumed,
-    waits: incoming.waits,
+    markActive: incoming.markActive,
+    waitTracker: incoming.waitTracker,
     warn: (text) => warnings.add(text),
   };
-  const isWatch = isRead(incoming.method) && (request.oldWatch || (wantsWatch(query) && !hasName));
+  const isWatch = isRead(incoming.method) && (request.isLegacyWatch || (wantsWatch(query) && !hasName));
   const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
   const { form, context, selection, patch } = await parse(api, request, kind, verb, baseContext).catch(async (error: unknown) => {
     // An unauthorized user must get 403 rather than the parse error. Requests that parse are authorized in the `Api` methods.
@@ -123,7 +123,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       if (!hasName) {
         const list = await api.list(baseContext, target, selection);
         const info = api.listKind(target);
-        await encodeItems(info, list, form, incoming.resumed);
+        await encodeItems(info, list, form, incoming.markActive);
         return respond(request, 200, form, (f) => encodeList(info, list, f), warnings);
       }
       if (decodeParameters(query, ["export"]).export)
@@ -189,7 +189,7 @@ async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined,
   return { form, selection, patch, context: options ? { ...context, ...options } : context };
 }
 
-const isCustom = (kind: Kind | undefined) => kind?.schema.own !== undefined;
+const isCustom = (kind: Kind | undefined) => kind?.schema.customShape !== undefined;
 
 async function requireBody(request: ResourceRequest, kind: Kind | undefined) {
   const body = await readBody(request, kind?.kind ?? "", isCustom(kind));
@@ -215,14 +215,14 @@ function respondToWrite(
 function respondToDelete(
   api: Api,
   request: ResourceRequest,
-  { entry, gone, unreadable }: Deleted,
+  { entry, deletedImmediately, unreadable }: DeleteResult,
   options: DeleteOptions,
   form: ResponseFormat,
   warnings: Warnings,
 ): Reply | Promise<Reply> {
   const resource = api.resource(request.target);
-  const waiting = !gone && options.orphanDependents === false;
-  if (!gone || (resource.info.returnsDeleted && !unreadable))
+  const waiting = !deletedImmediately && options.orphanDependents === false;
+  if (!deletedImmediately || (resource.info.returnDeletedObject && !unreadable))
     return respond(request, waiting ? 202 : 200, form, (f) => encodeEntry(resource.info, entry, f), warnings);
   const { name, uid } = entry.object.metadata;
   const { group, plural } = resource.info;
@@ -253,9 +253,9 @@ async function startWatch(
   try {
     const opened = await api.watch(context, target, options);
     const abort = (error: StatusError | undefined) => opened.abort(error?.status);
-    const followed = request.incoming.followFaults?.(() => opened.next(), abort);
-    for (const undo of [followed?.forget, request.incoming.followRevocation?.(abort)]) if (undo) opened.onEnd(undo);
-    source = followed ?? opened;
+    const faultWatch = request.incoming.registerWatchForFaults?.(() => opened.next(), abort);
+    for (const undo of [faultWatch?.unregister, request.incoming.subscribeToRevocation?.(abort)]) if (undo) opened.onClose(undo);
+    source = faultWatch ?? opened;
     watcher = opened;
   } catch (error) {
     // As upstream's cache does, report an expired resourceVersion as a watch event.
@@ -263,10 +263,10 @@ async function startWatch(
     failure = error.status;
   }
   const events = new EventEncoder(info, form);
-  const seconds = options.timeoutSeconds || api.registry.parts.minWatchSeconds * (1 + Math.random());
+  const seconds = options.timeoutSeconds || api.registry.dependencies.minWatchSeconds * (1 + Math.random());
   const reply = new Reply(
     200,
-    { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private", ...warnings.fields },
+    { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private", ...warnings.headerFields },
     async (sink) => {
       sink.flush();
       if (!watcher) {

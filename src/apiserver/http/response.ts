@@ -7,9 +7,9 @@ import { Reply, type Sink } from "./reply.ts";
  */
 export function responseOf(reply: Response, incoming: Incoming, onShutdown: Sink["onShutdown"] = () => () => undefined): Response {
   if (!(reply instanceof Reply)) return reply;
-  const { code: status, fields, payload } = reply;
+  const { code: status, headerFields, payload } = reply;
   // Header values are byte strings, so non-ASCII text is encoded as UTF-8.
-  const headers = Object.entries(fields).flatMap(([name, values]) =>
+  const headers = Object.entries(headerFields).flatMap(([name, values]) =>
     [values].flat().map((value): [string, string] => [name, Buffer.from(value).toString("latin1")]),
   );
   if (typeof payload !== "function") {
@@ -19,7 +19,7 @@ export function responseOf(reply: Response, incoming: Incoming, onShutdown: Sink
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   const writer = writable.getWriter();
   // A cancelled reader counts as a client disconnect.
-  writer.closed.catch(() => incoming.rest.failed());
+  writer.closed.catch(() => incoming.bodyReader.failed());
   const sink = {
     signal: incoming.signal,
     flush() {},
@@ -31,6 +31,6 @@ export function responseOf(reply: Response, incoming: Incoming, onShutdown: Sink
       () => writer.close(),
       (error) => writer.abort(error),
     )
-    .catch(() => incoming.rest.failed());
+    .catch(() => incoming.bodyReader.failed());
   return new Response(readable, { status, headers });
 }

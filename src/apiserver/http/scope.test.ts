@@ -68,7 +68,7 @@ beforeAll(async () => {
       return new Response("here");
     },
   });
-  s = await startApiServer({ mayReach: () => true });
+  s = await startApiServer({ isProxyableIp: () => true });
   await login("admin", "system:masters");
   for (const user of ["owner", "reader", "scaler", "proxier"]) await login(user);
   for (const name of ["x", "y"]) await create("/api/v1/namespaces", { metadata: { name } });

@@ -26,12 +26,12 @@ export function send(exchange: Exchange, request: Incoming, response: Response, 
   if (!(response instanceof Reply)) return sendResponse(exchange, request, response, onShutdown);
   const { payload } = response;
   const head = [":status", String(response.code), ...request.responseHeaders];
-  for (const name in response.fields) append(head, name, response.fields[name]!);
+  for (const name in response.headerFields) append(head, name, response.headerFields[name]!);
   if (typeof payload === "function") {
     if (!response.isCompressible || !acceptsGzip(request)) return stream(exchange, request, head, payload, onShutdown);
     return streamGzipped(exchange, request, head, payload, onShutdown);
   }
-  if (request.rest.disconnected) return;
+  if (request.bodyReader.disconnected) return;
   if (Array.isArray(payload)) {
     const parts = payload as readonly Uint8Array[];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
@@ -39,7 +39,7 @@ export function send(exchange: Exchange, request: Incoming, response: Response, 
     if (length > GZIP_CHUNK_BYTES) return streamGzipped(exchange, request, head, (sink) => writeChunks(parts, length, sink), onShutdown);
   }
   const whole = bytesOf(payload);
-  const isEncoded = response.fields["content-encoding"] !== undefined;
+  const isEncoded = response.headerFields["content-encoding"] !== undefined;
   if (whole.length >= GZIP_THRESHOLD && !isEncoded && acceptsGzip(request)) return sendGzipped(exchange, request, head, whole);
   return finish(exchange, request, head, whole);
 }
@@ -65,7 +65,7 @@ function finish(exchange: Exchange, request: Incoming, head: string[], body: Uin
   request.bytesSent = body.length;
   if (body.length <= CHUNK_BYTES) exchange.sendData(body, true);
   else if (exchange.sendData(body)) exchange.end();
-  else return request.rest.drained().then(() => exchange.end());
+  else return request.bodyReader.drained().then(() => exchange.end());
 }
 
 /** Sends a long list in chunks with backpressure, which avoids a second copy in memory. */
@@ -85,11 +85,11 @@ async function sendChunked(
   for (const chunk of chunksOf(parts, CHUNK_BYTES)) {
     const hasRoom = exchange.sendData(chunk);
     // One chunk per event loop turn keeps small requests fast. On a busy server that would starve the list, so fill the buffer.
-    if (hasRoom && isBusy && !request.rest.disconnected) continue;
+    if (hasRoom && isBusy && !request.bodyReader.disconnected) continue;
     const paused = performance.now();
-    await (hasRoom ? nextTurn() : request.rest.drained());
+    await (hasRoom ? nextTurn() : request.bodyReader.drained());
     isBusy = performance.now() - paused >= BUSY_TURN;
-    if (request.rest.disconnected) return;
+    if (request.bodyReader.disconnected) return;
   }
   exchange.end();
 }
@@ -139,18 +139,18 @@ async function stream(
     request.headersSent = true;
     exchange.sendHeaders(head, headOnly);
   };
-  const { rest } = request;
+  const { bodyReader } = request;
   // The writer is always called, so that it releases its source.
   await write({
-    signal: headOnly ? AbortSignal.abort() : rest.signal,
+    signal: headOnly ? AbortSignal.abort() : bodyReader.signal,
     flush: begin,
     onShutdown,
     write(chunk) {
-      if (rest.disconnected || headOnly) return;
+      if (bodyReader.disconnected || headOnly) return;
       begin();
       const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
       request.bytesSent += bytes.length;
-      return exchange.sendData(bytes) ? undefined : rest.drained();
+      return exchange.sendData(bytes) ? undefined : bodyReader.drained();
     },
   });
   begin();
@@ -174,7 +174,7 @@ async function sendResponse(exchange: Exchange, request: Incoming, response: Res
 }
 
 /** Resets a response that has started, or else sends 500. */
-export function fail(exchange: Exchange, request: Incoming): void {
+export function abortResponse(exchange: Exchange, request: Incoming): void {
   if (request.headersSent) exchange.reset(ErrorCode.INTERNAL_ERROR);
   else exchange.sendHeaders([":status", "500", "content-length", "0", "date", date()], true);
 }

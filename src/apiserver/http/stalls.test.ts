@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../../platform/time/clock.ts";
-import { type Cause, StallMonitor, TICK } from "./stalls.ts";
+import { type DescribeRequest, StallMonitor, TICK } from "./stalls.ts";
 
 const request =
-  (resource: string): Cause =>
+  (resource: string): DescribeRequest =>
   () => ({ labels: { verb: "POST", group: "", resource }, path: `/api/v1/${resource}`, user: "jane" });
 
 /** Runs the thread through spans of work, then lets the timer tick. Returns the counts of the metric. */
-function counts(...spans: [cause: Cause | undefined, milliseconds: number][]): string[] {
+function counts(...spans: [cause: DescribeRequest | undefined, milliseconds: number][]): string[] {
   const clock = new SimulatedClock();
   const monitor = new StallMonitor(clock, () => clock.elapsed());
   monitor.start();

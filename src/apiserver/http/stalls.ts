@@ -16,7 +16,7 @@ const LONG_DELAY = 2000;
 const LOG_INTERVAL = 10_000;
 
 /** Describes a request; called only if it caused a stall. */
-export type Cause = () => {
+export type DescribeRequest = () => {
   readonly labels: Pick<RequestLabels, "verb" | "group" | "resource">;
   readonly path: string;
   readonly user: string;
@@ -39,9 +39,9 @@ export class StallMonitor {
   readonly #cpuTime: () => number;
   #timer: ReturnType<typeof setInterval> | undefined;
   #tick = { at: 0, cpu: 0 };
-  #current: Cause | undefined;
+  #current: DescribeRequest | undefined;
   #since = 0;
-  #longest: { cause: Cause | undefined; duration: number } = { cause: undefined, duration: 0 };
+  #longest: { cause: DescribeRequest | undefined; duration: number } = { cause: undefined, duration: 0 };
   #lastLoggedAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "elapsed"> = realClock, cpu: () => number = cpuTime) {
@@ -61,7 +61,7 @@ export class StallMonitor {
   }
 
   /** Records the request that the thread works on from now on, or undefined for other work. */
-  mark(cause: Cause | undefined): void {
+  mark(cause: DescribeRequest | undefined): void {
     const now = this.#clock.elapsed();
     if (now - this.#since > this.#longest.duration) this.#longest = { cause: this.#current, duration: now - this.#since };
     this.#current = cause;
@@ -85,7 +85,7 @@ export class StallMonitor {
     log.warn("Event loop stalled", { milliseconds: Math.round(delay), cpuMilliseconds: Math.round(cpu), ...during });
   }
 
-  forget(labels: Pick<RequestLabels, "group" | "resource">): void {
+  deleteResourceSeries(labels: Pick<RequestLabels, "group" | "resource">): void {
     this.#set.delete(labels);
   }
 

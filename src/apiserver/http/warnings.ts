@@ -18,7 +18,7 @@ export class Warnings {
   }
 
   /** The Warning headers, or undefined if there are none. */
-  get fields(): { warning: string[] } | undefined {
+  get headerFields(): { warning: string[] } | undefined {
     if (this.#texts.size === 0) return undefined;
     const limit = this.#length > MAX_TOTAL ? MAX_TRUNCATED : MAX_TOTAL;
     return { warning: [...this.#texts].map((text) => `299 - ${JSON.stringify(text.slice(0, limit))}`) };

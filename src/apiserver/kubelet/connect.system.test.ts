@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createServer, type Server } from "node:https";
 import { type AddressInfo, connect } from "node:net";
-import { acceptExec, acceptPortForward, execStreams, exitStatus, queryOf, refuse } from "../../rpc/remotecommand/mod.ts";
+import { acceptExec, acceptPortForward, execStreams, exitStatus, queryOf, rejectUpgrade } from "../../rpc/remotecommand/mod.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 
@@ -29,7 +29,7 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
   const seen: string[] = [];
 
   beforeAll(async () => {
-    s = await startApiServer({ mayReach: () => true });
+    s = await startApiServer({ isProxyableIp: () => true });
     const serving = s.pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] });
     kubelet = createServer({ ...serving }, (req, res) => {
       seen.push(req.url ?? "");
@@ -44,7 +44,8 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
     kubelet.on("upgrade", async (request, socket, head) => {
       seen.push(request.url ?? "");
       const upgrade = { request, socket, head };
-      if (request.url?.includes("command=ended")) return refuse(upgrade, 500, 'rpc error: code = Unknown desc = container not found ("c")');
+      if (request.url?.includes("command=ended"))
+        return rejectUpgrade(upgrade, 500, 'rpc error: code = Unknown desc = container not found ("c")');
       if (request.url?.startsWith("/portForward/")) {
         await acceptPortForward(upgrade, async (port, stream) => {
           const target = connect(port, "127.0.0.1");

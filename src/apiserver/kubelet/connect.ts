@@ -3,13 +3,13 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
-import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
-import { type Fields, forwardedHeaders } from "../aggregation/headers.ts";
+import type { RelayRequest, RelayResponse } from "../../rpc/proxy/relay.ts";
+import { forwardedHeaders, type HeaderList } from "../aggregation/headers.ts";
 import { forwardRequest, forwardUpgrade, replyOf } from "../aggregation/relay.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ResourcePath } from "../http/path.ts";
@@ -20,7 +20,7 @@ import { simulatedLog } from "../simulated/logs.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KubeletClient } from "./client.ts";
 import { withContentType } from "./content-type.ts";
-import { type Page, rewrittenLink, rewrittenPage } from "./links.ts";
+import { type LinkRewriteContext, rewriteHtmlLinks, rewriteLink } from "./links.ts";
 import { connectOptions, containerOf, type KubeletLocation, kubeletOrigin, logQuery, podLocation } from "./location.ts";
 import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
 
@@ -42,7 +42,7 @@ const optionKindSuffixes: Readonly<Record<string, string>> = { exec: "Exec", att
 /** The largest page whose links are rewritten. A pod controls its page's size, so a larger one is forwarded unchanged. */
 const MAX_REWRITTEN_PAGE = 3 * 1024 * 1024;
 
-function linkRewriter(page: Page): TransformStream<Uint8Array, Uint8Array> {
+function linkRewriter(page: LinkRewriteContext): TransformStream<Uint8Array, Uint8Array> {
   const buffered: Uint8Array[] = [];
   let size = 0;
   return new TransformStream({
@@ -52,13 +52,13 @@ function linkRewriter(page: Page): TransformStream<Uint8Array, Uint8Array> {
       if (size > MAX_REWRITTEN_PAGE) for (const part of buffered.splice(0)) out.enqueue(part);
     },
     flush(out) {
-      if (buffered.length > 0) out.enqueue(Buffer.from(rewrittenPage(Buffer.concat(buffered).toString(), page)));
+      if (buffered.length > 0) out.enqueue(Buffer.from(rewriteHtmlLinks(Buffer.concat(buffered).toString(), page)));
     },
   });
 }
 
 /** Rewrites a response's links to go through the proxy. */
-function rewritten({ status, headers: given, body }: RelayedResponse, page: Page, method: string): RelayedResponse {
+function rewriteResponse({ status, headers: given, body }: RelayResponse, page: LinkRewriteContext, method: string): RelayResponse {
   const location = fieldValue(given, "location");
   const encoding = fieldValue(given, "content-encoding");
   const isHtml = /^\s*text\/html\s*(;|$)/i.test(fieldValue(given, "content-type") ?? "");
@@ -67,14 +67,14 @@ function rewritten({ status, headers: given, body }: RelayedResponse, page: Page
   const headers = withoutFields(given, (name) => dropped.includes(name));
   // Sandbox the page into an opaque origin. In the API server's origin, its scripts could call the API with the viewer's credentials.
   headers.push("content-security-policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads");
-  if (location) headers.push("location", rewrittenLink(location, page));
+  if (location) headers.push("location", rewriteLink(location, page));
   if (!isPage || method === "HEAD" || status === 204 || status === 304) return { status, headers, body };
   const plain = encoding ? body.pipeThrough(new DecompressionStream("gzip") as ReadableWritablePair<Uint8Array, Uint8Array>) : body;
   return { status, headers, body: plain.pipeThrough(linkRewriter(page)) };
 }
 
 /** Returns the headers to send to the proxy target. Accept-Encoding is limited to gzip, since HTML is decoded here to rewrite links. */
-function proxiedHeaders(incoming: Incoming): Fields {
+function proxiedHeaders(incoming: Incoming): HeaderList {
   const acceptsGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
   const kept = forwardedHeaders(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
   return [...kept, ...(acceptsGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).rawPath]];
@@ -95,16 +95,16 @@ export interface ConnectRequest {
   readonly query: URLSearchParams;
 }
 
-export class Connect {
+export class ConnectHandler {
   readonly #api: Api;
   readonly #kubelets: KubeletClient;
-  readonly #mayReach: (ip: string) => boolean;
+  readonly #isProxyableIp: (ip: string) => boolean;
 
-  /** @param mayReach whether the proxy may connect to a pod IP */
-  constructor(api: Api, kubelets: KubeletClient, mayReach: (ip: string) => boolean = isGlobalUnicast) {
+  /** @param isProxyableIp whether the proxy may connect to a pod IP */
+  constructor(api: Api, kubelets: KubeletClient, isProxyableIp: (ip: string) => boolean = isGlobalUnicast) {
     this.#api = api;
     this.#kubelets = kubelets;
-    this.#mayReach = mayReach;
+    this.#isProxyableIp = isProxyableIp;
   }
 
   /** Whether the target is a connect subresource. */
@@ -118,7 +118,7 @@ export class Connect {
     const { incoming, target, query } = request;
     await this.#authorize(request);
     if (target.subresource === "proxy") {
-      await this.#admit(request, { path: target.rest ?? "" });
+      await this.#admit(request, { path: target.proxyPath ?? "" });
       return this.#proxy(request);
     }
     if (isStream(target.subresource)) throw badRequest("Upgrade request required");
@@ -157,7 +157,7 @@ export class Connect {
 
   async #proxyUpgrade(request: ConnectRequest): Promise<UpgradeReply> {
     const { incoming, target } = request;
-    await this.#admit(request, { path: target.rest ?? "" });
+    await this.#admit(request, { path: target.proxyPath ?? "" });
     const to = await this.#destination(request);
     // The backend must see the method that was authorized.
     const { method } = incoming;
@@ -176,21 +176,21 @@ export class Connect {
   /** Runs admission for a CONNECT operation. */
   async #admit({ context, target }: ConnectRequest, options: object): Promise<void> {
     const { resource: plural, subresource = "", name, namespace } = target;
-    const body = { group: "", version: "v1", kind: `${optionKindPrefixes[plural]}${optionKindSuffixes[subresource]}Options` };
+    const bodyKind = { group: "", version: "v1", kind: `${optionKindPrefixes[plural]}${optionKindSuffixes[subresource]}Options` };
     const { registry } = this.#api;
-    const object = { kind: body.kind, apiVersion: "v1", ...options, metadata: { name, ...(namespace && { namespace }) } };
+    const object = { kind: bodyKind.kind, apiVersion: "v1", ...options, metadata: { name, ...(namespace && { namespace }) } };
     await runAdmission(registry, {
       operation: "connect",
       resource: registry.resources.mustFind("", "v1", plural),
       subresource,
-      body,
+      bodyKind,
       object,
       context,
     });
   }
 
   async #isPodAddress({ ip, targetRef }: core.EndpointAddress, namespace: string): Promise<boolean> {
-    if (targetRef?.kind !== "Pod" || targetRef.namespace !== namespace || !targetRef.name || !this.#mayReach(ip)) return false;
+    if (targetRef?.kind !== "Pod" || targetRef.namespace !== namespace || !targetRef.name || !this.#isProxyableIp(ip)) return false;
     const pod = (await this.#find("pods", namespace, targetRef.name).catch(() => undefined)) as core.Pod | undefined;
     return pod?.status?.podIPs?.some((p) => p.ip === ip) === true;
   }
@@ -215,13 +215,13 @@ export class Connect {
     const { incoming, target } = request;
     const { rawPath, query } = splitTarget(incoming);
     // Relative links need the trailing slash.
-    if (!target.rest && !rawPath.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
+    if (!target.proxyPath && !rawPath.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
       return new Reply(301, { location: `${rawPath}/${query}` });
-    const prefix = rawPath.slice(0, rawPath.length - (target.rest ?? "/").length);
+    const prefix = rawPath.slice(0, rawPath.length - (target.proxyPath ?? "/").length);
     const to = await this.#destination(request);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
-      return replyOf(await withContentType(rewritten(await forwardRequest(incoming, to), { prefix, hosts }, incoming.method)));
+      return replyOf(await withContentType(rewriteResponse(await forwardRequest(incoming, to), { prefix, hosts }, incoming.method)));
     } catch (error) {
       if (error instanceof StatusError || incoming.signal.aborted) throw error;
       throw serviceUnavailable(`error trying to reach service: ${(error as Error).message}`);
@@ -229,18 +229,18 @@ export class Connect {
   }
 
   /** Resolves the destination of a proxy request. `authority` is always the real backend's host, even if `origin` is a tunnel. */
-  async #destination({ incoming, target }: ConnectRequest): Promise<Omit<Relayed, "method"> & { authority: string }> {
-    const path = `${target.rest ?? "/"}${splitTarget(incoming).query}`;
+  async #destination({ incoming, target }: ConnectRequest): Promise<Omit<RelayRequest, "method"> & { authority: string }> {
+    const path = `${target.proxyPath ?? "/"}${splitTarget(incoming).query}`;
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
     const backend = kubelet ?? (await this.#originOf(target));
     const { url, tls } = kubelet
       ? await this.#kubelets.connectionInfo({ ...kubelet, path })
-      : { url: (await this.#routed(backend)) + path, tls: { insecureSkipVerify: true } };
+      : { url: (await this.#routeThroughTunnel(backend)) + path, tls: { insecureSkipVerify: true } };
     const { origin, pathname, search } = new URL(url);
     return { origin, tls, authority: new URL(backend.origin).host, path: pathname + search, headers: proxiedHeaders(incoming) };
   }
 
-  #routed({ node, origin }: Backend): Promise<string> {
+  #routeThroughTunnel({ node, origin }: Backend): Promise<string> {
     return this.#api.registry.resources.tunnels.route(node, origin);
   }
 
@@ -257,7 +257,7 @@ export class Connect {
     if (target.resource === "nodes") {
       const { hostname } = new URL(kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node));
       const ip = hostname.replace(/^\[|\]$/g, "");
-      if (!/^\d{1,5}$/.test(port) || !this.#mayReach(ip)) throw badRequest("address not allowed");
+      if (!/^\d{1,5}$/.test(port) || !this.#isProxyableIp(ip)) throw badRequest("address not allowed");
       return { origin: originOf(scheme, ip, port), node: name };
     }
     if (target.resource === "pods") {
@@ -265,7 +265,7 @@ export class Connect {
       if (!/^\d{0,5}$/.test(port)) throw badRequest(`invalid pod request ${JSON.stringify(target.name)}`);
       const pod = (await this.#find("pods", target.namespace, name)) as core.Pod;
       const ip = pod.status?.podIP ?? "";
-      if (!this.#mayReach(ip)) throw badRequest("address not allowed");
+      if (!this.#isProxyableIp(ip)) throw badRequest("address not allowed");
       const first = pod.spec.containers.flatMap((c) => c.ports ?? [])[0]?.containerPort ?? 80;
       return { origin: originOf(scheme, ip, port || String(first)), node: pod.spec.nodeName };
     }
@@ -298,7 +298,7 @@ export class Connect {
       .mustFind("discovery.k8s.io", "v1", "endpointslices")
       .watchCache.inNamespace(namespace)
       .map(({ object }) => object as discovery.EndpointSlice)
-      .filter((slice) => serviceOf(slice) === `${namespace}/${name}`)
+      .filter((slice) => serviceKeyOf(slice) === `${namespace}/${name}`)
       .sort((a, b) => rank(a) - rank(b))
       .map(({ ports, endpoints }) => ({
         ports: (ports ?? []).flatMap(({ name, port }) => (port ? [{ name, port }] : [])),

@@ -2,7 +2,7 @@
 
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
-import type { RelayedResponse } from "../../rpc/proxy/relay.ts";
+import type { RelayResponse } from "../../rpc/proxy/relay.ts";
 
 const SNIFFED_BYTES = 512;
 /** How long to wait for the first body chunk before sending the headers anyway, in milliseconds. Matches upstream's proxy. */
@@ -30,7 +30,7 @@ function detect(chunk: Uint8Array): string {
   return known?.[1] ?? (start.some(isBinary) ? "application/octet-stream" : "text/plain; charset=utf-8");
 }
 
-export async function withContentType(response: RelayedResponse): Promise<RelayedResponse> {
+export async function withContentType(response: RelayResponse): Promise<RelayResponse> {
   const { status, headers } = response;
   if (fieldValue(headers, "content-type") !== undefined || fieldValue(headers, "content-encoding")) return response;
   const reader = response.body.getReader();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { rewrittenLink, rewrittenPage } from "./links.ts";
+import { rewriteHtmlLinks, rewriteLink } from "./links.ts";
 
 const page = { prefix: "/api/v1/namespaces/default/pods/web/proxy", hosts: ["10.0.0.5:80", "localhost:8001"] };
 
@@ -14,13 +14,13 @@ test("links to the page's host lead through the proxy, and no others", () => {
     ["mailto:a@b.c", "mailto:a@b.c"],
     ["#top", "#top"],
   ];
-  for (const [link, expected] of rows) expect(rewrittenLink(link, page)).toBe(expected);
+  for (const [link, expected] of rows) expect(rewriteLink(link, page)).toBe(expected);
 });
 
 test("a page keeps everything but its links", () => {
   const html = `<!-- <a href="/no"> --><A class=x HREF='/a?b=1&amp;c=2'>/a</A><img src=/i.png alt="/i"><script src="/s.js">if (a < b) "<a href='/no'>"</script><p title="/a">`;
   const { prefix } = page;
-  expect(rewrittenPage(html, page)).toBe(
+  expect(rewriteHtmlLinks(html, page)).toBe(
     `<!-- <a href="/no"> --><A class=x HREF="${prefix}/a?b=1&amp;c=2">/a</A><img src="${prefix}/i.png" alt="/i"><script src="${prefix}/s.js">if (a < b) "<a href='/no'>"</script><p title="/a">`,
   );
 });
@@ -30,7 +30,7 @@ test.each(["<!--", "<a ", '<a "', "<script>", "<a href", "a"])(
   (text) => {
     const html = `<a ${text.repeat(200_000)}`;
     const before = process.cpuUsage();
-    expect(rewrittenPage(html, { prefix: "/p", hosts: [] }) === html).toBe(true);
+    expect(rewriteHtmlLinks(html, { prefix: "/p", hosts: [] }) === html).toBe(true);
     // Quadratic work would take minutes.
     expect(process.cpuUsage(before).user).toBeLessThan(3_000_000);
   },

@@ -1,6 +1,6 @@
 // Rewrites the links in proxied HTML to go through the proxy (k8s.io/apimachinery/pkg/util/proxy/transport.go).
 
-export interface Page {
+export interface LinkRewriteContext {
   /** The proxy's path prefix, such as "/api/v1/namespaces/default/pods/web/proxy". */
   readonly prefix: string;
   /** The backend's host, and the host that the client requested. */
@@ -9,7 +9,7 @@ export interface Page {
 
 const PARTS = /^(?:([a-zA-Z][\w+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)(.*)$/s;
 
-export function rewrittenLink(link: string, { prefix, hosts }: Page): string {
+export function rewriteLink(link: string, { prefix, hosts }: LinkRewriteContext): string {
   const [, , host, path = "", rest = ""] = PARTS.exec(link)!;
   if ((host && !hosts.includes(host)) || !path.startsWith("/")) return link;
   return (path.startsWith(prefix) ? path : prefix + path) + rest;
@@ -32,14 +32,14 @@ const tagPattern = new RegExp(
 );
 const ATTRIBUTE = /([^\s=>"'/]+)(?:(\s*=\s*)(?:"([^"]*)"|'([^']*)'|([^\s>"']+)))?/g;
 
-export function rewrittenPage(html: string, page: Page): string {
+export function rewriteHtmlLinks(html: string, page: LinkRewriteContext): string {
   const tag = (text: string, name: string) => {
     const links = attributes[name.toLowerCase()]?.split(" ");
     if (!links) return text;
     return text.replace(ATTRIBUTE, (all, key: string, equals?: string, double?: string, single?: string, bare?: string) => {
       if (!equals || !links.includes(key.toLowerCase())) return all;
       const link = (double ?? single ?? bare ?? "").replaceAll("&amp;", "&");
-      const value = rewrittenLink(link, page).replaceAll("&", "&amp;").replaceAll('"', "&#34;");
+      const value = rewriteLink(link, page).replaceAll("&", "&amp;").replaceAll('"', "&#34;");
       return `${key}${equals}"${value}"`;
     });
   };

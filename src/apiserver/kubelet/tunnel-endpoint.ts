@@ -4,8 +4,8 @@ import { badRequest, notFound } from "../../api/status.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
-import { agentOf } from "../auth/node-identity.ts";
-import { json, type Reply, UpgradeReply } from "../http/reply.ts";
+import { nodeNameOfAgent } from "../auth/node-identity.ts";
+import { jsonReply, type Reply, UpgradeReply } from "../http/reply.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Resources } from "../registry/registry.ts";
 import { kubeletOrigin } from "./location.ts";
@@ -13,7 +13,7 @@ import { isGlobalUnicast } from "./proxy-target.ts";
 
 /** Returns the agent's node name. It comes from the client certificate, so a node cannot intercept another node's traffic. */
 function nodeOf(user: UserInfo): string {
-  const node = agentOf(user);
+  const node = nodeNameOfAgent(user);
   if (!node) throw badRequest("only the agent of a node can use its tunnel");
   return node;
 }
@@ -33,5 +33,5 @@ export async function checkKubelet(resources: Resources, user: UserInfo): Promis
   if (!node) throw notFound({ resource: "nodes" }, name);
   const { host, hostname, port } = new URL(kubeletOrigin(node));
   const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port: Number(port) }));
-  return json(200, { kubelet: host, reachable });
+  return jsonReply(200, { kubelet: host, reachable });
 }

@@ -1,5 +1,5 @@
 // The metrics of admission and of CEL rules, with upstream's names, labels and buckets.
-import { defaultBounds, type Labels, MetricSet, type Series } from "../../platform/metrics.ts";
+import { defaultBuckets, type Labels, MetricSet, type Series } from "../../platform/metrics.ts";
 
 export type Phase = "admit" | "validate";
 
@@ -14,11 +14,15 @@ const celSet = new MetricSet();
 
 /** These metrics are process-wide, as upstream's. */
 export const celMetrics = {
-  compilation: celSet.histogram("apiserver_cel_compilation_duration_seconds", "Seconds to compile a CRD's validation rule.", defaultBounds),
+  compilation: celSet.histogram(
+    "apiserver_cel_compilation_duration_seconds",
+    "Seconds to compile a CRD's validation rule.",
+    defaultBuckets,
+  ),
   evaluation: celSet.histogram(
     "apiserver_cel_evaluation_duration_seconds",
     "Seconds to evaluate the validation rules of an object.",
-    defaultBounds,
+    defaultBuckets,
   ),
 };
 
@@ -85,7 +89,11 @@ export class AdmissionMetrics {
     };
   }
 
-  webhook({ name, type, operation, started }: WebhookCall, outcome: "allowed" | "denied" | "failed" | "ignored", status: number): void {
+  observeWebhook(
+    { name, type, operation, started }: WebhookCall,
+    outcome: "allowed" | "denied" | "failed" | "ignored",
+    status: number,
+  ): void {
     const code = String(Math.min(status, MAX_CODE));
     const isRejected = outcome === "denied" || outcome === "failed";
     const labels = { name, operation, rejected: String(isRejected), type };
@@ -102,7 +110,7 @@ export class AdmissionMetrics {
       });
   }
 
-  policyCheck(started: number, labels: Labels): void {
+  observePolicyCheck(started: number, labels: Labels): void {
     this.#checks.inc(1, labels);
     this.#checkDurations.observe(secondsSince(started), labels);
   }

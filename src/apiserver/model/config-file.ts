@@ -1,6 +1,6 @@
 // Strictly parses kube-apiserver's configuration files (*.config.k8s.io).
 import { parseDocument } from "../../api/config/documents.ts";
-import { conform, type Fields } from "../../api/config/shape.ts";
+import { type Fields, validateShape } from "../../api/config/shape.ts";
 import { isObject } from "../../api/equal.ts";
 
 export interface ConfigKind {
@@ -13,7 +13,7 @@ export interface ConfigKind {
 
 /** Parses YAML or JSON that has no kind. Throws if it is invalid. */
 export function readFields<T>(text: string, fields: Fields): T {
-  return conform<T>(parseDocument(text) ?? {}, fields, "reject");
+  return validateShape<T>(parseDocument(text) ?? {}, fields, "reject");
 }
 
 /** Parses YAML or JSON of the given kind. Throws if it is invalid. */
@@ -25,5 +25,5 @@ export function readConfig<T>(text: string, { kind, group, versions, fields }: C
       `must be of kind ${kind} and apiVersion ${versions.map((v) => `${group}/${v}`).join(" or ")}, not of kind ${JSON.stringify(given.kind ?? "")} and apiVersion ${JSON.stringify(given.apiVersion ?? "")}`,
     );
   const { apiVersion: _, kind: __, ...rest } = given;
-  return conform<T>(rest, fields, "reject");
+  return validateShape<T>(rest, fields, "reject");
 }

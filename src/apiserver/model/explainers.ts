@@ -12,7 +12,9 @@ export interface SchedulingExplanation {
   /** Sorted by score, with infeasible nodes last. */
   nodes: {
     name: string;
+    /** Whether the pod is bound to this node. */
     current: boolean;
+    /** The filter plugins that rejected this node. */
     refused: { plugin: string; reason: string }[];
     scores: Record<string, number>;
     total: number | undefined;

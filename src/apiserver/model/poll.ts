@@ -1,19 +1,19 @@
 /**
  * Calls `poll` repeatedly, with a pause before each call, and without keeping the process alive. Returns a function
  * that stops polling, even during a call.
- * @param pause milliseconds
+ * @param getInterval milliseconds
  */
-export function startPolling(pause: () => number, poll: () => Promise<void>): () => void {
+export function startPolling(getInterval: () => number, poll: () => Promise<void>): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let ended = false;
+  let isStopped = false;
   const scheduleNext = () => {
-    if (ended) return;
-    timer = setTimeout(() => void poll().finally(scheduleNext), pause());
+    if (isStopped) return;
+    timer = setTimeout(() => void poll().finally(scheduleNext), getInterval());
     timer.unref?.();
   };
   scheduleNext();
   return () => {
-    ended = true;
+    isStopped = true;
     clearTimeout(timer);
   };
 }

@@ -2,7 +2,7 @@
 
 import type { FieldRequirement } from "../../api/rules/selectors.ts";
 import type { AuditContext } from "./audit.ts";
-import type { Waits } from "./waits.ts";
+import type { WaitTracker } from "./waits.ts";
 
 export interface UserInfo {
   readonly name: string;
@@ -20,13 +20,13 @@ export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:
 export const impersonators: WeakMap<UserInfo, string> = new WeakMap();
 
 /** The server's own identity. */
-export const loopback: UserInfo = { name: "system:apiserver", groups: ["system:masters", "system:authenticated"] };
+export const loopbackUser: UserInfo = { name: "system:apiserver", groups: ["system:masters", "system:authenticated"] };
 
 export interface RequestContext {
   readonly user: UserInfo;
   readonly dryRun?: boolean;
   /** Skips admission, because it already ran for the enclosing request, such as the eviction that deletes a pod. */
-  readonly admitted?: boolean;
+  readonly skipAdmission?: boolean;
   /** Owner of the fields that a write sets; by default the first part of the user agent. */
   readonly fieldManager?: string;
   readonly fieldValidation?: "Ignore" | "Warn" | "Strict";
@@ -35,8 +35,8 @@ export interface RequestContext {
   /** Set if the request is audited. */
   readonly audit?: AuditContext | undefined;
   /** Called when the request resumes after an await, so that the stall monitor can attribute an event loop stall to it. */
-  readonly resumed?: (() => void) | undefined;
-  readonly waits?: Waits;
+  readonly markActive?: (() => void) | undefined;
+  readonly waitTracker?: WaitTracker;
   /** Adds a `Warning` header to the response. */
   warn?(text: string): void;
 }
@@ -70,7 +70,7 @@ export interface Decision {
 }
 
 /** Checks a request against the authorizer chain. Returns a promise only if an authorization webhook has to be called. */
-export type Allowed = (attributes: Attributes) => boolean | Promise<boolean>;
+export type AuthorizationCheck = (attributes: Attributes) => boolean | Promise<boolean>;
 
 /** A request that the authorizer has allowed. */
 export interface Grant {

@@ -2,7 +2,7 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { Option } from "../../api/options/option.ts";
-import { parseSwitch } from "../../api/options/switch.ts";
+import { parseNamedBool } from "../../api/options/switch.ts";
 import { existsIn } from "../../api/version.ts";
 
 /** Enables or disables APIs. Keys are "GROUP/VERSION", "GROUP/VERSION/RESOURCE" or one of `stages`. The core group's name is empty. */
@@ -24,7 +24,7 @@ export const runtimeConfig: Option<RuntimeConfig> = {
         const key = name.replace(/^(api\/)?v1(?=\/|$)/, "/v1");
         if (!/^[^/]*\/[^/]+(\/[^/A-Z]+)?$/.test(key))
           throw new Error(`invalid key ${name}: it is GROUP/VERSION or GROUP/VERSION/RESOURCE, with the plural in lower case`);
-        return [[key, !value || parseSwitch(name, value)]];
+        return [[key, !value || parseNamedBool(name, value)]];
       }),
     ),
   merge: (before, next) => ({ ...before, ...next }),
@@ -42,7 +42,7 @@ export const isAvailable = (kind: Kind, gates: FeatureGates): boolean =>
 
 /** A beta API is off by default. Enabling its feature gate explicitly also enables the API. */
 export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig): boolean {
-  const byDefault = !kind.gate || !kind.version.includes("beta") || gates.requested(kind.gate);
+  const byDefault = !kind.gate || !kind.version.includes("beta") || gates.explicitlyEnabled(kind.gate);
   const settings = keysOf(kind).map((key) => config[key]);
   return isAvailable(kind, gates) && (settings.find((isOn) => isOn !== undefined) ?? byDefault);
 }

@@ -1,5 +1,5 @@
 // kube-apiserver's settings, with upstream's defaults.
-import { controlPlaneGates, kubernetesVersion } from "../../api/features/option.ts";
+import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
 import { bool, choice, duration, integer, lenient, list, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { tlsOptions } from "../../api/options/tls.ts";
@@ -76,7 +76,7 @@ const tokenLifetime: Option<number> = {
 
 export const apiServerOptions = {
   kubernetesVersion,
-  featureGates: controlPlaneGates,
+  featureGates: controlPlaneGatesOption,
   runtimeConfig,
   authorizationModes: withFlag("authorization-mode", authorizationModes),
   compactionInterval: withFlag(

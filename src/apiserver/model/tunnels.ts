@@ -11,7 +11,7 @@ const log = logger("kube-apiserver");
 /** The maximum number of idle connections per node. */
 const MAX_IDLE = 16;
 /** How long to wait for a node to connect to the target, in milliseconds. */
-const ANSWER_TIMEOUT = 5000;
+const CONNECT_TIMEOUT = 5000;
 /** How long to wait for a node to open a new tunnel connection when none is idle, in milliseconds. */
 const REFILL_TIMEOUT = 10_000;
 /** Milliseconds after which an unused port on loopback is closed. */
@@ -20,11 +20,11 @@ const FORWARDER_LIFETIME = 600_000;
 class NodePool {
   readonly #idle: TunnelEnd[] = [];
   readonly #waiting: ((end: TunnelEnd | undefined) => void)[] = [];
-  #lastAnswer = Number.NEGATIVE_INFINITY;
+  #lastResponseAt = Number.NEGATIVE_INFINITY;
 
   /** Whether the node has a tunnel. Stays true briefly after a burst has used all idle connections, while the node opens new ones. */
   get isOpen(): boolean {
-    return this.#idle.length > 0 || performance.now() - this.#lastAnswer < REFILL_TIMEOUT;
+    return this.#idle.length > 0 || performance.now() - this.#lastResponseAt < REFILL_TIMEOUT;
   }
 
   add(channel: ByteChannel): void {
@@ -40,9 +40,9 @@ class NodePool {
 
   /** Splices the client to the target, which is "HOST PORT". Resolves with an error message if that fails. */
   async connect(client: Socket, target: string): Promise<string | undefined> {
-    for (let end = await this.#take(); end && !client.destroyed; end = await this.#take()) {
+    for (let end = await this.#acquire(); end && !client.destroyed; end = await this.#acquire()) {
       const answer = await this.#request(end, client, target);
-      if (answer !== undefined) this.#lastAnswer = performance.now();
+      if (answer !== undefined) this.#lastResponseAt = performance.now();
       if (answer === CONNECTED) return undefined;
       end.close();
       // An error from the node is final. No response means that this idle connection was dead, so try the next one.
@@ -57,7 +57,7 @@ class NodePool {
   }
 
   /** Takes the newest connection, which is the most likely to be alive. */
-  #take(): Promise<TunnelEnd | undefined> | TunnelEnd {
+  #acquire(): Promise<TunnelEnd | undefined> | TunnelEnd {
     const idle = this.#idle.pop();
     if (idle) return idle;
     const { promise, resolve } = Promise.withResolvers<TunnelEnd | undefined>();
@@ -71,7 +71,7 @@ class NodePool {
 
   #request(end: TunnelEnd, client: Socket, target: string): Promise<string | undefined> {
     const { promise, resolve } = Promise.withResolvers<string | undefined>();
-    const timer = setTimeout(resolve, ANSWER_TIMEOUT);
+    const timer = setTimeout(resolve, CONNECT_TIMEOUT);
     end.events = {
       line(answer) {
         if (answer === CONNECTED) end.splice(new NodeChannel(client));

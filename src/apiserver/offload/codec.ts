@@ -1,7 +1,7 @@
 // Parsing of request bodies and encoding of YAML responses: on the main thread
 // if they are small, in the worker otherwise.
 import { isUtf8 } from "node:buffer";
-import { parseExact } from "../../api/codec/exact.ts";
+import { parseJsonInt64 } from "../../api/codec/exact.ts";
 import type { Format } from "../../api/codec/media.ts";
 import { JsonSyntaxError, parseJsonStrict } from "../../api/codec/strict.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/limits.ts";
@@ -16,14 +16,15 @@ const MAX_YAML_TOKENS = 1_000_000;
 
 const utf8 = new TextDecoder();
 
-export interface Parsed {
+export interface ParsedBody {
   readonly value: unknown;
   readonly duplicates?: readonly string[];
-  readonly repeated?: string;
+  /** The YAML decoder's error message for duplicate keys. */
+  readonly duplicatesMessage?: string;
   readonly isProtobuf?: boolean;
 }
 
-function decoded<T>(read: () => T): T {
+function decodeOrBadRequest<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
@@ -31,12 +32,13 @@ function decoded<T>(read: () => T): T {
   }
 }
 
-const parseJson = (bytes: Uint8Array, isExact: boolean): Parsed => parseJsonStrict(utf8.decode(bytes), isExact ? parseExact : undefined);
+const parseJson = (bytes: Uint8Array, preserveBigInts: boolean): ParsedBody =>
+  parseJsonStrict(utf8.decode(bytes), preserveBigInts ? parseJsonInt64 : undefined);
 
-async function parse(bytes: Uint8Array, format: Format, isExact: boolean): Promise<Parsed> {
+async function parse(bytes: Uint8Array, format: Format, preserveBigInts: boolean): Promise<ParsedBody> {
   if (format === "json") {
     try {
-      return parseJson(bytes, isExact);
+      return parseJson(bytes, preserveBigInts);
     } catch (error) {
       if (!(error instanceof JsonSyntaxError)) throw error;
       throw badRequest(error.message);
@@ -45,7 +47,7 @@ async function parse(bytes: Uint8Array, format: Format, isExact: boolean): Promi
   if (format === "yaml") {
     const { decodeYaml, YamlError } = await import("../../api/codec/yaml.ts");
     try {
-      return decodeYaml(bytes, isExact, MAX_YAML_TOKENS);
+      return decodeYaml(bytes, preserveBigInts, MAX_YAML_TOKENS);
     } catch (error) {
       if (error instanceof YamlError) throw badRequest(error.message);
       throw error;
@@ -53,14 +55,14 @@ async function parse(bytes: Uint8Array, format: Format, isExact: boolean): Promi
   }
   if (format === "protobuf") {
     const { builtinSchema, decodeProtobuf } = await import("../../api/codec/protobuf.ts");
-    return { value: decoded(() => decodeProtobuf(bytes, builtinSchema)), isProtobuf: true };
+    return { value: decodeOrBadRequest(() => decodeProtobuf(bytes, builtinSchema)), isProtobuf: true };
   }
   const { decodeCbor } = await import("../../api/codec/cbor.ts");
-  return { value: decoded(() => decodeCbor(bytes)) };
+  return { value: decodeOrBadRequest(() => decodeCbor(bytes)) };
 }
 
 async function toYaml(json: Uint8Array): Promise<Uint8Array> {
-  const value = parseExact(utf8.decode(json));
+  const value = parseJsonInt64(utf8.decode(json));
   if (isDeeperThan(value, MAX_INDENTED_DEPTH)) return json;
   return Buffer.from((await import("../../api/codec/yaml.ts")).encodeYaml(value));
 }
@@ -73,9 +75,9 @@ export type CodecMessage = { readonly codec: "parse"; args: Parameters<typeof pa
 const inWorker = <T>(user: string, message: CodecMessage): Promise<T> => taskThread.run(user, () => message) as Promise<T>;
 
 /** Tries to parse a YAML body as JSON, which is much faster. client-go sends server-side apply patches as JSON. */
-function asPlainJson(bytes: Uint8Array, isExact: boolean): Parsed | undefined {
+function asPlainJson(bytes: Uint8Array, preserveBigInts: boolean): ParsedBody | undefined {
   try {
-    const parsed = isUtf8(bytes) ? parseJson(bytes, isExact) : undefined;
+    const parsed = isUtf8(bytes) ? parseJson(bytes, preserveBigInts) : undefined;
     return parsed?.duplicates?.length === 0 ? parsed : undefined;
   } catch (error) {
     if (error instanceof JsonSyntaxError) return undefined;
@@ -85,17 +87,17 @@ function asPlainJson(bytes: Uint8Array, isExact: boolean): Parsed | undefined {
 
 /**
  * The value of a request body. Throws 400 with the parser's message.
- * @param isExact keeps integers that a double would round, as BigInts
+ * @param preserveBigInts keeps integers that a double would round, as BigInts
  * @param user the requesting user's name; the worker thread has one task queue per user
  */
-export async function parseBody(bytes: Uint8Array, format: Format, isExact: boolean, user: string): Promise<Parsed> {
-  if (bytes.length <= (format === "yaml" ? INLINE_YAML_BYTES : INLINE_BYTES)) return parse(bytes, format, isExact);
-  const json = format === "yaml" && bytes.length <= INLINE_BYTES ? asPlainJson(bytes, isExact) : undefined;
-  return json ?? inWorker(user, { codec: "parse", args: [bytes, format, isExact] });
+export async function parseBody(bytes: Uint8Array, format: Format, preserveBigInts: boolean, user: string): Promise<ParsedBody> {
+  if (bytes.length <= (format === "yaml" ? INLINE_YAML_BYTES : INLINE_BYTES)) return parse(bytes, format, preserveBigInts);
+  const json = format === "yaml" && bytes.length <= INLINE_BYTES ? asPlainJson(bytes, preserveBigInts) : undefined;
+  return json ?? inWorker(user, { codec: "parse", args: [bytes, format, preserveBigInts] });
 }
 
 /** Converts JSON to YAML. Text that is too large or too deep for block style is returned as is, being valid flow-style YAML. */
-export async function yamlOf(json: Uint8Array, user: string): Promise<Uint8Array> {
+export async function jsonToYaml(json: Uint8Array, user: string): Promise<Uint8Array> {
   if (json.length > MAX_OBJECT_BYTES) return json;
   return json.length <= INLINE_YAML_BYTES ? toYaml(json) : inWorker(user, { codec: "toYaml", args: [json] });
 }

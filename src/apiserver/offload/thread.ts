@@ -12,7 +12,7 @@ export const TASK_TIMEOUT = 30_000;
 const IDLE_TIMEOUT = 10_000;
 
 /** What the worker posts for each task. */
-export type Outcome = { readonly value: unknown } | { readonly status: Status } | { readonly error: string };
+export type TaskOutcome = { readonly value: unknown } | { readonly status: Status } | { readonly error: string };
 
 /** The part of the Worker interface that is used. */
 export type TaskWorker = Pick<Worker, "postMessage" | "terminate" | "onmessage" | "onerror"> & { unref?(): void };
@@ -70,7 +70,7 @@ export class TaskThread {
 
   #start(): TaskWorker {
     const worker = this.#spawn();
-    worker.onmessage = ({ data }) => this.#finish(data as Outcome);
+    worker.onmessage = ({ data }) => this.#finish(data as TaskOutcome);
     worker.onerror = (event) => {
       event.preventDefault();
       this.#terminate();
@@ -81,7 +81,7 @@ export class TaskThread {
     return worker;
   }
 
-  #finish(outcome: Outcome): void {
+  #finish(outcome: TaskOutcome): void {
     if (!this.#running) return;
     const { user, job } = this.#running;
     const queue = this.#queues.get(user)!;

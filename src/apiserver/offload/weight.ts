@@ -1,5 +1,5 @@
 // Estimates whether an object is too large to process on the main thread.
-import { isShared } from "../../api/codec/raw-json.ts";
+import { isInterned } from "../../api/codec/raw-json.ts";
 
 /** The weight of a typical pod is about 200. Even quadratic work on this much takes only milliseconds. */
 const LARGE_WEIGHT = 5000;
@@ -17,7 +17,7 @@ function weigh(value: unknown, budget: number, depth: number): number {
     if (left < 0) break;
     const member = (value as Record<string, unknown>)[key];
     // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work for most objects.
-    if (key !== "fieldsV1" || !isShared(member)) left = weigh(member, left - (key.length >> 8), depth + 1);
+    if (key !== "fieldsV1" || !isInterned(member)) left = weigh(member, left - (key.length >> 8), depth + 1);
   }
   return left;
 }

@@ -6,29 +6,29 @@ import type { WatchCache } from "../storage/watch-cache.ts";
 const log = logger("kube-apiserver");
 
 /** Milliseconds until a task that failed runs again. */
-const RETRY = 2000;
+const RETRY_DELAY = 2000;
 
-export interface Task {
+export interface BootstrapTask {
   /** The task's name in log messages. */
   readonly name: string;
   /** Milliseconds between two runs. */
   readonly interval: number;
   /** The objects to watch. If one changes or is deleted, the task runs immediately. */
-  readonly objects?: readonly { readonly watchCache: WatchCache; readonly key: string }[];
+  readonly watchedObjects?: readonly { readonly watchCache: WatchCache; readonly key: string }[];
   /** Creates or updates the task's objects. Must be idempotent. */
   run(): Promise<void>;
 }
 
 export class BootstrapController {
-  readonly #tasks: readonly Task[];
-  readonly #timers = new Map<Task, ReturnType<typeof setTimeout>>();
+  readonly #tasks: readonly BootstrapTask[];
+  readonly #timers = new Map<BootstrapTask, ReturnType<typeof setTimeout>>();
   readonly #undo: (() => void)[] = [];
   readonly #running = new Set<Promise<void>>();
   /** The last error of each task that fails, so that it is logged once. */
-  readonly #errors = new Map<Task, string>();
+  readonly #errors = new Map<BootstrapTask, string>();
   #stopped = false;
 
-  constructor(tasks: readonly Task[]) {
+  constructor(tasks: readonly BootstrapTask[]) {
     this.#tasks = tasks;
   }
 
@@ -38,14 +38,14 @@ export class BootstrapController {
       this.#tasks.map(async (task) => {
         await this.#begin(task);
         if (this.#stopped) return;
-        for (const { watchCache, key } of task.objects ?? [])
+        for (const { watchCache, key } of task.watchedObjects ?? [])
           this.#undo.push(watchCache.listen(({ entry }) => entry.key === key && this.runSoon(task)));
       }),
     );
   }
 
   /** Schedules a task to run now instead of at its next interval. */
-  runSoon(task: Task): void {
+  runSoon(task: BootstrapTask): void {
     this.#schedule(task, 0);
   }
 
@@ -56,7 +56,7 @@ export class BootstrapController {
     await Promise.all(this.#running);
   }
 
-  #schedule(task: Task, delay: number): void {
+  #schedule(task: BootstrapTask, delay: number): void {
     clearTimeout(this.#timers.get(task));
     if (this.#stopped) return;
     const timer = setTimeout(() => void this.#begin(task), delay);
@@ -64,13 +64,13 @@ export class BootstrapController {
     this.#timers.set(task, timer);
   }
 
-  #begin(task: Task): Promise<void> {
+  #begin(task: BootstrapTask): Promise<void> {
     const run = this.#run(task).finally(() => this.#running.delete(run));
     this.#running.add(run);
     return run;
   }
 
-  async #run(task: Task): Promise<void> {
+  async #run(task: BootstrapTask): Promise<void> {
     // Schedule the periodic run first, so that it does not overwrite a `runSoon` call made during this run.
     this.#schedule(task, task.interval);
     try {
@@ -80,7 +80,7 @@ export class BootstrapController {
       const err = error as Error;
       if (this.#errors.get(task) !== err.message) log.warn("Failed to reconcile a system object; retrying", { object: task.name, err });
       this.#errors.set(task, err.message);
-      this.#schedule(task, RETRY);
+      this.#schedule(task, RETRY_DELAY);
     }
   }
 }

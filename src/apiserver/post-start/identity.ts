@@ -4,15 +4,15 @@ import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import { isNotFound } from "../../api/status.ts";
 import type { MutableObject } from "../model/object.ts";
-import { loopback } from "../model/request.ts";
+import { loopbackUser } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { create, update } from "../registry/write.ts";
-import type { Task } from "./bootstrap-controller.ts";
+import type { BootstrapTask } from "./bootstrap-controller.ts";
 
 const NAMESPACE = "kube-system";
 const LABEL = "apiserver.kubernetes.io/identity";
-const context = { user: loopback, fieldManager: "kube-apiserver" };
+const context = { user: loopbackUser, fieldManager: "kube-apiserver" };
 const DURATION_SECONDS = 3600;
 const RENEW_INTERVAL = 10_000;
 const GC_INTERVAL = 3_600_000;
@@ -37,7 +37,7 @@ function base32(bytes: Uint8Array): string {
   return (bits.match(/.{1,5}/g) ?? []).map((five) => "abcdefghijklmnopqrstuvwxyz234567"[Number.parseInt(five.padEnd(5, "0"), 2)]).join("");
 }
 
-export class Identity {
+export class IdentityLease {
   readonly #registry: Registry;
   readonly #leases: Resource;
   readonly #hostname: string;
@@ -55,7 +55,7 @@ export class Identity {
     this.#holder = `${this.#name}_${crypto.randomUUID()}`;
   }
 
-  get tasks(): readonly Task[] {
+  get tasks(): readonly BootstrapTask[] {
     return [
       { name: "identity lease", interval: RENEW_INTERVAL, run: () => this.#renew() },
       { name: "expired identity leases", interval: GC_INTERVAL, run: () => this.#deleteExpired() },

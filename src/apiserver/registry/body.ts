@@ -7,14 +7,14 @@ import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { MAX_STRICT_ERRORS, truncated } from "../../api/limits.ts";
 import { apiVersion, parseApiVersion } from "../../api/object.ts";
-import { schemaIn } from "../../api/schema.ts";
+import { schemaForVersion } from "../../api/schema.ts";
 import { badRequest, invalid, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 
 /** The kind and request for which a body is decoded. */
-export interface Scope {
+export interface RequestScope {
   readonly info: Kind;
   readonly gates: FeatureGates;
   readonly context: RequestContext;
@@ -26,26 +26,26 @@ export interface Body {
   /** Paths of duplicate fields. */
   readonly duplicates?: readonly string[];
   /** The parser's own message about duplicates, if any. */
-  readonly repeated?: string;
+  readonly duplicatesMessage?: string;
   readonly isProtobuf?: boolean;
   /** The result of a server-side apply, which upstream does not decode again. */
-  readonly isApplied?: boolean;
+  readonly isApplyResult?: boolean;
 }
 
 /** The messages for duplicate fields. */
-export const duplicateMessages = ({ duplicates = [], repeated }: Body): string[] =>
-  repeated === undefined ? duplicates.map((path) => `duplicate field "${path}"`) : [repeated];
+export const duplicateMessages = ({ duplicates = [], duplicatesMessage }: Body): string[] =>
+  duplicatesMessage === undefined ? duplicates.map((path) => `duplicate field "${path}"`) : [duplicatesMessage];
 
 /** The body cannot be decoded as its kind. */
-export class Undecodable extends StatusError {
-  readonly why: string;
-  constructor(info: Kind, why: string, sent: Pick<Kind, "kind" | "version"> = info) {
-    super(badRequest(`${sent.kind} in version ${JSON.stringify(sent.version)} cannot be handled as a ${info.kind}: ${why}`).status);
-    this.why = why;
+export class BodyDecodeError extends StatusError {
+  readonly detail: string;
+  constructor(info: Kind, detail: string, sent: Pick<Kind, "kind" | "version"> = info) {
+    super(badRequest(`${sent.kind} in version ${JSON.stringify(sent.version)} cannot be handled as a ${info.kind}: ${detail}`).status);
+    this.detail = detail;
   }
 }
 
-const undecodable = (info: Kind, why: string) => new Undecodable(info, why);
+const undecodable = (info: Kind, detail: string) => new BodyDecodeError(info, detail);
 
 /** Returns a body's apiVersion and kind. If either is missing, it defaults to the value implied by the request path. */
 function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [apiVersion: string, kind: string] {
@@ -79,20 +79,20 @@ function checkType(info: Kind, body: object, equivalentVersions: readonly string
   const [given, kind] = typeOf(info, body);
   const isExpected = given === apiVersion(info) || equivalentVersions.includes(given);
   if (isExpected && kind === info.kind) return;
-  if (info.schema.own && isExpected) validateCustomType(info, body);
+  if (info.schema.customShape && isExpected) validateCustomType(info, body);
   const sent = { ...parseApiVersion(given), kind };
-  if (info.schema.own || (kind === info.kind && kindOf(sent))) throw wrongVersion(info, given);
-  const why = kindOf(sent)
+  if (info.schema.customShape || (kind === info.kind && kindOf(sent))) throw wrongVersion(info, given);
+  const detail = kindOf(sent)
     ? `converting (${sent.version}.${kind}) to (${info.group.split(".")[0] || "core"}.${info.kind}): unknown conversion`
     : `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(given)} in scheme "pkg/api/legacyscheme/scheme.go:30"`;
-  throw new Undecodable(info, why, sent);
+  throw new BodyDecodeError(info, detail, sent);
 }
 
 /**
  * Returns a mutable, defaulted object. Throws 400 if decoding or strict field validation fails.
  * @param equivalentVersions other API versions with the same schema
  */
-export function decodeBody({ info, gates, context }: Scope, body: Body, equivalentVersions: readonly string[] = []): MutableObject {
+export function decodeBody({ info, gates, context }: RequestScope, body: Body, equivalentVersions: readonly string[] = []): MutableObject {
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw undecodable(
@@ -102,13 +102,13 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, equivale
   checkType(info, value, equivalentVersions);
   let decoded: ReturnType<typeof decodeJson>;
   try {
-    decoded = decodeJson(schemaIn(gates.version, info.schema), value, { keepsNulls: body.isApplied });
+    decoded = decodeJson(schemaForVersion(gates.version, info.schema), value, { preserveNulls: body.isApplyResult });
   } catch (error) {
     if (error instanceof DecodeError) throw undecodable(info, error.message);
     throw error;
   }
   // Protobuf has no strict decoding: unknown fields from a newer client are silently ignored.
-  if (!body.isProtobuf && !body.isApplied) report(info, [...decoded.unknown, ...duplicateMessages(body)], context);
+  if (!body.isProtobuf && !body.isApplyResult) reportStrictErrors(info, [...decoded.unknownFields, ...duplicateMessages(body)], context);
   const object = decoded.object as Partial<MutableObject> as MutableObject;
   object.metadata ??= {};
   info.defaults?.(object, gates);
@@ -116,7 +116,7 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, equivale
 }
 
 /** Rejects, warns about or ignores unknown and duplicate fields, according to fieldValidation. */
-export function report(info: Kind, found: readonly string[], context: RequestContext): void {
+export function reportStrictErrors(info: Kind, found: readonly string[], context: RequestContext): void {
   if (found.length === 0) return;
   const problems = found.slice(0, MAX_STRICT_ERRORS).map((text) => truncated(text, MAX_CAUSE_LENGTH));
   const { fieldValidation = "Warn" } = context;

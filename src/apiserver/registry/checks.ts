@@ -3,17 +3,17 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { type FieldError, invalid } from "../../api/status.ts";
-import { declarative } from "../../api/validation/declarative.ts";
+import { toDeclarativeErrors } from "../../api/validation/declarative.ts";
 import { withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
-import { reworded } from "../../api/warnings/addresses.ts";
+import { rewordForVersion } from "../../api/warnings/addresses.ts";
 import { warningsOf } from "../../api/warnings/mod.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Strategy } from "./registry.ts";
 
-export interface Checker {
+export interface ValidationScope {
   readonly info: Kind;
   readonly strategy: Strategy;
   readonly gates: FeatureGates;
@@ -21,36 +21,36 @@ export interface Checker {
 }
 
 /** The objects to validate, in the storage version. */
-export interface Checked {
+export interface ValidationInput {
   readonly object: MutableObject;
   readonly old: Stored | undefined;
   readonly subresource: string;
   /** The request body as the client sent it, limited to the fields that this write can change. */
-  readonly sent?: unknown;
+  readonly requestBody?: unknown;
   /** Errors from earlier checks. They are reported before the errors found here. */
-  readonly known?: readonly FieldError[];
+  readonly priorErrors?: readonly FieldError[];
 }
 
 /** Throws 422 if the object is invalid; otherwise adds its warnings to the request. */
-export function check(checker: Checker, checked: Checked): Promise<void> | void {
-  const { info, context, gates } = checker;
-  const { object, old, subresource, known } = checked;
+export function validateWrite(scope: ValidationScope, input: ValidationInput): Promise<void> | void {
+  const { info, context, gates } = scope;
+  const { object, old, subresource, priorErrors } = input;
   const reportResult = (newErrors: readonly FieldError[]) => {
-    const errors = known ? [...known, ...newErrors] : newErrors;
+    const errors = priorErrors ? [...priorErrors, ...newErrors] : newErrors;
     if (errors.length)
       throw invalid(
         { group: info.group, kind: info.kind },
         object.metadata.name ?? "",
-        info.definition ? errors : declarative(info.kind, errors, gates),
+        info.definition ? errors : toDeclarativeErrors(info.kind, errors, gates),
       );
     if (subresource === "status" && context.warn)
-      for (const text of info.statusWarnings?.(object) ?? []) context.warn(reworded(text, gates));
+      for (const text of info.statusWarnings?.(object) ?? []) context.warn(rewordForVersion(text, gates));
     if ((!subresource || subresource === "scale") && context.warn)
-      for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(reworded(text, gates));
+      for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(rewordForVersion(text, gates));
   };
   let found: ReturnType<typeof validationErrors> | readonly FieldError[];
   try {
-    found = validationErrors(checker, { ...checked, object: withEmptyFields(info.schema, object, checked.sent) });
+    found = validationErrors(scope, { ...input, object: withEmptyFields(info.schema, object, input.requestBody) });
   } catch (error) {
     found = errorsSoFar(error);
   }
@@ -64,8 +64,8 @@ function errorsSoFar(error: unknown): readonly FieldError[] {
 
 /** Validates an object. The request's API version may add rules. */
 function validationErrors(
-  { info, strategy, gates, context }: Checker,
-  { object, old, subresource }: Checked,
+  { info, strategy, gates, context }: ValidationScope,
+  { object, old, subresource }: ValidationInput,
 ): FieldError[] | Promise<FieldError[]> {
   const kindErrors = validate(info.storedAs ?? info, object, old, subresource, gates);
   const strategyErrors = strategy.validate?.(object, old, subresource, context, gates);

@@ -51,14 +51,14 @@ const widgets = definedKind(
 /** A schema that accepts anything, like a CRD that preserves unknown fields. */
 const free = new MessageSchema("com.example.v1.Note", () => ({
   kind: true,
-  own: {
-    decode: (value) => ({ object: structuredClone(value) as Record<string, unknown>, unknown: [], duplicates: [] }),
-    merge: {
+  customShape: {
+    decode: (value) => ({ object: structuredClone(value) as Record<string, unknown>, unknownFields: [], duplicates: [] }),
+    mergeType: {
       kind: "struct",
       field: (name) =>
         name === "metadata" ? mergeTypeOf(objectMeta) : name === "kind" || name === "apiVersion" ? { kind: "leaf" } : untyped,
     },
-    document: () => ({ type: "object", "x-kubernetes-preserve-unknown-fields": true }),
+    openApiSchema: () => ({ type: "object", "x-kubernetes-preserve-unknown-fields": true }),
   },
 }));
 const notes = definedKind({

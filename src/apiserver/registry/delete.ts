@@ -10,12 +10,12 @@ import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { checkPreconditions, mayHaveBeenApplied, type Preconditions } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
-import type { Change } from "../storage/storage.ts";
+import type { UpdateAction } from "../storage/storage.ts";
 import { groupResourceOf, list } from "./read.ts";
-import { type AdmissionRequest, hookOf, type Registry, type Resource } from "./registry.ts";
+import { type AdmissionRequest, allocationHookOf, type Registry, type Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
-import { loadView } from "./view.ts";
-import { inStrategyVersion, toStore } from "./write.ts";
+import { loadServedView } from "./view.ts";
+import { convertForStorage, inStrategyVersion } from "./write.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
 export interface DeleteOptions {
@@ -62,7 +62,7 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
   const before =
     cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer) ? [...existing, cleanupFinalizer] : existing;
   const hasGcFinalizer = before.some((f) => f === ORPHAN || f === FOREGROUND);
-  const policy = info.dependents === "None" ? "Background" : (requestedPolicy(options) ?? (hasGcFinalizer ? undefined : info.dependents));
+  const policy = info.defaultPropagationPolicy === "None" ? "Background" : (requestedPolicy(options) ?? (hasGcFinalizer ? undefined : info.defaultPropagationPolicy));
   if (policy === undefined) return before;
   const rest = before.filter((f) => f !== ORPHAN && f !== FOREGROUND);
   const gcFinalizer = policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;
@@ -111,7 +111,7 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
 }
 
 /** Whether a pod that was just marked as deleted can be removed now, because it has no grace period and no finalizers. */
-const isDue = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean =>
+const canDeleteImmediately = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean =>
   strategy.gracePeriod !== undefined && metadata.deletionGracePeriodSeconds === 0 && !metadata.finalizers?.length;
 
 /** Deletes an object after a first write set its deletionTimestamp. Operators rely on that MODIFIED event, which upstream sends too. */
@@ -124,10 +124,10 @@ async function removeMarked({ storage, watchCache }: Resource, context: RequestC
   return deleted ? entry! : marked;
 }
 
-export interface Deleted {
+export interface DeleteResult {
   entry: Entry;
   /** False if the object still waits for a grace period or finalizers. */
-  gone: boolean;
+  deletedImmediately: boolean;
   /** Set if the stored object could not be decrypted or decoded, so only its name is known. */
   unreadable?: true;
 }
@@ -139,16 +139,16 @@ export async function remove(
   namespace: string | undefined,
   name: string,
   options: DeleteOptions = {},
-): Promise<Deleted> {
+): Promise<DeleteResult> {
   checkDeleteOptions(options);
   context = withDryRun(context, options);
   const { admission } = registry;
   const { info, storage, watchCache } = resource;
   if (resource.info.orphansWarning && requestedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
-  let dryRunResult: Deleted | undefined;
-  const hook = hookOf(registry, resource);
+  let dryRunResult: DeleteResult | undefined;
+  const hook = allocationHookOf(registry, resource);
   let attempt = new WriteAttempt();
-  const change = async (current: Entry | undefined): Promise<Change> => {
+  const change = async (current: Entry | undefined): Promise<UpdateAction> => {
     await attempt.finish(false);
     attempt = new WriteAttempt();
     if (!current) throw notFound(groupResourceOf(resource), name);
@@ -169,8 +169,8 @@ export async function remove(
     const step = deletionStep(resource, old, options, registry.now());
     dryRunResult =
       step === "gone" || step === "unchanged"
-        ? { entry: current, gone: step === "gone" }
-        : { entry: new Entry(current.key, current.revision, await toStore(resource, step)), gone: false };
+        ? { entry: current, deletedImmediately: step === "gone" }
+        : { entry: new Entry(current.key, current.revision, await convertForStorage(resource, step)), deletedImmediately: false };
     if (context.dryRun || step === "unchanged") return { keep: true };
     if (step === "gone") {
       const reservation = await hook?.delete?.(old);
@@ -179,17 +179,19 @@ export async function remove(
     }
     const next = { ...step, metadata: { ...step.metadata } };
     delete next.metadata.resourceVersion;
-    return { put: await toStore(resource, next) };
+    return { put: await convertForStorage(resource, next) };
   };
   const result = await storage.updateAs(context, watchCache, objectKey(namespace, name), change).catch(async (error: unknown) => {
     await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
     throw error;
   });
   await attempt.finish(result.changed);
-  const { entry, gone } = context.dryRun && dryRunResult ? dryRunResult : { entry: result.entry, gone: result.deleted };
+  const { entry, deletedImmediately } =
+    context.dryRun && dryRunResult ? dryRunResult : { entry: result.entry, deletedImmediately: result.deleted };
   if (!entry) throw notFound(groupResourceOf(resource), name);
-  if (!gone && isDue(resource, entry)) return { entry: await loadView(resource, await removeMarked(resource, context, entry)), gone: true };
-  return { entry: await loadView(resource, entry), gone };
+  if (!deletedImmediately && canDeleteImmediately(resource, entry))
+    return { entry: await loadServedView(resource, await removeMarked(resource, context, entry)), deletedImmediately: true };
+  return { entry: await loadServedView(resource, entry), deletedImmediately };
 }
 
 /** The number of objects that one deletecollection request deletes concurrently. */

@@ -15,7 +15,7 @@ export interface Reservation {
 }
 
 /** Allocates resources before an object is written, such as a Service's cluster IP. */
-export interface Hook<T = ApiObject> {
+export interface AllocationHook<T = ApiObject> {
   /** May mutate the object. Called again with the original object after a conflict. */
   create?(object: T, context: RequestContext): Promise<Reservation>;
   update?(next: T, old: T, context: RequestContext): Promise<Reservation>;
@@ -24,16 +24,16 @@ export interface Hook<T = ApiObject> {
 }
 
 /** The server components that strategies depend on. */
-export interface Parts {
+export interface StrategyDependencies {
   /** Allocates the cluster IPs and node ports of Services. */
-  readonly services: Hook<Kinds["v1/Service"]>;
+  readonly services: AllocationHook<Kinds["v1/Service"]>;
   readonly tokens: ServiceAccountTokens;
   readonly escalation: EscalationOptions;
   /** How long objects of a kind that `expires` are kept; 0 is forever. */
   readonly eventTtlSeconds: number;
   /** A watch without timeoutSeconds is closed after a random time between one and two times this value. */
   readonly minWatchSeconds: number;
-  definitionOf(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
+  getCrd(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
   /** A namespace's labels, or undefined if it does not exist. */
-  labelsOf(namespace: string): Readonly<Record<string, string>> | undefined;
+  getNamespaceLabels(namespace: string): Readonly<Record<string, string>> | undefined;
 }

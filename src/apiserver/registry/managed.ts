@@ -1,30 +1,30 @@
 // Connects the verbs to field management (metadata.managedFields, src/api/apply).
 
 import { apply, type ManagerOptions, updateManagedFields } from "../../api/apply/mod.ts";
-import type { Version } from "../../api/apply/versions.ts";
+import type { VersionSchema } from "../../api/apply/versions.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { schemaIn } from "../../api/schema.ts";
+import { schemaForVersion } from "../../api/schema.ts";
 import { badRequest } from "../../api/status.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
-import type { Scope } from "./body.ts";
-import { type Body, decodeBody, duplicateMessages, report } from "./body.ts";
+import type { RequestScope } from "./body.ts";
+import { type Body, decodeBody, duplicateMessages, reportStrictErrors } from "./body.ts";
 import { type Conversions, otherVersions } from "./manager-versions.ts";
 
 const UNKNOWN_MANAGER = "unknown";
 
 const mainResetFields = ["status"];
 const statusResetFields = ["spec"];
-const keptByStatus = { labels: ["spec", "metadata.labels"], metadata: ["spec", "metadata"] };
+const statusResetFieldsWithMetadata = { labels: ["spec", "metadata.labels"], metadata: ["spec", "metadata"] };
 
 /** Fields that a write to this subresource cannot set or own (upstream's GetResetFields). */
 function resetFieldsOf(info: Kind, subresource: string | undefined): readonly string[] {
   const override = info.resetFields?.[subresource ?? ""];
   if (override) return override;
-  if (subresource === "status") return info.statusKeeps ? keptByStatus[info.statusKeeps] : statusResetFields;
+  if (subresource === "status") return info.statusUpdatePreserves ? statusResetFieldsWithMetadata[info.statusUpdatePreserves] : statusResetFields;
   return subresource || !info.subresources.includes("status") ? [] : mainResetFields;
 }
 
@@ -32,13 +32,13 @@ function versionsOf(
   info: Kind,
   subresource: string | undefined,
   conversions: Conversions,
-): Version & Pick<ManagerOptions, "otherVersions"> {
-  const versionOf = (kind: Kind): Version => ({
+): VersionSchema & Pick<ManagerOptions, "versionConverter"> {
+  const versionOf = (kind: Kind): VersionSchema => ({
     apiVersion: apiVersion(kind),
     schema: kind.schema,
     resetFields: resetFieldsOf(kind, subresource),
   });
-  return { ...versionOf(info), otherVersions: otherVersions(info, conversions, versionOf) };
+  return { ...versionOf(info), versionConverter: otherVersions(info, conversions, versionOf) };
 }
 
 /** Computes managedFields for an update. The request's field manager takes ownership of the fields that differ from the live object. */
@@ -60,8 +60,8 @@ export function managedFieldsOf(
 }
 
 /** The current object after a server-side apply of the body. */
-export function applied(
-  scope: Scope,
+export function serverSideApply(
+  scope: RequestScope,
   current: KubeObject | undefined,
   body: Body,
   subresource: string | undefined,
@@ -78,12 +78,12 @@ export function applied(
     throw badRequest(`invalid object type: ${given!.includes("/") ? given : `/${given}`}, Kind=${kind}`);
   const result = apply(current, value, {
     ...versionsOf(info, subresource, conversions),
-    schema: schemaIn(gates.version, info.schema),
+    schema: schemaForVersion(gates.version, info.schema),
     manager: context.fieldManager || UNKNOWN_MANAGER,
     time: timestamp(Date.now()),
     subresource,
     force: context.force,
   });
-  report(info, duplicateMessages(body), context);
-  return decodeBody(scope, { value: result.object, isApplied: true });
+  reportStrictErrors(info, duplicateMessages(body), context);
+  return decodeBody(scope, { value: result.object, isApplyResult: true });
 }

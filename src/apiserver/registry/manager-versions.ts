@@ -2,7 +2,7 @@
 //
 // Field management is synchronous and may run in the worker, while a conversion may need a webhook. So a task
 // aborts when it needs a conversion. The main thread performs that conversion, and reruns the task with all results so far.
-import { ConversionError, type OtherVersions, type Version } from "../../api/apply/versions.ts";
+import { ConversionError, type VersionConverter, type VersionSchema } from "../../api/apply/versions.ts";
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -19,9 +19,9 @@ interface ConversionRequest {
 /** The results of conversions, in the order in which the task requested them. */
 export type Conversions = readonly ({ readonly object: KubeObject } | { readonly error: string })[];
 
-export type Attempt<T> = { readonly result: T } | { readonly needed: ConversionRequest };
+export type ResultOrConversionRequest<T> = { readonly result: T } | { readonly needed: ConversionRequest };
 
-class Suspended extends Error {
+class ConversionRequiredError extends Error {
   readonly needed: ConversionRequest;
   constructor(needed: ConversionRequest) {
     super(`the object has not been converted to ${needed.to} yet`);
@@ -30,16 +30,16 @@ class Suspended extends Error {
 }
 
 /** Runs code that uses {@link otherVersions}. */
-export function attempt<T>(run: () => T): Attempt<T> {
+export function catchConversionRequest<T>(run: () => T): ResultOrConversionRequest<T> {
   try {
     return { result: run() };
   } catch (error) {
-    if (error instanceof Suspended) return { needed: error.needed };
+    if (error instanceof ConversionRequiredError) return { needed: error.needed };
     throw error;
   }
 }
 
-function siblingOf(info: Kind, wanted: string): Kind | undefined {
+function kindInVersion(info: Kind, wanted: string): Kind | undefined {
   const { group, version } = parseApiVersion(wanted);
   // Never convert across API groups. Upstream does not do so for Events, and Calico's kinds are the same in both Calico groups.
   if (group !== info.group) return undefined;
@@ -54,19 +54,19 @@ function siblingOf(info: Kind, wanted: string): Kind | undefined {
 }
 
 /** Built-in conversions expect the fields that Go's types always have, which pruning may have removed. */
-function withZeroValues({ schema }: Version, object: object): Record<string, unknown> {
+function withZeroValues({ schema }: VersionSchema, object: object): Record<string, unknown> {
   try {
-    return schema.own ? { ...object } : decodeJson(schema, object).object;
+    return schema.customShape ? { ...object } : decodeJson(schema, object).object;
   } catch (error) {
     throw error instanceof DecodeError ? new ConversionError(error.message) : error;
   }
 }
 
-export function otherVersions(info: Kind, conversions: Conversions, versionOf: (kind: Kind) => Version): OtherVersions {
+export function otherVersions(info: Kind, conversions: Conversions, versionOf: (kind: Kind) => VersionSchema): VersionConverter {
   let used = 0;
   return {
     find(wanted) {
-      const sibling = siblingOf(info, wanted);
+      const sibling = kindInVersion(info, wanted);
       return sibling && versionOf(sibling);
     },
     convert(object, from, to) {
@@ -75,7 +75,7 @@ export function otherVersions(info: Kind, conversions: Conversions, versionOf: (
       if (done && "error" in done) throw new ConversionError(done.error);
       if (done) return withZeroValues(to, done.object);
       const source = { ...withZeroValues(from, object), apiVersion: from.apiVersion, metadata: object.metadata ?? {} };
-      throw new Suspended({ object: source, to: to.apiVersion });
+      throw new ConversionRequiredError({ object: source, to: to.apiVersion });
     },
   };
 }
@@ -102,10 +102,10 @@ async function convert(resources: Resources, info: Kind, { object, to }: Convers
 export function withConversions<T>(
   resources: Resources,
   info: Kind,
-  run: (conversions: Conversions) => Attempt<T> | Promise<Attempt<T>>,
+  run: (conversions: Conversions) => ResultOrConversionRequest<T> | Promise<ResultOrConversionRequest<T>>,
   conversions: Conversions = [],
 ): T | Promise<T> {
-  const proceed = (outcome: Attempt<T>): T | Promise<T> =>
+  const proceed = (outcome: ResultOrConversionRequest<T>): T | Promise<T> =>
     "needed" in outcome
       ? convert(resources, info, outcome.needed).then((done) => withConversions(resources, info, run, [...conversions, done]))
       : outcome.result;

@@ -22,8 +22,8 @@ export function dedupeOwners({ object: { metadata }, context }: Pick<Write, "obj
 }
 
 /** Deduplicates the object that the client sent. As upstream, a patch is deduplicated only after admission. */
-export function dedupeSent(write: Write): void {
+export function dedupeOwnersBeforeAdmission(write: Write): void {
   if (!write.options.isPatch) dedupeOwners(write);
 }
 
-export const dedupeAdmitted = (write: Write): void => dedupeOwners(write, " after mutating admission happens");
+export const dedupeOwnersAfterAdmission = (write: Write): void => dedupeOwners(write, " after mutating admission happens");

@@ -8,13 +8,13 @@ import { applyJsonPatch } from "../../api/patch/json.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
 import type { MessageSchema } from "../../api/schema.ts";
-import { badRequest, entityTooLarge, invalid, StatusError, unknown } from "../../api/status.ts";
+import { badRequest, entityTooLarge, invalid, StatusError, unknownError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
 import type { ApiObject, MutableObject } from "../model/object.ts";
-import type { Scope } from "./body.ts";
-import { type Body, decodeBody, Undecodable, validateCustomType } from "./body.ts";
+import type { RequestScope } from "./body.ts";
+import { type Body, BodyDecodeError, decodeBody, validateCustomType } from "./body.ts";
 
-const functions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: unknown, schema: MessageSchema) => unknown> = {
+const patchFunctions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: unknown, schema: MessageSchema) => unknown> = {
   json: applyJsonPatch,
   merge: applyMergePatch,
   strategic: applyStrategicMergePatch,
@@ -31,8 +31,8 @@ function patchValue(type: Exclude<PatchType, "apply">, value: unknown): unknown 
 }
 
 /** Applies a JSON, merge or strategic merge patch to the current object. The patch's fields are decoded strictly. */
-export function patched(
-  scope: Scope,
+export function patchObject(
+  scope: RequestScope,
   type: Exclude<PatchType, "apply">,
   current: KubeObject,
   patch: Body,
@@ -41,38 +41,38 @@ export function patched(
   const { info } = scope;
   let next: unknown;
   try {
-    next = functions[type](current, patchValue(type, patch.value), info.schema);
+    next = patchFunctions[type](current, patchValue(type, patch.value), info.schema);
   } catch (error) {
     if (!(error instanceof PatchError)) throw error;
     if (error.reason === "malformed") throw badRequest(error.message);
-    if (error.reason === "internal") throw unknown(error.message);
+    if (error.reason === "internal") throw unknownError(error.message);
     if (error.reason === "too-large") throw entityTooLarge(error.message);
     throw unprocessable(error.message);
   }
   // Upstream converts the result of a strategic merge patch without checking its kind and apiVersion.
   if (type === "strategic") next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
-  else if (info.schema.own && next) validateCustomType(info, next);
-  const spec = subresource === "status" ? keptSpec(info, current, next) : undefined;
+  else if (info.schema.customShape && next) validateCustomType(info, next);
+  const spec = subresource === "status" ? unchangedSpec(info, current, next) : undefined;
   const object = decodePatched(scope, type, { ...patch, value: spec ? { ...(next as object), spec: undefined } : next }, patch);
   if (spec) object.spec = spec;
   return object;
 }
 
 /** The object was valid before, so a decoding error is reported as an invalid patch. */
-function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): MutableObject {
+function decodePatched(scope: RequestScope, type: PatchType, next: Body, patch: Body): MutableObject {
   try {
     return decodeBody(scope, next);
   } catch (error) {
-    if (!(error instanceof Undecodable)) throw error;
+    if (!(error instanceof BodyDecodeError)) throw error;
     const value = type === "strategic" ? goText(patch.value) : JSON.stringify(next.value);
-    const message = `Invalid value: ${JSON.stringify(value)}: ${error.why}`;
+    const message = `Invalid value: ${JSON.stringify(value)}: ${error.detail}`;
     throw invalid({ kind: "" }, "", [{ reason: "FieldValueInvalid", field: "patch", message }]);
   }
 }
 
 /** The spec, if a status patch left it untouched. It needs no decoding, because the stored spec is kept. */
-function keptSpec({ schema, statusDefaultsReadSpec }: Kind, { spec }: ApiObject, next: unknown): unknown {
-  return !schema.own && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec ? spec : undefined;
+function unchangedSpec({ schema, statusDefaultsReadSpec }: Kind, { spec }: ApiObject, next: unknown): unknown {
+  return !schema.customShape && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec ? spec : undefined;
 }
 
 function unprocessable(message: string): StatusError {

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { ControllerMetrics } from "../model/controller-metrics.ts";
-import { loopback } from "../model/request.ts";
+import { loopbackUser } from "../model/request.ts";
 import { Storage } from "../storage/storage.ts";
 import { Storages } from "../storage/storages.ts";
 import { remove } from "./delete.ts";
@@ -21,11 +21,11 @@ const registry: Registry = {
   metrics: new ControllerMetrics(),
   ...{ storage: storages.main, resources, gates: new FeatureGates({}), now: Date.now },
   admission: { admit: async (request: AdmissionRequest) => recordOutcome(request), validate: async () => {} },
-  parts: {} as Registry["parts"],
+  dependencies: {} as Registry["dependencies"],
 };
 const maps = resources.mustFind("", "v1", "configmaps");
 const make = (name: string, context = {}, more = {}) =>
-  create(registry, maps, { user: loopback, ...context }, "n", { metadata: { name }, ...more } as never);
+  create(registry, maps, { user: loopbackUser, ...context }, "n", { metadata: { name }, ...more } as never);
 
 beforeAll(() => storages.start());
 afterAll(() => storages.stop());
@@ -46,9 +46,9 @@ test("admission is notified once of each write's outcome", async () => {
   expect(await outcomesOf(make("b", { dryRun: true }))).toBe("create false");
   expect(await outcomesOf(make("b", {}, { data: { "no/key": "" } }))).toBe("create false");
   const change = (data: object) =>
-    update(registry, maps, { user: loopback }, "n", "a", (current) => ({ ...structuredClone(current), data }) as never);
+    update(registry, maps, { user: loopbackUser }, "n", "a", (current) => ({ ...structuredClone(current), data }) as never);
   expect(await outcomesOf(change({ x: "1" }))).toBe("update true");
   expect(await outcomesOf(change({ x: "1" }))).toBe("update false");
   expect(await outcomesOf(change({ "no/key": "" }))).toBe("update false");
-  expect(await outcomesOf(remove(registry, maps, { user: loopback }, "n", "a"))).toBe("delete true");
+  expect(await outcomesOf(remove(registry, maps, { user: loopbackUser }, "n", "a"))).toBe("delete true");
 });

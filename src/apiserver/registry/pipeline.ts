@@ -1,7 +1,7 @@
 // The steps of every CREATE and UPDATE, between authorization and storage.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isLarge } from "../offload/weight.ts";
-import { dedupeAdmitted, dedupeSent } from "./owner-references.ts";
+import { dedupeOwnersAfterAdmission, dedupeOwnersBeforeAdmission } from "./owner-references.ts";
 import type { Write } from "./steps.ts";
 import * as steps from "./steps.ts";
 
@@ -18,33 +18,37 @@ export const pipeline: readonly Step[] = [
   {
     name: "identity",
     description: "Sets system metadata, such as the UID and timestamps, and checks the client's preconditions.",
-    run: steps.identity,
+    run: steps.setSystemFields,
   },
-  { name: "owners", description: "Removes duplicate owner references from the request.", run: dedupeSent },
-  { name: "storage version", description: "Converts the object to its storage version.", run: steps.storageVersion },
+  { name: "owners", description: "Removes duplicate owner references from the request.", run: dedupeOwnersBeforeAdmission },
+  { name: "storage version", description: "Converts the object to its storage version.", run: steps.convertToStorageVersion },
   {
     name: "field managers",
     description: "Updates managedFields. Fields that later steps set have no manager.",
-    run: steps.fieldManagers,
+    run: steps.updateManagedFields,
   },
   {
     name: "mutating admission",
     description: "Runs mutating admission plugins and webhooks (a plugin's `admit`).",
     run: (write) => write.registry.admission.admit(write),
   },
-  { name: "owners again", description: "Removes duplicate owner references that a patch or a webhook added.", run: dedupeAdmitted },
+  {
+    name: "owners again",
+    description: "Removes duplicate owner references that a patch or a webhook added.",
+    run: dedupeOwnersAfterAdmission,
+  },
   {
     name: "guard",
-    description: "Runs authorization checks that depend on the object's contents (a strategy's `guard`).",
-    run: steps.guard,
+    description: "Runs authorization checks that depend on the object's contents (a strategy's `authorizeWrite`).",
+    run: steps.authorizeWrite,
   },
   {
     name: "strategy",
     description: "Resets fields that this request may not change, and sets derived ones (a strategy's `prepare…`).",
-    run: steps.strategy,
+    run: steps.prepareWithStrategy,
   },
-  { name: "feature gates", description: "Drops the fields of disabled features.", run: steps.featureGates },
-  { name: "generation", description: "Increments metadata.generation if the desired state changed.", run: steps.generation },
+  { name: "feature gates", description: "Drops the fields of disabled features.", run: steps.dropDisabledFields },
+  { name: "generation", description: "Increments metadata.generation if the desired state changed.", run: steps.updateGeneration },
   {
     name: "validation",
     description: "Validates the object and the update (a kind's `validate`), and collects warnings (its `warnings`).",
@@ -58,13 +62,13 @@ export const pipeline: readonly Step[] = [
 ];
 
 /** Runs all steps, after which the object is ready to be stored. */
-export async function run(write: Write): Promise<void> {
-  write.large = isLarge(write.object) || isLarge(write.old) || isLarge(write.options.sent);
+export async function runWritePipeline(write: Write): Promise<void> {
+  write.large = isLarge(write.object) || isLarge(write.old) || isLarge(write.options.requestBody);
   for (const step of pipeline) {
     const wait = step.run(write);
     if (wait) await wait;
     if (!write.large) continue;
     await nextTurn();
-    write.context.resumed?.();
+    write.context.markActive?.();
   }
 }

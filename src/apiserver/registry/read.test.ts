@@ -59,14 +59,14 @@ async function pages(resource: Resource, namespace: string | undefined, options:
   const scanned: number[] = [];
   const revisions = new Set<string>();
   for (let next: string | undefined, first = true; first || next; first = false) {
-    const before = resource.watchCache.scanned;
+    const before = resource.watchCache.scannedCount;
     const page = await list(
       resource,
       namespace,
       next ? { ...options, resourceVersion: undefined, resourceVersionMatch: undefined, continue: next } : options,
     );
     found.push(page.entries.map((e) => e.key));
-    scanned.push(resource.watchCache.scanned - before);
+    scanned.push(resource.watchCache.scannedCount - before);
     revisions.add(page.resourceVersion);
     next = page.continue;
   }
@@ -119,8 +119,8 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
     const watchers = await Promise.all(selectors.map((s) => watch(resource, undefined, { ...s, resourceVersion })));
     const offered: string[] = [];
     watchers.forEach((w, i) => {
-      const offer = w.offer.bind(w);
-      w.offer = (change, selection) => {
+      const offer = w.handleChange.bind(w);
+      w.handleChange = (change, selection) => {
         offered.push(Object.values(selectors[i]!)[0]!);
         offer(change, selection);
       };

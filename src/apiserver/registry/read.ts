@@ -6,11 +6,11 @@ import { StoreError } from "../../client/etcd.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
-import { type CacheRange, spanOf } from "../storage/watch-cache.ts";
+import { type CacheRange, namespaceKeySpan } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, inShard, rangeOf, type Selection, scopeOf, select, selects } from "./select.ts";
+import { candidateEntries, matchesSelection, parseSelection, rangeOf, restrictToShard, type Selection, scopeOf } from "./select.ts";
 import type { Shard } from "./shards.ts";
-import { loadView, view, withViews } from "./view.ts";
+import { loadServedView, servedView, withServedViews } from "./view.ts";
 
 export interface ListResult {
   entries: Entry[];
@@ -23,7 +23,7 @@ export interface ListResult {
 export const groupResourceOf = (resource: Resource) => ({ group: resource.info.group, resource: resource.info.plural });
 
 /** Parses a resourceVersion parameter, with "" as 0. Throws 400 if it is malformed. */
-export function parseVersion(text: string | undefined): number {
+export function parseResourceVersion(text: string | undefined): number {
   if (!text) return 0;
   if (!/^\d+$/.test(text))
     throw badRequest(
@@ -38,12 +38,12 @@ export async function get(resource: Resource, namespace: string | undefined, nam
   const key = objectKey(namespace, name);
   let entry: Entry | undefined;
   if (resourceVersion) {
-    await storage.waitForRevision(parseVersion(resourceVersion));
+    await storage.waitForRevision(parseResourceVersion(resourceVersion));
     resource.watchCache.checkDecrypted({ from: key, end: `${key}\0` });
     entry = resource.watchCache.get(key);
   } else entry = await storage.get(resource.watchCache, key);
   if (!entry) throw notFound(groupResourceOf(resource), name);
-  return loadView(resource, entry);
+  return loadServedView(resource, entry);
 }
 
 interface ContinueToken {
@@ -59,31 +59,31 @@ const encodeToken = ({ rv, start }: ContinueToken): string => Buffer.from(JSON.s
 
 /** Decodes and validates a continue token, like k8s.io/apiserver/pkg/storage/continue.go. */
 function decodeToken(text: string): ContinueToken {
-  const refuse = (why: string) => badRequest(`invalid continue token: continue key is not valid: ${why}`);
+  const invalidTokenError = (why: string) => badRequest(`invalid continue token: continue key is not valid: ${why}`);
   let token: Partial<ContinueToken> & { v?: unknown };
   try {
     token = JSON.parse(Buffer.from(text, "base64url").toString()) as typeof token;
   } catch (error) {
-    throw refuse((error as Error).message);
+    throw invalidTokenError((error as Error).message);
   }
   const { v, rv, start } = token ?? {};
-  if (v !== VERSION) throw refuse(`server does not recognize this encoded version ${v}`);
-  if (!Number.isSafeInteger(rv) || rv === 0) throw refuse(`incorrect encoded start resourceVersion (version ${VERSION})`);
-  if (typeof start !== "string" || start === "") throw refuse(`encoded start key empty (version ${VERSION})`);
+  if (v !== VERSION) throw invalidTokenError(`server does not recognize this encoded version ${v}`);
+  if (!Number.isSafeInteger(rv) || rv === 0) throw invalidTokenError(`incorrect encoded start resourceVersion (version ${VERSION})`);
+  if (typeof start !== "string" || start === "") throw invalidTokenError(`encoded start key empty (version ${VERSION})`);
   if (
     start
       .replace(/^\//, "")
       .split("/")
       .some((part) => part === "" || part === "." || part === "..")
   )
-    throw refuse(start);
+    throw invalidTokenError(start);
   return { rv: rv!, start: start.replace(/^\//, "") };
 }
 
 /** Warns about objects that cannot be decoded. Upstream fails the whole list, while this server returns the others. */
 export function unreadableWarning({ watchCache }: Resource, namespace: string | undefined): string | undefined {
-  if (watchCache.unreadable.size === 0) return undefined;
-  const count = [...watchCache.unreadable].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
+  if (watchCache.undecodableKeys.size === 0) return undefined;
+  const count = [...watchCache.undecodableKeys].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
   if (count === 0) return undefined;
   return `the list lacks ${count} stored object(s) that cannot be decoded: the API server's log has their keys`;
 }
@@ -96,14 +96,14 @@ export async function list(
   name?: string,
   shard?: Shard,
 ): Promise<ListResult> {
-  const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
+  const selection = restrictToShard(parseSelection(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
   if (!resource.strategy.versions?.convertByWebhook) return listPage(resource, selection, options);
   const { limit } = options;
   // With a conversion webhook, a page is converted in one call.
   let position: ListPosition = {};
-  return withViews(
+  return withServedViews(
     resource,
-    () => candidates(resource, selection, { ...position, limit: limit || undefined }),
+    () => candidateEntries(resource, selection, { ...position, limit: limit || undefined }),
     () => listPage(resource, selection, options, (where) => (position = where)),
   );
 }
@@ -119,7 +119,7 @@ async function listPage(
 ): Promise<ListResult> {
   const { storage } = resource;
   const { limit = 0, resourceVersion, resourceVersionMatch: match } = options;
-  const cached = (where: ListPosition, batchSize = limit) => {
+  const readFromCache = (where: ListPosition, batchSize = limit) => {
     onPosition?.(where);
     return cachedPage(resource, selection, where, batchSize);
   };
@@ -127,22 +127,22 @@ async function listPage(
     const token = decodeToken(options.continue);
     if (resourceVersion && resourceVersion !== "0") throw badRequest("specifying resource version is not allowed when using continue");
     const from = keyPrefixOf(selection) + token.start;
-    if (token.rv < 0) return listLatest(resource, selection, { from }, limit, cached);
+    if (token.rv < 0) return listLatest(resource, selection, { from }, limit, readFromCache);
     try {
-      return await listAtRevision(resource, selection, { from, revision: token.rv }, limit, cached);
+      return await listAtRevision(resource, selection, { from, revision: token.rv }, limit, readFromCache);
     } catch (error) {
       throw isCompacted(error) ? tooOldToContinue(token.start) : error;
     }
   }
-  const requestedRevision = parseVersion(resourceVersion);
+  const requestedRevision = parseResourceVersion(resourceVersion);
   if (match && !resourceVersion) throw badRequest("resourceVersionMatch is forbidden unless resourceVersion is provided");
   if (match === "Exact" && requestedRevision === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
-  if (!resourceVersion) return listLatest(resource, selection, {}, limit, cached);
+  if (!resourceVersion) return listLatest(resource, selection, {}, limit, readFromCache);
   await storage.waitForRevision(requestedRevision);
   // A limit with a resourceVersion implies an exact match.
-  if (match !== "Exact" && (match || !limit || requestedRevision === 0)) return cached({}, requestedRevision === 0 ? 0 : limit);
+  if (match !== "Exact" && (match || !limit || requestedRevision === 0)) return readFromCache({}, requestedRevision === 0 ? 0 : limit);
   try {
-    return await listAtRevision(resource, selection, { revision: requestedRevision }, limit, cached);
+    return await listAtRevision(resource, selection, { revision: requestedRevision }, limit, readFromCache);
   } catch (error) {
     throw isCompacted(error) ? gone("The resourceVersion for the provided list is too old.") : error;
   }
@@ -156,13 +156,13 @@ function listLatest(
   selection: Selection,
   where: ListPosition,
   limit: number,
-  cached: ReadFromCache,
+  readFromCache: ReadFromCache,
 ): Promise<ListResult> {
   const { storage, watchCache } = resource;
   // An unfiltered page is cheap to read from etcd.
-  const isSmall = limit > 0 && !selection.matches && limit < watchCache.count(spanOf(selection.namespace));
+  const isSmall = limit > 0 && !selection.matches && limit < watchCache.count(namespaceKeySpan(selection.namespace));
   const direct = isSmall ? () => storedPage(resource, selection, where, limit) : undefined;
-  return storage.consistentRead(watchCache, scopeOf(resource, selection), () => cached(where), direct);
+  return storage.consistentRead(watchCache, scopeOf(resource, selection), () => readFromCache(where), direct);
 }
 
 /** Lists at a past revision: from the cache, which keeps at least the last minute, or else from etcd. */
@@ -171,12 +171,14 @@ async function listAtRevision(
   selection: Selection,
   where: ListPosition & { revision: number },
   limit: number,
-  cached: ReadFromCache,
+  readFromCache: ReadFromCache,
 ): Promise<ListResult> {
   const { storage, watchCache } = resource;
   const { revision } = where;
   await storage.checkRevision(revision);
-  return watchCache.since <= revision && revision <= storage.revision ? cached(where) : storedPage(resource, selection, where, limit);
+  return watchCache.oldestRevision <= revision && revision <= storage.revision
+    ? readFromCache(where)
+    : storedPage(resource, selection, where, limit);
 }
 
 const keyPrefixOf = ({ namespace }: Selection): string => (namespace === undefined ? "" : `${namespace}/`);
@@ -193,12 +195,17 @@ function cachedPage(resource: Resource, selection: Selection, where: ListPositio
       more = true;
       return false;
     }
-    if (selects(selection, entry)) entries.push(entry);
+    if (matchesSelection(selection, entry)) entries.push(entry);
     return true;
   });
   const revision = where.revision ?? storage.revision;
   const from = `${entries.at(-1)?.key}\0`;
-  return result(resource, selection, { entries, revision, next: more ? from : undefined, left: () => watchCache.count({ ...part, from }) });
+  return toListResult(resource, selection, {
+    entries,
+    revision,
+    next: more ? from : undefined,
+    countRemaining: () => watchCache.count({ ...part, from }),
+  });
 }
 
 /** Reads a page from etcd. */
@@ -216,14 +223,14 @@ async function storedPage(resource: Resource, selection: Selection, where: ListP
     left = part.count - part.entries.length;
     for (const entry of part.entries) {
       from = `${entry.key}\0`;
-      if (!selects(selection, entry)) continue;
+      if (!matchesSelection(selection, entry)) continue;
       entries.push(entry);
       if (entries.length !== limit) continue;
       more ||= entry !== part.entries.at(-1);
       break;
     }
   }
-  return result(resource, selection, { entries, revision, next: more ? from : undefined, left: () => left });
+  return toListResult(resource, selection, { entries, revision, next: more ? from : undefined, countRemaining: () => left });
 }
 
 interface PageData {
@@ -231,16 +238,16 @@ interface PageData {
   revision: number;
   /** The first key of the next page, where there is one. */
   next: string | undefined;
-  left(): number;
+  countRemaining(): number;
 }
 
-function result(resource: Resource, selection: Selection, { entries, revision, next, left }: PageData): ListResult {
-  const page = { entries: entries.map((e) => view(resource, e)), resourceVersion: String(revision) };
+function toListResult(resource: Resource, selection: Selection, { entries, revision, next, countRemaining }: PageData): ListResult {
+  const page = { entries: entries.map((e) => servedView(resource, e)), resourceVersion: String(revision) };
   if (next === undefined) return page;
   return {
     ...page,
     continue: encodeToken({ rv: revision, start: next.slice(keyPrefixOf(selection).length) }),
-    ...(selection.matches ? {} : { remainingItemCount: left() }),
+    ...(selection.matches ? {} : { remainingItemCount: countRemaining() }),
   };
 }
 
@@ -257,4 +264,5 @@ function tooOldToContinue(start: string): StatusError {
 }
 
 /** Builds the 410 error for a watch or list whose resourceVersion is older than the retained history. */
-export const tooOld = (requestedRevision: number, oldest: number) => gone(`too old resource version: ${requestedRevision} (${oldest})`);
+export const resourceVersionTooOld = (requestedRevision: number, oldest: number) =>
+  gone(`too old resource version: ${requestedRevision} (${oldest})`);

@@ -12,8 +12,8 @@ import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
-import type { Hook, Parts } from "./hook.ts";
-import type { Conversion, Versions } from "./versions.ts";
+import type { AllocationHook, StrategyDependencies } from "./hook.ts";
+import type { Conversion, VersionConverter } from "./versions.ts";
 import type { WriteAttempt } from "./write-attempt.ts";
 
 export interface Registry {
@@ -27,7 +27,7 @@ export interface Registry {
     /** Runs validating admission on the final object. */
     validate(request: AdmissionRequest): Promise<void>;
   };
-  readonly parts: Parts;
+  readonly dependencies: StrategyDependencies;
   readonly metrics: ControllerMetrics;
   readonly gates: FeatureGates;
   /** Milliseconds since the epoch. */
@@ -55,7 +55,7 @@ export interface Resources {
 export interface Resource {
   readonly info: Kind;
   /** The storage version, usually `info` itself. */
-  readonly stored: Kind;
+  readonly storageKind: Kind;
   readonly strategy: Strategy;
   readonly storage: Storage;
   readonly watchCache: WatchCache;
@@ -70,7 +70,7 @@ export interface Resource {
 export interface Strategy<T = ApiObject> {
   /** Converts to and from the storage version. Set only if this served version has different fields. */
   readonly conversion?: Conversion<T, KubeObject>;
-  readonly versions?: Versions;
+  readonly versions?: VersionConverter;
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
   /** Prepares an update. `old` is frozen. */
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
@@ -92,12 +92,15 @@ export interface Strategy<T = ApiObject> {
     gates: FeatureGates,
   ): readonly FieldError[] | Promise<readonly FieldError[]>;
   /** Errors that depend on other objects. Unlike `validate`, it always runs on the main thread. */
-  validateInCluster?(object: T, old: T | undefined, parts: Parts): readonly FieldError[];
+  validateInCluster?(object: T, old: T | undefined, dependencies: StrategyDependencies): readonly FieldError[];
   /** Authorization that depends on the object's content. Throws a StatusError to deny. */
-  guard?(write: GuardedWrite<T>, parts: Parts): Promise<void> | void;
-  /** Like `guard`, for the status subresource. */
-  guardStatus?(write: GuardedWrite<T> & { verb: "update" | "patch"; gates: FeatureGates }, parts: Parts): Promise<void> | void;
-  hook?(parts: Parts): Hook<T>;
+  authorizeWrite?(write: GuardedWrite<T>, dependencies: StrategyDependencies): Promise<void> | void;
+  /** Like `authorizeWrite`, for the status subresource. */
+  authorizeStatusWrite?(
+    write: GuardedWrite<T> & { verb: "update" | "patch"; gates: FeatureGates },
+    dependencies: StrategyDependencies,
+  ): Promise<void> | void;
+  allocationHook?(dependencies: StrategyDependencies): AllocationHook<T>;
   /** The kind's subresources other than status and scale, which are the same for all kinds. */
   readonly subresources?: Readonly<Record<string, Subresource>>;
 }
@@ -130,18 +133,19 @@ export interface AdmissionRequest {
   readonly resource: Resource;
   readonly subresource?: string;
   /** The object's kind if it differs from the resource's, such as Scale. */
-  readonly body?: GroupVersionKind;
+  readonly bodyKind?: GroupVersionKind;
   /** The object to be stored. For a delete, this is the existing object. */
   object: MutableObject;
   readonly old?: Stored;
   /** Whether the name came from generateName. */
-  readonly generated?: boolean;
+  readonly hasGeneratedName?: boolean;
   /** A write's body before decoding, which drops empty lists and maps. */
-  readonly options?: { readonly sent?: unknown };
+  readonly options?: { readonly requestBody?: unknown };
   readonly context: RequestContext;
   readonly gates: FeatureGates;
   /** Lets a plugin add to the transaction and learn the write's outcome. */
   readonly attempt: WriteAttempt;
 }
 
-export const hookOf = (registry: Registry, { strategy }: Resource): Hook | undefined => strategy.hook?.(registry.parts);
+export const allocationHookOf = (registry: Registry, { strategy }: Resource): AllocationHook | undefined =>
+  strategy.allocationHook?.(registry.dependencies);

@@ -2,12 +2,12 @@
 
 import { FeatureGates } from "../../api/features/gates.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
-import { type Kind, kindIn, storageVersionOf } from "../../api/kinds/model/kind.ts";
+import { type Kind, kindForVersion, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
 import { isAvailable, isServed, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
 import { NodeTunnels } from "../model/tunnels.ts";
-import type { Index } from "../storage/indexes.ts";
+import type { IndexFunc } from "../storage/indexes.ts";
 import type { Storages } from "../storage/storages.ts";
 import type { Resource, Resources, Strategy } from "./registry.ts";
 import { identicalVersions } from "./versions.ts";
@@ -18,7 +18,7 @@ export const virtualKinds: readonly Kind[] = resourceKinds.filter((k) => k.virtu
 const hasIdenticalVersion = (kind: Kind): boolean =>
   resourceKinds.some((k) => k.version !== kind.version && k.group === kind.group && k.kind === kind.kind && !k.storedAs && !kind.storedAs);
 
-const indexesOf = ({ fields, indexes }: Kind): Record<string, Index> =>
+const indexesOf = ({ fields, indexes }: Kind): Record<string, IndexFunc> =>
   Object.fromEntries(indexes.map((name) => [name, (e) => fields[name]!(e.object) ?? ""]));
 
 const pathOf = ({ group, version, plural }: Kind): string => `${group}/${version}/${plural}`;
@@ -40,7 +40,7 @@ export class ResourceTable implements Resources {
     config: RuntimeConfig = {},
   ) {
     this.#storages = storages;
-    const kinds = resourceKinds.map((kind) => kindIn(gates.version, kind));
+    const kinds = resourceKinds.map((kind) => kindForVersion(gates.version, kind));
     this.disabled = new Set([...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)));
     for (const warning of runtimeConfigWarnings(config, resourceKinds, gates)) logger("kube-apiserver").warn(warning);
     for (const info of kinds) {
@@ -52,14 +52,14 @@ export class ResourceTable implements Resources {
   }
 
   #open(info: Kind, strategy: Strategy): Resource {
-    const stored = info.storedAs ?? info;
-    const storage = this.#storages.of(stored);
+    const storageKind = info.storedAs ?? info;
+    const storage = this.#storages.forKind(storageKind);
     return {
       info,
-      stored,
+      storageKind,
       strategy,
       storage,
-      watchCache: storage.addWatchCache(stored.collection, indexesOf(stored)),
+      watchCache: storage.addWatchCache(storageKind.collection, indexesOf(storageKind)),
       watchers: new Set(),
     };
   }
@@ -75,7 +75,7 @@ export class ResourceTable implements Resources {
     const before = this.#byPath.get(pathOf(info));
     this.#byPath.set(pathOf(info), resource);
     this.#byPlural = undefined;
-    if (before) this.#end(before);
+    if (before) this.#close(before);
     this.#notify();
   }
 
@@ -84,11 +84,11 @@ export class ResourceTable implements Resources {
     if (!resource) return;
     this.#byPath.delete(pathOf(info));
     this.#byPlural = undefined;
-    this.#end(resource);
+    this.#close(resource);
     this.#notify(info);
   }
 
-  #end(resource: Resource): void {
+  #close(resource: Resource): void {
     for (const watcher of [...resource.watchers]) watcher.close();
     this.#release(resource);
   }

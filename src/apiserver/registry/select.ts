@@ -13,11 +13,11 @@ import { badRequest } from "../../api/status.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { IndexTerm } from "../storage/indexes.ts";
 import { objectKey } from "../storage/keys.ts";
-import type { Scope } from "../storage/storage.ts";
-import { type CacheRange, spanOf } from "../storage/watch-cache.ts";
+import type { ReadScope } from "../storage/storage.ts";
+import { type CacheRange, namespaceKeySpan } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
-import { view } from "./view.ts";
+import { servedView } from "./view.ts";
 
 export interface Selection {
   readonly namespace?: string;
@@ -38,11 +38,11 @@ const metadataFields: Readonly<Record<string, Getter>> = {
 };
 
 /** The error for a kind without selectable fields of its own. */
-export const unknownField = (name: string) =>
+export const unknownFieldSelectorError = (name: string) =>
   badRequest(`${JSON.stringify(name)} is not a known field selector: only "metadata.name", "metadata.namespace"`);
 
 /** Parses a selector. Throws 400 if it is malformed. */
-export function parse<T>(read: (text: string) => T, text: string): T {
+export function parseSelector<T>(read: (text: string) => T, text: string): T {
   try {
     return read(text);
   } catch (error) {
@@ -52,25 +52,25 @@ export function parse<T>(read: (text: string) => T, text: string): T {
 }
 
 /** Parses a request's selectors. Throws 400 if one is malformed or names an unsupported field. */
-export function select(resource: Resource, namespace: string | undefined, labels = "", fields = "", onlyName?: string): Selection {
-  const label = labels === "" ? undefined : parse(parseLabelSelector, labels);
-  let field: FieldSelector | undefined = fields === "" ? undefined : parse(parseFieldSelector, fields);
+export function parseSelection(resource: Resource, namespace: string | undefined, labels = "", fields = "", onlyName?: string): Selection {
+  const label = labels === "" ? undefined : parseSelector(parseLabelSelector, labels);
+  let field: FieldSelector | undefined = fields === "" ? undefined : parseSelector(parseFieldSelector, fields);
   if (field?.isEverything) field = undefined;
-  const { fields: kindFields } = resource.stored;
+  const { fields: kindFields } = resource.storageKind;
   const getter = (name: string): Getter | undefined =>
     metadataFields[name] ?? (Object.hasOwn(kindFields, name) ? kindFields[name] : undefined);
   for (const { field: name } of field?.requirements ?? []) {
     if (getter(name)) continue;
-    throw Object.keys(kindFields).length > 0 || resource.info.schema.own
+    throw Object.keys(kindFields).length > 0 || resource.info.schema.customShape
       ? badRequest(`field label not supported: ${name}`)
-      : unknownField(name);
+      : unknownFieldSelectorError(name);
   }
   const name = onlyName ?? field?.requiresExact("metadata.name");
   const inNamespace = namespace ?? field?.requiresExact("metadata.namespace");
   const matchers: ((e: Entry) => boolean)[] = [];
   const { versions } = resource.strategy;
   const stored = (e: Entry) => e.object;
-  const served = versions ? (e: Entry) => view(resource, e).object : stored;
+  const served = versions ? (e: Entry) => servedView(resource, e).object : stored;
   // Only webhook conversion can change labels.
   const labelSource = versions?.convertByWebhook ? served : stored;
   if (label && !label.isEverything) matchers.push((e) => label.matches(labelSource(e).metadata.labels));
@@ -95,7 +95,7 @@ export function select(resource: Resource, namespace: string | undefined, labels
   };
 }
 
-const nameTerm = { name: "metadata.name", of: (e: Entry) => e.object.metadata.name };
+const nameTerm = { name: "metadata.name", indexFunc: (e: Entry) => e.object.metadata.name };
 
 /** Assigns a number to each resource that converts stored objects, to keep its index names distinct. */
 const resourceIds = new WeakMap<Resource, number>();
@@ -119,30 +119,34 @@ function indexTermsOf(
     prefix = `${resourceIds.get(resource)} `;
   }
   const fields = (field?.requirements ?? []).flatMap(({ field, operator, value }): IndexTerm[] =>
-    operator === "!=" || Object.hasOwn(metadataFields, field) ? [] : [{ name: `${prefix}${field}`, of: (e) => read(field, e), value }],
+    operator === "!=" || Object.hasOwn(metadataFields, field)
+      ? []
+      : [{ name: `${prefix}${field}`, indexFunc: (e) => read(field, e), value }],
   );
   const labels = (label?.requirements ?? []).flatMap(({ key }): IndexTerm[] => {
     const value = label!.requiresExact(key);
-    return value === undefined ? [] : [{ name: `metadata.labels ${key}`, of: ({ object }) => labelOf(object.metadata.labels, key), value }];
+    return value === undefined
+      ? []
+      : [{ name: `metadata.labels ${key}`, indexFunc: ({ object }) => labelOf(object.metadata.labels, key), value }];
   });
-  const declared = (t: IndexTerm) => resource.stored.indexes.includes(t.name);
+  const declared = (t: IndexTerm) => resource.storageKind.indexes.includes(t.name);
   return [...terms, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
 }
 
 /** Narrows a selection to a shard, if there is one. */
-export function inShard(selection: Selection, shard: Shard | undefined): Selection {
+export function restrictToShard(selection: Selection, shard: Shard | undefined): Selection {
   const { matches } = selection;
   return shard ? { ...selection, matches: (entry) => (matches?.(entry) ?? true) && shard.has(entry.object) } : selection;
 }
 
 /** Whether an entry is in the namespace and matches. */
-export function selects(s: Selection, entry: Entry): boolean {
+export function matchesSelection(s: Selection, entry: Entry): boolean {
   if (s.namespace !== undefined && entry.object.metadata.namespace !== s.namespace) return false;
   return s.matches ? s.matches(entry) : true;
 }
 
 /** The namespace or key that contains a selection. */
-export function scopeOf(resource: Resource, { namespace, name }: Selection): Scope {
+export function scopeOf(resource: Resource, { namespace, name }: Selection): ReadScope {
   if (name !== undefined && (namespace !== undefined || !resource.info.namespaced)) return { key: objectKey(namespace, name) };
   return namespace === undefined ? {} : { namespace };
 }
@@ -150,11 +154,13 @@ export function scopeOf(resource: Resource, { namespace, name }: Selection): Sco
 /** The cache range that contains a selection. */
 export function rangeOf(resource: Resource, selection: Selection): CacheRange {
   const { key } = scopeOf(resource, selection);
-  return key === undefined ? { ...spanOf(selection.namespace), indexTerms: selection.indexTerms } : { from: key, end: `${key}\0` };
+  return key === undefined
+    ? { ...namespaceKeySpan(selection.namespace), indexTerms: selection.indexTerms }
+    : { from: key, end: `${key}\0` };
 }
 
 /** The entries that may match a selection, optionally with a limit, start key and revision. */
-export function candidates(
+export function candidateEntries(
   resource: Resource,
   selection: Selection,
   { limit, ...where }: Partial<CacheRange> & { limit?: number } = {},
@@ -168,10 +174,10 @@ export function candidates(
 }
 
 /** The current entries of a selection, ordered by key. */
-export function find(resource: Resource, selection: Selection): Entry[] {
+export function findMatching(resource: Resource, selection: Selection): Entry[] {
   const found: Entry[] = [];
   resource.watchCache.visit(rangeOf(resource, selection), (e) => {
-    if (selects(selection, e)) found.push(e);
+    if (matchesSelection(selection, e)) found.push(e);
   });
   return found;
 }

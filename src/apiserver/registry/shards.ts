@@ -19,16 +19,16 @@ function hashOf(text: string): bigint {
   return hash;
 }
 
-const refusal = (why: string) => badRequest(`invalid shard selector: ${why}`);
+const invalidSelectorError = (why: string) => badRequest(`invalid shard selector: ${why}`);
 
 function rangeOf(text: string): { field: string; start: string; end: string } {
   const [, field, , start = "", , end = ""] = CALL.exec(text) ?? [];
-  if (!field) throw refusal("expected shardRange(FIELD, 'START', 'END'), or several joined by ||");
+  if (!field) throw invalidSelectorError("expected shardRange(FIELD, 'START', 'END'), or several joined by ||");
   if (field !== "object.metadata.uid" && field !== "object.metadata.namespace")
-    throw refusal(`unsupported field path "${field}"; supported: object.metadata.uid, object.metadata.namespace`);
+    throw invalidSelectorError(`unsupported field path "${field}"; supported: object.metadata.uid, object.metadata.namespace`);
   for (const bound of [start, end])
-    if (!BOUND.test(bound)) throw refusal(`a bound must be a 0x-prefixed 16-digit hex value or 2^64, got "${bound}"`);
-  if (BigInt(start) >= BigInt(end)) throw refusal(`shard range start ${start} must be less than end ${end}`);
+    if (!BOUND.test(bound)) throw invalidSelectorError(`a bound must be a 0x-prefixed 16-digit hex value or 2^64, got "${bound}"`);
+  if (BigInt(start) >= BigInt(end)) throw invalidSelectorError(`shard range start ${start} must be less than end ${end}`);
   return { field, start, end };
 }
 
@@ -37,7 +37,7 @@ export function parseShard(text: string): Shard {
   const ranges = text.split("||").map(rangeOf);
   const { field } = ranges[0]!;
   const other = ranges.find((range) => range.field !== field);
-  if (other) throw refusal(`all shard ranges must use the same field, got "${field}" and "${other.field}"`);
+  if (other) throw invalidSelectorError(`all shard ranges must use the same field, got "${field}" and "${other.field}"`);
   const key = field === "object.metadata.uid" ? "uid" : "namespace";
   const bounds = ranges.map(({ start, end }) => [BigInt(start), BigInt(end)] as const);
   return {

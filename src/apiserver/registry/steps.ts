@@ -9,9 +9,9 @@ import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { type MessageSchema, schemaIn } from "../../api/schema.ts";
+import { type MessageSchema, schemaForVersion } from "../../api/schema.ts";
 import { badRequest, conflict, type FieldError, invalid, type StatusError } from "../../api/status.ts";
-import { withEmptyFields, withEmptyForNull } from "../../api/validation/empty-fields.ts";
+import { restoreNulledCollections, withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
@@ -23,11 +23,11 @@ import { runTask } from "./tasks.ts";
 
 export interface WriteOptions {
   /** The request's body before decoding. */
-  readonly sent?: unknown;
+  readonly requestBody?: unknown;
   /** Replaces the strategy's prepareUpdate for a subresource. */
   readonly prepare?: (next: MutableObject, old: Stored, gates: FeatureGates) => void;
   /** Skips field management: an apply does its own, and a binding leaves managedFields unchanged. */
-  readonly tracked?: boolean;
+  readonly skipManagedFields?: boolean;
   /** In a patch the UID is an ordinary field. In an update it is a precondition. */
   readonly isPatch?: boolean;
   /** Skips the resourceVersion conflict check, for example for a patch that does not specify a resourceVersion. */
@@ -48,7 +48,7 @@ export interface Write extends AdmissionRequest {
   large?: boolean;
 }
 
-export const MODIFIED_TEXT = "the object has been modified; please apply your changes to the latest version and try again";
+export const OPTIMISTIC_LOCK_MESSAGE = "the object has been modified; please apply your changes to the latest version and try again";
 
 export const toStored = ({ strategy }: Resource, object: MutableObject): MutableObject => strategy.conversion?.toStored(object) ?? object;
 export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObject => strategy.conversion?.fromStored(object) ?? object;
@@ -88,13 +88,13 @@ const immutable = (field: string, value: unknown): FieldError => ({
 export const nameMismatch = (body: string, path: string) =>
   badRequest(`the name of the object (${body}) does not match the name on the URL (${path})`);
 
-export function identity(write: Write): void {
+export function setSystemFields(write: Write): void {
   write.object = withTypeMeta(write.resource, write.object);
-  if (write.old) sameIdentity(write, write.old);
-  else newIdentity(write);
+  if (write.old) checkSystemFieldsUpdate(write, write.old);
+  else fillSystemFields(write);
 }
 
-function newIdentity({ object: { metadata }, registry }: Write): void {
+function fillSystemFields({ object: { metadata }, registry }: Write): void {
   metadata.uid = crypto.randomUUID();
   metadata.creationTimestamp = timestamp(registry.now());
   for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const) delete metadata[field];
@@ -116,7 +116,7 @@ export function failedPrecondition(
   return conflict(groupResourceOf(resource), key.slice(key.indexOf("/") + 1), message);
 }
 
-function sameIdentity(write: Write, old: Stored): void {
+function checkSystemFieldsUpdate(write: Write, old: Stored): void {
   const { resource, object, name = "" } = write;
   const { unconditional, isPatch } = write.options;
   checkNamespace(resource, object, old.metadata.namespace);
@@ -126,7 +126,7 @@ function sameIdentity(write: Write, old: Stored): void {
   const hasOtherUid = meta.uid && meta.uid !== old.metadata.uid;
   if (hasOtherUid && !isPatch) throw failedPrecondition(write, objectKey(meta.namespace, name), "UID", meta.uid!, old.metadata.uid);
   if (meta.resourceVersion && meta.resourceVersion !== "0" && !unconditional) {
-    if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(groupResourceOf(resource), name, MODIFIED_TEXT);
+    if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
   } else if (!resource.info.unconditionalUpdate && !unconditional) {
     throw invalid({ group: resource.info.group, kind: resource.info.plural }, name, [
       { reason: "FieldValueInvalid", field: "metadata.resourceVersion", message: "Invalid value: 0: must be specified for an update" },
@@ -146,29 +146,29 @@ function sameIdentity(write: Write, old: Stored): void {
   keepSystemFields(meta, old.metadata);
 }
 
-export function storageVersion(write: Write): void {
+export function convertToStorageVersion(write: Write): void {
   write.object = toStored(write.resource, write.object);
 }
 
 /** Upstream's field manager distinguishes an empty list or map from null, and inside an atomic list also from an absent one. */
-function withEmptyChanges(schema: MessageSchema, object: MutableObject, sent: unknown): MutableObject {
-  if (schema.own) return object;
+function withEmptyChanges(schema: MessageSchema, object: MutableObject, requestBody: unknown): MutableObject {
+  if (schema.customShape) return object;
   return withEmptyFields(
     schema,
     object,
-    sent,
+    requestBody,
     (path, decoded) => decoded === null || crossesAtomicList(schema, path.split(".").slice(1, -1)),
   );
 }
 
 /** Updates managedFields. Field paths are recorded in the request's API version, so the objects are converted back to that version. */
-export function fieldManagers(write: Write): Promise<void> | void {
+export function updateManagedFields(write: Write): Promise<void> | void {
   const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
-  if (options.tracked) return;
+  if (options.skipManagedFields) return;
   const written = fromStored(resource, object) as MutableObject;
   const next = old
-    ? withEmptyChanges(schemaIn(registry.gates.version, info.schema), written, options.sent)
-    : withEmptyForNull(emptyObject(info.schema), written, options.sent);
+    ? withEmptyChanges(schemaForVersion(registry.gates.version, info.schema), written, options.requestBody)
+    : restoreNulledCollections(emptyObject(info.schema), written, options.requestBody);
   const input = { live: old && fromStored(resource, old), next, subresource, time: timestamp(registry.now()) };
   const record = (entries: ManagedFieldsEntry[] | undefined) => {
     if (entries) object.metadata.managedFields = entries;
@@ -180,19 +180,22 @@ export function fieldManagers(write: Write): Promise<void> | void {
   return entries instanceof Promise ? entries.then(record) : record(entries);
 }
 
-export function guard({ registry, resource, subresource, object, old, name, context, options }: Write): Promise<void> | void {
+export function authorizeWrite({ registry, resource, subresource, object, old, name, context, options }: Write): Promise<void> | void {
   const { strategy } = resource;
   const guarded = { object, context, ...(old && { old }), ...(name && { name }) };
   if (subresource === "status")
-    return strategy.guardStatus?.({ ...guarded, verb: options.isPatch ? "patch" : "update", gates: registry.gates }, registry.parts);
-  if (!subresource) return strategy.guard?.(guarded, registry.parts);
+    return strategy.authorizeStatusWrite?.(
+      { ...guarded, verb: options.isPatch ? "patch" : "update", gates: registry.gates },
+      registry.dependencies,
+    );
+  if (!subresource) return strategy.authorizeWrite?.(guarded, registry.dependencies);
 }
 
-export function strategy(write: Write): void {
+export function prepareWithStrategy(write: Write): void {
   const { registry, resource, subresource, object, old, context, options } = write;
   if (!old) {
-    if (resource.info.subresources.includes("status") && !resource.info.statusWithSpec) {
-      const status = copy(emptyObject(resource.stored.schema).status);
+    if (resource.info.subresources.includes("status") && !resource.info.allowStatusOnMainResource) {
+      const status = copy(emptyObject(resource.storageKind.schema).status);
       if (status === undefined) delete object.status;
       else object.status = status;
     }
@@ -202,47 +205,54 @@ export function strategy(write: Write): void {
   else prepareSpec(resource, object, old, context, registry.gates);
 }
 
-export function featureGates({ registry, resource, object, old, context }: Write): void {
-  dropDisabled(resource.stored.schema, registry.gates, object, old);
-  for (const text of unimplementedWarnings(resource.stored.schema, registry.gates, object, old)) context.warn?.(text);
+export function dropDisabledFields({ registry, resource, object, old, context }: Write): void {
+  dropDisabled(resource.storageKind.schema, registry.gates, object, old);
+  for (const text of unimplementedWarnings(resource.storageKind.schema, registry.gates, object, old)) context.warn?.(text);
 }
 
 /** Subresources that can increase the generation. "" is the main resource. */
-const changesSpec = new Set(["", "scale", "ephemeralcontainers", "resize"]);
+const specSubresources = new Set(["", "scale", "ephemeralcontainers", "resize"]);
 
-export function generation({ registry, kind, subresource, object, old, options }: Write): void {
+export function updateGeneration({ registry, kind, subresource, object, old, options }: Write): void {
   const { metadata } = object;
-  const isCounted =
+  const tracksGeneration =
     kind.generation &&
     (!kind.generationGate || registry.gates.enabled(kind.generationGate)) &&
     existsIn(registry.gates.version, { since: kind.generationSince });
   if (!old) {
-    if (isCounted && kind.countsFromCreation) metadata.generation = 1;
+    if (tracksGeneration && kind.setGenerationOnCreate) metadata.generation = 1;
     return;
   }
   const before = old.metadata.generation;
-  const compared = kind.generationCountsEmpty
-    ? withEmptyFields(schemaIn(registry.gates.version, kind.schema), object, options.sent, () => true)
+  const compared = kind.bumpGenerationOnEmptyValue
+    ? withEmptyFields(schemaForVersion(registry.gates.version, kind.schema), object, options.requestBody, () => true)
     : object;
-  const next = isCounted && changesSpec.has(subresource) && incrementsGeneration(kind, compared, old) ? (before ?? 0) + 1 : before;
+  const next =
+    tracksGeneration && specSubresources.has(subresource) && incrementsGeneration(kind, compared, old) ? (before ?? 0) + 1 : before;
   if (next === undefined) delete metadata.generation;
   else metadata.generation = next;
 }
 
 export function validation({ registry, resource, object, old, subresource, context, options, large = false }: Write): Promise<void> | void {
-  const checker = { info: resource.info, strategy: resource.strategy, gates: registry.gates, context };
-  const known = resource.strategy.validateInCluster?.(object, old, registry.parts);
+  const scope = { info: resource.info, strategy: resource.strategy, gates: registry.gates, context };
+  const priorErrors = resource.strategy.validateInCluster?.(object, old, registry.dependencies);
   return runTask(
     "check",
-    checker,
-    { object, old, subresource, known, sent: resource.info.schema.own ? undefined : writtenPart(options.sent, subresource) },
+    scope,
+    {
+      object,
+      old,
+      subresource,
+      priorErrors,
+      requestBody: resource.info.schema.customShape ? undefined : writtenPart(options.requestBody, subresource),
+    },
     large,
   );
 }
 
-function writtenPart(sent: unknown, subresource: string): unknown {
-  if (subresource !== "ephemeralcontainers") return subresource ? undefined : sent;
-  return { spec: { ephemeralContainers: (sent as { spec?: { ephemeralContainers?: unknown } } | null)?.spec?.ephemeralContainers } };
+function writtenPart(requestBody: unknown, subresource: string): unknown {
+  if (subresource !== "ephemeralcontainers") return subresource ? undefined : requestBody;
+  return { spec: { ephemeralContainers: (requestBody as { spec?: { ephemeralContainers?: unknown } } | null)?.spec?.ephemeralContainers } };
 }
 
 /** Preserves the metadata that only the server sets. */
@@ -257,7 +267,7 @@ function keepSystemFields(meta: MutableObject["metadata"], old: KubeObject["meta
 
 function prepareSpec(resource: Resource, next: MutableObject, old: Stored, context: Write["context"], gates: FeatureGates): void {
   const { strategy, info } = resource;
-  if (info.subresources.includes("status") && !info.statusWithSpec) {
+  if (info.subresources.includes("status") && !info.allowStatusOnMainResource) {
     if (old.status === undefined) delete next.status;
     else next.status = old.status;
   }
@@ -273,8 +283,8 @@ function prepareStatus(resource: Resource, next: MutableObject, old: Stored): vo
     if (old[key] === undefined) delete next[key];
     else next[key] = old[key];
   }
-  const { statusKeeps } = resource.info;
-  for (const key of statusKeeps ? metadataKeptByStatus[statusKeeps] : []) {
+  const { statusUpdatePreserves } = resource.info;
+  for (const key of statusUpdatePreserves ? metadataKeptByStatus[statusUpdatePreserves] : []) {
     if (old.metadata[key] === undefined) delete next.metadata[key];
     else (next.metadata as Record<string, unknown>)[key] = old.metadata[key];
   }

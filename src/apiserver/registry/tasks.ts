@@ -11,12 +11,12 @@ import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { taskThread } from "../offload/thread.ts";
 import { isLarge } from "../offload/weight.ts";
-import type { Scope } from "./body.ts";
+import type { RequestScope } from "./body.ts";
 import { type Body, decodeBody } from "./body.ts";
-import { check } from "./checks.ts";
-import { applied, managedFieldsOf } from "./managed.ts";
-import { type Attempt, attempt, type Conversions, withConversions } from "./manager-versions.ts";
-import { patched } from "./patch.ts";
+import { validateWrite } from "./checks.ts";
+import { managedFieldsOf, serverSideApply } from "./managed.ts";
+import { type Conversions, catchConversionRequest, type ResultOrConversionRequest, withConversions } from "./manager-versions.ts";
+import { patchObject } from "./patch.ts";
 import type { Resources } from "./registry.ts";
 
 interface Patch {
@@ -35,15 +35,20 @@ interface Update {
 }
 
 export const tasks = {
-  decode: (scope: Scope, { body, equivalentVersions }: { body: Body; equivalentVersions?: readonly string[] }): MutableObject =>
+  decode: (scope: RequestScope, { body, equivalentVersions }: { body: Body; equivalentVersions?: readonly string[] }): MutableObject =>
     decodeBody(scope, body, equivalentVersions),
-  patch: (scope: Scope, { type, current, body, subresource, conversions }: Patch & { conversions: Conversions }): Attempt<MutableObject> =>
-    attempt(() =>
-      type === "apply" ? applied(scope, current, body, subresource, conversions) : patched(scope, type, current!, body, subresource),
+  patch: (
+    scope: RequestScope,
+    { type, current, body, subresource, conversions }: Patch & { conversions: Conversions },
+  ): ResultOrConversionRequest<MutableObject> =>
+    catchConversionRequest(() =>
+      type === "apply"
+        ? serverSideApply(scope, current, body, subresource, conversions)
+        : patchObject(scope, type, current!, body, subresource),
     ),
-  managedFields: ({ info, context }: Scope, { live, next, subresource, time, conversions }: Update) =>
-    attempt(() => managedFieldsOf(info, live, next, context, subresource, time, conversions)),
-  check,
+  managedFields: ({ info, context }: RequestScope, { live, next, subresource, time, conversions }: Update) =>
+    catchConversionRequest(() => managedFieldsOf(info, live, next, context, subresource, time, conversions)),
+  check: validateWrite,
 };
 
 type Tasks = typeof tasks;
@@ -72,10 +77,10 @@ export function runTask<Name extends keyof Tasks>(
 ): ReturnType<Tasks[Name]> | Promise<Awaited<ReturnType<Tasks[Name]>>> {
   // The worker knows only built-in kinds and kinds defined by a CRD. Kinds registered programmatically stay on the main thread.
   if (large && (scope.info.definition || kindOf(scope.info) === scope.info)) return inWorker(name, scope, input) as Promise<never>;
-  return (tasks[name] as (scope: Scope, input: unknown) => ReturnType<Tasks[Name]>)(scope, input);
+  return (tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>)(scope, input);
 }
 
-async function inWorker(task: keyof Tasks, { info, context, gates }: Scope, input: unknown): Promise<unknown> {
+async function inWorker(task: keyof Tasks, { info, context, gates }: RequestScope, input: unknown): Promise<unknown> {
   const { user, fieldManager, fieldValidation, force } = context;
   const message = (): TaskMessage => ({
     task,
@@ -89,18 +94,18 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: Scope, inpu
   await nextTurn();
   const result = (await taskThread.run(user.name, message)) as TaskResult;
   await nextTurn();
-  context.resumed?.();
+  context.markActive?.();
   for (const text of result.warnings) context.warn?.(text);
   if ("status" in result) throw new StatusError(result.status);
   return result.value;
 }
 
 /** Runs {@link decodeBody}, in the worker thread if the body is large. */
-export const decode = (scope: Scope, body: Body, equivalentVersions?: readonly string[]): MutableObject | Promise<MutableObject> =>
+export const decode = (scope: RequestScope, body: Body, equivalentVersions?: readonly string[]): MutableObject | Promise<MutableObject> =>
   runTask("decode", scope, { body, equivalentVersions }, isLarge(body.value));
 
 /** Applies a patch of any type and returns the new object. Runs in the worker thread if the patch or the object is large. */
-export function patch(resources: Resources, scope: Scope, input: Patch): MutableObject | Promise<MutableObject> {
+export function patch(resources: Resources, scope: RequestScope, input: Patch): MutableObject | Promise<MutableObject> {
   const { value } = input.body;
   // JSON patch copy operations can make a small object large.
   const copies = input.type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");

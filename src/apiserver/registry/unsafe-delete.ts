@@ -5,15 +5,15 @@ import { Errors } from "../../api/validation/errors.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
-import { checkDeleteOptions, type Deleted, type DeleteOptions } from "./delete.ts";
+import { checkDeleteOptions, type DeleteOptions, type DeleteResult } from "./delete.ts";
 import { groupResourceOf } from "./read.ts";
 import type { Resource } from "./registry.ts";
 
 const OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential";
-const exclusive = ["propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"] as const;
+const conflictingOptions = ["propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"] as const;
 
 /** Whether the request asks for an unsafe deletion. The option is ignored unless its feature gate is on. */
-export const isUnsafe = (options: DeleteOptions, gates: FeatureGates): boolean =>
+export const isUnsafeDelete = (options: DeleteOptions, gates: FeatureGates): boolean =>
   options[OPTION] === true && gates.enabled("AllowUnsafeMalformedObjectDeletion");
 
 /** Builds the 422 error for an invalid use of the option. */
@@ -29,15 +29,16 @@ export async function removeUnreadable(
   namespace: string | undefined,
   name: string,
   options: DeleteOptions,
-): Promise<Deleted> {
+): Promise<DeleteResult> {
   checkDeleteOptions(options);
-  const others = exclusive.filter((field) => options[field] !== undefined);
+  const others = conflictingOptions.filter((field) => options[field] !== undefined);
   if (others.length > 0) throw invalidUnsafeDeleteError(others.map((field) => `cannot be set together with .${field}`));
   context.audit?.annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
   const { storage, watchCache } = resource;
   const key = objectKey(namespace, name);
   const found = await storage.deleteUnreadable(watchCache, key, Boolean(context.dryRun || options.dryRun?.length));
   if (found === "absent") throw notFound(groupResourceOf(resource), name);
-  if (found === "unreadable") return { entry: new Entry(key, 0, { metadata: { name, namespace } }), gone: true, unreadable: true };
+  if (found === "unreadable")
+    return { entry: new Entry(key, 0, { metadata: { name, namespace } }), deletedImmediately: true, unreadable: true };
   throw conflict(groupResourceOf(resource), name, "unsafe deletion is not allowed because the object is decodable from storage");
 }

@@ -11,7 +11,7 @@ export interface Conversion<T, S> {
 }
 
 /** Conversion for kinds whose stored objects may be in several versions, such as custom resources. */
-export interface Versions {
+export interface VersionConverter {
   /** Converts a stored object to the served version. Returns undefined if that needs a webhook. */
   convertLocally(stored: KubeObject): KubeObject | undefined;
   /** Converts objects through the webhook, preserving their order. */
@@ -23,7 +23,7 @@ export interface Versions {
 }
 
 /** Returns a conversion that only changes apiVersion, for kinds whose versions have the same fields, such as v1beta1 and v1. */
-export function identicalVersions({ group, version }: GroupVersionKind, storageVersion: string): Versions {
+export function identicalVersions({ group, version }: GroupVersionKind, storageVersion: string): VersionConverter {
   const [served, stored] = [apiVersion({ group, version }), apiVersion({ group, version: storageVersion })];
   return {
     convertLocally: (object) => (object.apiVersion === served ? object : Object.freeze({ ...object, apiVersion: served })),

@@ -28,8 +28,8 @@ class ConversionPending extends Error {
   }
 }
 
-/** The cached view of an entry. With a conversion webhook, call this only within `withViews`. */
-export function view(resource: Resource, entry: Entry): Entry {
+/** The cached view of an entry. With a conversion webhook, call this only within `withServedViews`. */
+export function servedView(resource: Resource, entry: Entry): Entry {
   const { conversion, versions } = resource.strategy;
   if (conversion) return entry.converted(conversion);
   if (!versions) return entry;
@@ -44,12 +44,12 @@ export function view(resource: Resource, entry: Entry): Entry {
 }
 
 /** The view of one entry, calling the webhook if necessary. */
-export function loadView(resource: Resource, entry: Entry): Entry | Promise<Entry> {
-  if (!resource.strategy.versions?.convertByWebhook) return view(resource, entry);
-  return withViews(
+export function loadServedView(resource: Resource, entry: Entry): Entry | Promise<Entry> {
+  if (!resource.strategy.versions?.convertByWebhook) return servedView(resource, entry);
+  return withServedViews(
     resource,
     () => [],
-    async () => view(resource, entry),
+    async () => servedView(resource, entry),
   );
 }
 
@@ -57,7 +57,7 @@ export function loadView(resource: Resource, entry: Entry): Entry | Promise<Entr
  * Runs `read`, and retries it after converting any missing views.
  * @param candidates the entries that it may read, which are converted together
  */
-export async function withViews<T>(resource: Resource, candidates: () => Iterable<Entry>, read: () => Promise<T>): Promise<T> {
+export async function withServedViews<T>(resource: Resource, candidates: () => Iterable<Entry>, read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await read();
@@ -79,10 +79,10 @@ async function convert(resource: Resource, entries: Iterable<Entry>): Promise<vo
       for (const [i, e] of notStarted.entries()) converted.set(e, new Entry(e.key, e.revision, objects[i]!));
     });
     for (const e of notStarted) pending.set(e, converting);
-    const forget = () => {
+    const clearPending = () => {
       for (const e of notStarted) pending.delete(e);
     };
-    converting.then(forget, forget);
+    converting.then(clearPending, clearPending);
   }
   await Promise.all(missing.map((e) => pending.get(e)));
 }

@@ -2,13 +2,22 @@
 
 import { badRequest, internalError, invalid, type Status, type StatusError } from "../../api/status.ts";
 import type { WatchOptions } from "../../client/transport.ts";
-import type { Change, Entry } from "../storage/entry.ts";
+import type { Entry, WatchCacheEvent } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
-import { parseVersion, tooOld } from "./read.ts";
+import { parseResourceVersion, resourceVersionTooOld } from "./read.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, find, inShard, rangeOf, type Selection, scopeOf, select, selects } from "./select.ts";
+import {
+  candidateEntries,
+  findMatching,
+  matchesSelection,
+  parseSelection,
+  rangeOf,
+  restrictToShard,
+  type Selection,
+  scopeOf,
+} from "./select.ts";
 import type { Shard } from "./shards.ts";
-import { view, withViews } from "./view.ts";
+import { servedView, withServedViews } from "./view.ts";
 
 export type WatchItem =
   | { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry }
@@ -20,12 +29,12 @@ const MAX_QUEUED = 10_000;
 const BOOKMARK_INTERVAL = 60_000;
 
 /** Translates a change for a selector. An object that starts or stops matching is ADDED or DELETED. */
-function forSelection(change: Change, s: Selection): { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry } | undefined {
+function forSelection(change: WatchCacheEvent, s: Selection): { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry } | undefined {
   const { type, entry, before } = change;
   if (!s.matches && s.namespace === undefined) return { type, entry };
-  if (type === "DELETED") return before && selects(s, before) ? { type, entry } : undefined;
-  const matchesNow = selects(s, entry);
-  const matchedBefore = before !== undefined && selects(s, before);
+  if (type === "DELETED") return before && matchesSelection(s, before) ? { type, entry } : undefined;
+  const matchesNow = matchesSelection(s, entry);
+  const matchedBefore = before !== undefined && matchesSelection(s, before);
   if (matchesNow) return { type: matchedBefore ? "MODIFIED" : "ADDED", entry };
   return matchedBefore ? { type: "DELETED", entry } : undefined;
 }
@@ -37,8 +46,8 @@ export class Watcher {
   #wake: (() => void) | undefined;
   #ended = false;
   /** Changes that wait for their conversion. */
-  readonly #unconverted: Change[] = [];
-  readonly #undo: (() => void)[] = [];
+  readonly #unconverted: WatchCacheEvent[] = [];
+  readonly #cleanups: (() => void)[] = [];
 
   constructor(resource: Resource) {
     this.#resource = resource;
@@ -72,15 +81,15 @@ export class Watcher {
   }
 
   /** Queues a change if it affects the selection. */
-  offer(change: Change, selection: Selection): void {
+  handleChange(change: WatchCacheEvent, selection: Selection): void {
     if (!this.#resource.strategy.versions?.convertByWebhook) return this.#enqueueIfSelected(change, selection);
     this.#unconverted.push(change);
     if (this.#unconverted.length === 1) void this.#convertPending(selection);
   }
 
-  #enqueueIfSelected(change: Change, selection: Selection): void {
+  #enqueueIfSelected(change: WatchCacheEvent, selection: Selection): void {
     const item = forSelection(change, selection);
-    if (item) this.push({ type: item.type, entry: view(this.#resource, item.entry) });
+    if (item) this.push({ type: item.type, entry: servedView(this.#resource, item.entry) });
   }
 
   /** Converts pending changes through the webhook, and queues them in order. */
@@ -89,7 +98,7 @@ export class Watcher {
     try {
       for (let change = this.#unconverted[0]; change; change = this.#unconverted[0]) {
         const next = change;
-        await withViews(this.#resource, entries, async () => this.#enqueueIfSelected(next, selection));
+        await withServedViews(this.#resource, entries, async () => this.#enqueueIfSelected(next, selection));
         this.#unconverted.shift();
       }
     } catch (error) {
@@ -99,9 +108,9 @@ export class Watcher {
     }
   }
 
-  onEnd(undo: () => void): void {
-    if (this.#ended) undo();
-    else this.#undo.push(undo);
+  onClose(cleanup: () => void): void {
+    if (this.#ended) cleanup();
+    else this.#cleanups.push(cleanup);
   }
 
   /** Ends the watch and discards its queued events. If `status` is given, it is sent as a final ERROR event. */
@@ -114,7 +123,7 @@ export class Watcher {
   close(): void {
     if (this.#ended) return;
     this.#ended = true;
-    for (const undo of this.#undo.splice(0)) undo();
+    for (const cleanup of this.#cleanups.splice(0)) cleanup();
     this.#wakeReader();
   }
 
@@ -135,7 +144,7 @@ class Bookmarks {
   }
   add(watcher: Watcher): void {
     this.#watchers.add(watcher);
-    watcher.onEnd(() => {
+    watcher.onClose(() => {
       this.#watchers.delete(watcher);
       if (this.#watchers.size > 0) return;
       clearInterval(this.#timer);
@@ -163,9 +172,9 @@ export async function watch(
   name?: string,
   shard?: Shard,
 ): Promise<Watcher> {
-  const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
+  const selection = restrictToShard(parseSelection(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
   const { storage } = resource;
-  const requestedRevision = parseVersion(options.resourceVersion);
+  const requestedRevision = parseResourceVersion(options.resourceVersion);
   checkOptions(options);
   const begin = async () => {
     const start = () => startFromCache(resource, selection, options, requestedRevision);
@@ -173,7 +182,9 @@ export async function watch(
     await storage.waitForRevision(requestedRevision);
     return start();
   };
-  return resource.strategy.versions?.convertByWebhook ? withViews(resource, () => candidates(resource, selection), begin) : begin();
+  return resource.strategy.versions?.convertByWebhook
+    ? withServedViews(resource, () => candidateEntries(resource, selection), begin)
+    : begin();
 }
 
 /** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
@@ -184,22 +195,22 @@ function startFromCache(resource: Resource, selection: Selection, options: Watch
   const watcher = new Watcher(resource);
   const initial = options.sendInitialEvents ?? requestedRevision === 0;
   if (initial) {
-    const items: WatchItem[] = find(resource, selection).map((entry) => ({ type: "ADDED", entry: view(resource, entry) }));
+    const items: WatchItem[] = findMatching(resource, selection).map((entry) => ({ type: "ADDED", entry: servedView(resource, entry) }));
     if (options.sendInitialEvents && options.allowWatchBookmarks)
       items.push({ type: "BOOKMARK", resourceVersion: String(storage.revision), initialEventsEnd: true });
     watcher.pushAll(items);
   } else if (requestedRevision > 0) {
     const missed = watchCache.changesAfter(requestedRevision);
-    if (!missed) throw tooOld(requestedRevision, watchCache.since);
-    for (const change of missed) watcher.offer(change, selection);
+    if (!missed) throw resourceVersionTooOld(requestedRevision, watchCache.oldestRevision);
+    for (const change of missed) watcher.handleChange(change, selection);
   }
   resource.watchers.add(watcher);
-  watcher.onEnd(() => resource.watchers.delete(watcher));
+  watcher.onClose(() => resource.watchers.delete(watcher));
   const { namespace, indexTerms } = selection;
-  watcher.onEnd(watchCache.listen((change) => watcher.offer(change, selection), { namespace, indexTerm: indexTerms[0] }));
-  watcher.onEnd(storage.onReset(() => watcher.close()));
-  watcher.onEnd(
-    storage.onUndecrypted((affected) => {
+  watcher.onClose(watchCache.listen((change) => watcher.handleChange(change, selection), { namespace, indexTerm: indexTerms[0] }));
+  watcher.onClose(storage.onReset(() => watcher.close()));
+  watcher.onClose(
+    storage.onDecryptionFailure((affected) => {
       try {
         if (affected === watchCache) watchCache.checkDecrypted(range);
       } catch (error) {
@@ -220,13 +231,13 @@ function startFromCache(resource: Resource, selection: Selection, options: Watch
 }
 
 function checkOptions(options: WatchOptions): void {
-  const refuse = (field: string, message: string): StatusError =>
+  const forbiddenOptionError = (field: string, message: string): StatusError =>
     invalid({ group: "meta.k8s.io", kind: "ListOptions" }, "", [
       { reason: "FieldValueForbidden", field, message: `Forbidden: ${message}` },
     ]);
   if (options.sendInitialEvents !== undefined && options.resourceVersionMatch !== "NotOlderThan")
-    throw refuse("resourceVersionMatch", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
+    throw forbiddenOptionError("resourceVersionMatch", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
   if (options.sendInitialEvents === undefined && options.resourceVersionMatch)
-    throw refuse("resourceVersionMatch", "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
+    throw forbiddenOptionError("resourceVersionMatch", "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
   if (options.timeoutSeconds !== undefined && options.timeoutSeconds < 0) throw badRequest("timeoutSeconds must not be negative");
 }

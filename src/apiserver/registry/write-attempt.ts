@@ -1,5 +1,5 @@
 // Lets admission plugins and allocators add to a write's transaction and learn its outcome.
-import { joinParts, type TxnPart } from "../storage/txn-part.ts";
+import { mergeTxnParts, type TxnPart } from "../storage/txn-part.ts";
 
 /** Receives whether the write was stored, or undefined if that is unknown. The result is awaited. */
 export type FinishFunc = (stored: boolean | undefined) => Promise<void> | void;
@@ -32,7 +32,7 @@ export class WriteAttempt {
   async buildTxnPart(hookPart?: TxnPart): Promise<TxnPart | undefined> {
     const parts = hookPart ? [hookPart] : [];
     for (const build of this.#builders) parts.push(await build(this));
-    return parts.length > 0 ? joinParts(parts) : undefined;
+    return parts.length > 0 ? mergeTxnParts(parts) : undefined;
   }
 
   /** Calls each finish function once. */

@@ -5,17 +5,25 @@ import { differsOnlyInManagerTimes } from "../../api/apply/mod.ts";
 import { copy, deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
-import { alreadyExists, conflict, isAlreadyExists, notFound, unknown } from "../../api/status.ts";
+import { alreadyExists, conflict, isAlreadyExists, notFound, unknownError } from "../../api/status.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
-import { run } from "./pipeline.ts";
+import { runWritePipeline } from "./pipeline.ts";
 import { groupResourceOf } from "./read.ts";
-import { hookOf, type Registry, type Resource } from "./registry.ts";
-import { checkNamespace, failedPrecondition, fromStored, MODIFIED_TEXT, nameMismatch, type Write, type WriteOptions } from "./steps.ts";
-import { loadView } from "./view.ts";
+import { allocationHookOf, type Registry, type Resource } from "./registry.ts";
+import {
+  checkNamespace,
+  failedPrecondition,
+  fromStored,
+  nameMismatch,
+  OPTIMISTIC_LOCK_MESSAGE,
+  type Write,
+  type WriteOptions,
+} from "./steps.ts";
+import { loadServedView } from "./view.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
 /** Attempts to generate an unused name (1.30 and later). */
@@ -24,15 +32,15 @@ const NAME_ATTEMPTS = 8;
 /** A stored object in the version that its strategy works on. */
 export function inStrategyVersion(resource: Resource, entry: Entry): KubeObject | Promise<KubeObject> {
   if (!resource.strategy.versions) return entry.object;
-  const served = loadView(resource, entry);
+  const served = loadServedView(resource, entry);
   return served instanceof Promise ? served.then((e) => e.object) : served.object;
 }
 
 /** Converts an object from its strategy's version for storage. */
-export const toStore = ({ strategy }: Resource, object: MutableObject): MutableObject | Promise<MutableObject> =>
+export const convertForStorage = ({ strategy }: Resource, object: MutableObject): MutableObject | Promise<MutableObject> =>
   strategy.versions?.toStorage(object) ?? object;
 
-interface CreateOptions extends Pick<WriteOptions, "tracked" | "sent"> {
+interface CreateOptions extends Pick<WriteOptions, "skipManagedFields" | "requestBody"> {
   /** The object name from the request URL. Set only when a PUT or a server-side apply creates the object. */
   readonly name?: string;
 }
@@ -47,8 +55,8 @@ export async function create(
   options: CreateOptions = {},
 ): Promise<Entry> {
   checkNamespace(resource, object, namespace);
-  const generated = !object.metadata.name && !!object.metadata.generateName;
-  if (!generated) return createNamed(registry, resource, context, object, options);
+  const hasGeneratedName = !object.metadata.name && !!object.metadata.generateName;
+  if (!hasGeneratedName) return createNamed(registry, resource, context, object, options);
   for (let attempt = 1; ; attempt++) {
     const next = attempt < NAME_ATTEMPTS ? copy(object) : object;
     next.metadata.name = generateName(object.metadata.generateName!);
@@ -65,8 +73,8 @@ async function createNamed(
   resource: Resource,
   context: RequestContext,
   given: MutableObject,
-  { tracked, sent, name }: CreateOptions,
-  generated = false,
+  { skipManagedFields, requestBody, name }: CreateOptions,
+  hasGeneratedName = false,
 ): Promise<Entry> {
   const write: Write = {
     registry,
@@ -75,16 +83,16 @@ async function createNamed(
     subresource: "",
     gates: registry.gates,
     attempt: new WriteAttempt(),
-    options: { tracked, sent },
+    options: { skipManagedFields, requestBody },
     operation: "create",
     kind: resource.info,
     object: given,
-    generated,
+    hasGeneratedName,
     name,
   };
   let stored: boolean | undefined = false;
   try {
-    await run(write);
+    await runWritePipeline(write);
     const entry = await insert(write);
     stored = !context.dryRun;
     return entry;
@@ -100,7 +108,7 @@ async function createNamed(
 async function insert({ registry, resource, context, object, attempt: firstAttempt }: Write): Promise<Entry> {
   const { info, storage, watchCache } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
-  const hook = hookOf(registry, resource);
+  const hook = allocationHookOf(registry, resource);
   for (;;) {
     const candidate = hook?.create ? (copy(object) as MutableObject) : object;
     const attempt = firstAttempt.retry();
@@ -111,16 +119,16 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
         if (await storage.get(watchCache, key)) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
-        return loadView(resource, new Entry(key, 0, await toStore(resource, candidate)));
+        return loadServedView(resource, new Entry(key, 0, await convertForStorage(resource, candidate)));
       }
       // Upstream checks this in storage, so validation errors come first and a dry run skips it.
-      if (Number(candidate.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
+      if (Number(candidate.metadata.resourceVersion) > 0) throw unknownError("resourceVersion should not be set on objects to be created");
       delete candidate.metadata.resourceVersion;
-      const value = await toStore(resource, candidate);
-      const entry = await storage.create(watchCache, key, value, info.expires && registry.parts.eventTtlSeconds, txnPart, context);
+      const value = await convertForStorage(resource, candidate);
+      const entry = await storage.create(watchCache, key, value, info.usesEventTtl && registry.dependencies.eventTtlSeconds, txnPart, context);
       if (!entry) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
       stored = true;
-      return await loadView(resource, entry);
+      return await loadServedView(resource, entry);
     } catch (error) {
       if (mayHaveBeenApplied(error)) stored = undefined;
       if (!(error instanceof TxnPartConflict)) throw error;
@@ -141,7 +149,7 @@ export interface UpdateOptions extends WriteOptions {
   /** "" or "status". Other subresources supply their own strategy. */
   readonly subresource?: string;
   /** Allows create-on-update. Called before creating, and throws if the user is not authorized. */
-  readonly create?: () => Promise<void> | void;
+  readonly authorizeCreate?: () => Promise<void> | void;
 }
 
 /** Updates an object. `created` reports that it did not exist. */
@@ -169,12 +177,12 @@ export async function update(
       if (!current) {
         // Upstream treats a status write to a missing Service as create-on-update, so a malformed apply or a stale UID
         // is reported instead of 404.
-        if (options.create && options.subresource && info.createOnUpdate) {
+        if (options.authorizeCreate && options.subresource && info.createOnUpdate) {
           const { uid } = (await transform(undefined)).metadata;
           if (uid) throw failedPrecondition({ resource, context }, key, "UID", uid);
         }
-        if (!options.create || options.subresource) throw notFound(groupResourceOf(resource), name);
-        await options.create();
+        if (!options.authorizeCreate || options.subresource) throw notFound(groupResourceOf(resource), name);
+        await options.authorizeCreate();
         objectToCreate = await transform(undefined);
         return { keep: true };
       }
@@ -196,27 +204,27 @@ export async function update(
       const next = await nextState(write);
       if (next === "gone") {
         // The response shows the last finalizer removed, although that state is never stored.
-        responseEntry = new Entry(key, current.revision, await toStore(resource, write.object));
+        responseEntry = new Entry(key, current.revision, await convertForStorage(resource, write.object));
         if (context.dryRun) return { keep: true };
-        const reservation = await hookOf(registry, resource)?.delete?.(old);
+        const reservation = await allocationHookOf(registry, resource)?.delete?.(old);
         if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
         return { delete: true, txnPart: reservation?.txnPart };
       }
       if (next === undefined) {
-        const outdated = context.dryRun ? undefined : await migrated(resource, current, old);
-        if (outdated) return { put: outdated, ttl: info.expires && registry.parts.eventTtlSeconds };
+        const outdated = context.dryRun ? undefined : await objectToMigrate(resource, current, old);
+        if (outdated) return { put: outdated, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
         return { keep: true };
       }
-      const reservation = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
+      const reservation = options.subresource ? undefined : await allocationHookOf(registry, resource)?.update?.(next, old, context);
       if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
       if (context.dryRun) {
         await attempt.buildTxnPart();
-        responseEntry = new Entry(key, current.revision, await toStore(resource, next));
+        responseEntry = new Entry(key, current.revision, await convertForStorage(resource, next));
         return { keep: true };
       }
       delete next.metadata.resourceVersion;
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
-      return { put: await toStore(resource, next), txnPart, ttl: info.expires && registry.parts.eventTtlSeconds };
+      return { put: await convertForStorage(resource, next), txnPart, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
     })
     .catch(async (error: unknown) => {
       await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
@@ -228,13 +236,17 @@ export async function update(
     objectToCreate.metadata ??= {};
     if (objectToCreate.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
     if (objectToCreate.metadata.resourceVersion && objectToCreate.metadata.resourceVersion !== "0")
-      throw conflict(groupResourceOf(resource), name, MODIFIED_TEXT);
+      throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
     delete objectToCreate.metadata.resourceVersion;
     objectToCreate.metadata.name ??= name;
     if (objectToCreate.metadata.name !== name) throw nameMismatch(objectToCreate.metadata.name, name);
     try {
       return {
-        entry: await create(registry, resource, context, namespace, objectToCreate, { tracked: options.tracked, sent: options.sent, name }),
+        entry: await create(registry, resource, context, namespace, objectToCreate, {
+          skipManagedFields: options.skipManagedFields,
+          requestBody: options.requestBody,
+          name,
+        }),
         created,
       };
     } catch (error) {
@@ -243,34 +255,35 @@ export async function update(
       throw error;
     }
   }
-  return { entry: await loadView(resource, responseEntry ?? result.entry!), created };
+  return { entry: await loadServedView(resource, responseEntry ?? result.entry!), created };
 }
 
 /** The object to rewrite in a no-op update, if it is stored in an old version or under an old encryption key. */
-async function migrated(resource: Resource, { key, object }: Entry, served: Stored): Promise<MutableObject | undefined> {
+async function objectToMigrate(resource: Resource, { key, object }: Entry, served: Stored): Promise<MutableObject | undefined> {
   const { strategy, storage, watchCache } = resource;
   const isOutdated = await storage.isOutdated(watchCache, key);
   if (!strategy.versions && !isOutdated) return undefined;
-  const next = copy(await toStore(resource, served as MutableObject)) as MutableObject;
+  const next = copy(await convertForStorage(resource, served as MutableObject)) as MutableObject;
   if (!isOutdated && deepEqual(next, object)) return undefined;
   delete next.metadata.resourceVersion;
   return next;
 }
 
-const untimedManagers = ({ metadata }: KubeObject): object[] | undefined =>
+const managedFieldsWithoutTimes = ({ metadata }: KubeObject): object[] | undefined =>
   metadata.managedFields?.map((entry) => ({ ...entry, time: undefined }));
 
 /** Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was removed. */
 async function nextState(write: Write & { readonly old: Stored }): Promise<MutableObject | "gone" | undefined> {
-  await run(write);
+  await runWritePipeline(write);
   const { resource, object, old } = write;
   const { metadata } = object;
-  const isHeld = metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.blocksDeletion?.(object);
+  const isDeletionBlocked =
+    metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.blocksDeletion?.(object);
   metadata.resourceVersion = old.metadata.resourceVersion;
-  if (metadata.deletionTimestamp && !isHeld) return "gone";
+  if (metadata.deletionTimestamp && !isDeletionBlocked) return "gone";
   // A write to /scale drops the timestamp of the managedFields entry that owns replicas, which can reorder the entries.
   // Upstream stores such a reordering, even if nothing else changed.
-  if (write.subresource === "scale" && !deepEqual(untimedManagers(object), untimedManagers(old))) return object;
+  if (write.subresource === "scale" && !deepEqual(managedFieldsWithoutTimes(object), managedFieldsWithoutTimes(old))) return object;
   // An applied value can be equivalent to the stored one, such as "1000m" and "1".
   return differsOnlyInManagerTimes(object, old) ? undefined : object;
 }

@@ -1,19 +1,19 @@
 import { expect, test } from "bun:test";
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { AllocationError, checkAddress, checkPort, freeAddress, freePort, staticBandSize } from "./allocator.ts";
+import { AllocationError, checkAddress, checkPort, pickFreeAddress, pickFreePort, staticBandSize } from "./allocator.ts";
 
 test("every address except the first and the broadcast is allocated once, the upper ones first", () => {
   const network = parseNetwork("10.1.0.0/27");
   const taken = new Set<string>();
   for (let i = 0; i < 30; i++) {
-    const ip = freeAddress(network, (x) => taken.has(x));
+    const ip = pickFreeAddress(network, (x) => taken.has(x));
     expect(taken.has(ip)).toBe(false);
     expect(contains(network, parseAddress(ip)!)).toBe(true);
     if (i < 14) expect(Number(ip.split(".")[3])).toBeGreaterThan(16);
     taken.add(ip);
   }
   expect(taken.has("10.1.0.0") || taken.has("10.1.0.31")).toBe(false);
-  expect(() => freeAddress(network, (x) => taken.has(x))).toThrow(AllocationError);
+  expect(() => pickFreeAddress(network, (x) => taken.has(x))).toThrow(AllocationError);
 });
 
 test("a requested address must be in a Service CIDR", () => {
@@ -27,9 +27,9 @@ test("a requested address must be in a Service CIDR", () => {
 test("ports come from the range, and those below it are rejected with upstream's message", () => {
   const range = { from: 30_000, to: 30_003 };
   const taken = new Set<number>();
-  for (let i = 0; i < 4; i++) taken.add(freePort(range, (p) => taken.has(p)));
+  for (let i = 0; i < 4; i++) taken.add(pickFreePort(range, (p) => taken.has(p)));
   expect([...taken].sort()).toEqual([30_000, 30_001, 30_002, 30_003]);
-  expect(() => freePort(range, () => true)).toThrow("range is full");
+  expect(() => pickFreePort(range, () => true)).toThrow("range is full");
   expect(() => checkPort(range, 80)).toThrow("provided port is not in the valid range. The range of valid ports is 30000-30003");
 });
 

@@ -1,5 +1,5 @@
 // Picks and checks cluster IPs and node ports (k8s.io/kubernetes/pkg/registry/core/service/{ipallocator,portallocator}). No I/O.
-import { contains, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../api/rules/ip.ts";
+import { addressCount, contains, formatAddress, formatNetwork, type Network, nthAddress, parseAddress } from "../../api/rules/ip.ts";
 
 /** An allocation failed. */
 export class AllocationError extends Error {
@@ -34,8 +34,8 @@ function pick(from: number, to: number, reserved: number, isTaken: (n: number) =
 const MAX_ADDRESSES = 2 ** 20;
 
 /** A free address in a CIDR, other than the network address and the IPv4 broadcast address. */
-export function freeAddress(network: Network, isTaken: (ip: string) => boolean, random: Random = Math.random): string {
-  const size = Math.min(Number(sizeOf(network)), MAX_ADDRESSES);
+export function pickFreeAddress(network: Network, isTaken: (ip: string) => boolean, random: Random = Math.random): string {
+  const size = Math.min(Number(addressCount(network)), MAX_ADDRESSES);
   const last = network.family === "IPv4" ? size - 1 : size;
   const text = (n: number) => formatAddress(nthAddress(network, n));
   const found = pick(1, last, staticBandSize(size - 2), (n) => isTaken(text(n)), random);
@@ -51,7 +51,7 @@ export function checkAddress(networks: readonly Network[], ip: string): string {
     !address ||
     !network ||
     address.value === network.base ||
-    (network.family === "IPv4" && address.value === network.base + sizeOf(network) - 1n)
+    (network.family === "IPv4" && address.value === network.base + addressCount(network) - 1n)
   )
     throw new AllocationError(
       `the provided network does not match the current range: the provided IP (${ip}) is not in the valid range. The range of valid IPs is ${networks.map(formatNetwork).join(",")}`,
@@ -64,7 +64,7 @@ export interface PortRange {
   readonly to: number;
 }
 
-export function freePort(range: PortRange, isTaken: (port: number) => boolean, random: Random = Math.random): number {
+export function pickFreePort(range: PortRange, isTaken: (port: number) => boolean, random: Random = Math.random): number {
   const size = range.to - range.from + 1;
   const found = pick(range.from, range.to + 1, staticBandSize(size, 16, 128, 32), isTaken, random);
   if (found === undefined) throw new AllocationError("range is full");

@@ -15,21 +15,21 @@ import type { Entry } from "../storage/entry.ts";
 import { TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Storage } from "../storage/storage.ts";
-import { joinParts, type TxnPart } from "../storage/txn-part.ts";
+import { mergeTxnParts, type TxnPart } from "../storage/txn-part.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
-import { AllocationError, checkAddress, freeAddress } from "./allocator.ts";
+import { AllocationError, checkAddress, pickFreeAddress } from "./allocator.ts";
 import { initIPFamilies } from "./ip-families.ts";
 
 const log = logger("kube-apiserver");
 const MANAGED_BY = "ipallocator.k8s.io";
 /** Milliseconds before an IPAddress without a Service counts as leaked. Other servers may write the Service later. */
-const GRACE = 60_000;
+const LEAK_GRACE_PERIOD = 60_000;
 
 type Spec = core.ServiceSpec;
 
 const needsAddress = (spec: Spec): boolean => spec.type !== "ExternalName" && spec.clusterIP !== "None";
 
-export function refuse(service: KubeObject, field: string, value: unknown, why: string): never {
+export function throwInvalidField(service: KubeObject, field: string, value: unknown, why: string): never {
   const error: FieldError = { reason: "FieldValueInvalid", field, message: `Invalid value: ${JSON.stringify(value)}: ${why}` };
   throw invalid({ kind: "Service" }, service.metadata.name ?? "", [error]);
 }
@@ -52,7 +52,7 @@ function firstFree(networks: readonly Network[], isTaken: (ip: string) => boolea
   let full: unknown;
   for (const network of networks) {
     try {
-      return freeAddress(network, isTaken);
+      return pickFreeAddress(network, isTaken);
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       full ??= error;
@@ -69,18 +69,21 @@ interface ParentRef {
 }
 
 const parentOf = (address: Entry): ParentRef => (address.object as { spec?: { parentRef?: ParentRef } }).spec?.parentRef ?? {};
-const isOurs = (address: Entry): boolean => address.object.metadata.labels?.["ipaddress.kubernetes.io/managed-by"] === MANAGED_BY;
+const isManagedByAllocator = (address: Entry): boolean =>
+  address.object.metadata.labels?.["ipaddress.kubernetes.io/managed-by"] === MANAGED_BY;
 /** Whether an address is held for a Service. */
 const isAllocatedTo = (address: Entry, service: KubeObject): boolean => {
   const { resource, namespace, name } = parentOf(address);
-  return isOurs(address) && resource === "services" && namespace === service.metadata.namespace && name === service.metadata.name;
+  return (
+    isManagedByAllocator(address) && resource === "services" && namespace === service.metadata.namespace && name === service.metadata.name
+  );
 };
 
 export interface ClusterIpOptions {
   storage: Storage;
   resources: Resources;
   /** At most one CIDR per IP family, the primary first. */
-  networks: readonly Network[];
+  serviceCidrs: readonly Network[];
   now(): number;
 }
 
@@ -101,25 +104,25 @@ export class ClusterIps {
   }
 
   /** Assigns a Service's addresses. `txnPart` allocates them, and releases those that it no longer uses. */
-  async assign(service: core.Service, before: Spec | undefined): Promise<{ txnPart: TxnPart; end: () => void }> {
+  async assign(service: core.Service, before: Spec | undefined): Promise<{ txnPart: TxnPart; clearInFlight: () => void }> {
     const reserved: string[] = [];
-    const end = () => {
+    const clearInFlight = () => {
       for (const ip of reserved.splice(0)) this.#inFlight.delete(ip);
     };
     try {
       const writes = await this.#assign(service, before, reserved);
       const kept = new Set(clusterIPsOf(service.spec));
       const dropped = clusterIPsOf(before).filter((ip) => !kept.has(ip));
-      return { txnPart: joinParts([...writes, ...(await this.#free(service, dropped))]), end };
+      return { txnPart: mergeTxnParts([...writes, ...(await this.#buildDeletions(service, dropped))]), clearInFlight };
     } catch (error) {
-      end();
+      clearInFlight();
       throw error;
     }
   }
 
   /** The operations that release a deleted Service's addresses. */
   async release(service: core.Service): Promise<TxnPart> {
-    return joinParts(await this.#free(service, clusterIPsOf(service.spec)));
+    return mergeTxnParts(await this.#buildDeletions(service, clusterIPsOf(service.spec)));
   }
 
   async #assign(service: core.Service, before: Spec | undefined, reserved: string[]): Promise<TxnPart[]> {
@@ -129,7 +132,7 @@ export class ClusterIps {
       return [];
     }
     const errors = new Errors();
-    const clusterFamilies = this.#options.networks.map((n) => n.family);
+    const clusterFamilies = this.#options.serviceCidrs.map((n) => n.family);
     initIPFamilies(spec, before, clusterFamilies, errors);
     if (errors.list.length > 0) throw invalid({ kind: "Service" }, service.metadata.name ?? "", errors.list);
     if (!needsAddress(spec)) {
@@ -160,7 +163,7 @@ export class ClusterIps {
 
   /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
   #networks(family: string): Network[] {
-    const defaults = this.#options.networks.filter((n) => n.family === family);
+    const defaults = this.#options.serviceCidrs.filter((n) => n.family === family);
     const { watchCache } = this.#options.resources.mustFind("networking.k8s.io", "v1", "servicecidrs");
     const added = watchCache
       .all()
@@ -189,12 +192,12 @@ export class ClusterIps {
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       if (!requestedIp) throw internalError(`failed to allocate a serviceIP: ${error.message}`);
-      return refuse(service, "spec.clusterIPs", [requestedIp], `failed to allocate IP ${requestedIp}: ${error.message}`);
+      return throwInvalidField(service, "spec.clusterIPs", [requestedIp], `failed to allocate IP ${requestedIp}: ${error.message}`);
     }
   }
 
   /** Builds deletions for those addresses that belong to the Service. */
-  async #free(service: KubeObject, ips: readonly string[]): Promise<TxnPart[]> {
+  async #buildDeletions(service: KubeObject, ips: readonly string[]): Promise<TxnPart[]> {
     const { storage } = this.#options;
     const watchCache = this.#addresses;
     const found = await Promise.all(ips.map((ip) => watchCache.get(ip) ?? storage.get(watchCache, ip)));
@@ -236,8 +239,8 @@ export class ClusterIps {
       }
     for (const [ip, service] of holders) if (!addresses.get(ip)) await this.#createIPAddress(service, ip);
     for (const address of addresses.all()) {
-      const isPastGrace = Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - GRACE;
-      if (holders.has(address.key) || !isPastGrace || !isOurs(address)) continue;
+      const isPastGrace = Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - LEAK_GRACE_PERIOD;
+      if (holders.has(address.key) || !isPastGrace || !isManagedByAllocator(address)) continue;
       await storage.update(addresses, address.key, (current) =>
         current?.revision === address.revision ? { delete: true } : { keep: true },
       );

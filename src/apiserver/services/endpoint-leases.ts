@@ -5,7 +5,7 @@ import { logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
-import { ensure, service } from "./kubernetes.ts";
+import { ensureObject, kubernetesService } from "./kubernetes.ts";
 
 const log = logger("kube-apiserver");
 /** The lease's TTL in seconds, and the renewal interval in milliseconds, as upstream. */
@@ -22,7 +22,7 @@ export interface EndpointLeasesOptions {
   address: string;
 }
 
-type Leased = KubeObject & Pick<core.Endpoints, "subsets">;
+type LeaseObject = KubeObject & Pick<core.Endpoints, "subsets">;
 const leaseOf = (address: string, generation: number): KubeObject =>
   ({ kind: "Endpoints", apiVersion: "v1", metadata: { generation }, subsets: [{ addresses: [{ ip: address }] }] }) as KubeObject;
 
@@ -112,12 +112,12 @@ export class EndpointLeases {
   /** Requests during a sync are coalesced into one more sync. */
   #requestSync(): void {
     this.#needsResync = true;
-    this.#running ??= this.#catchUp().finally(() => {
+    this.#running ??= this.#syncLoop().finally(() => {
       this.#running = undefined;
     });
   }
 
-  async #catchUp(): Promise<void> {
+  async #syncLoop(): Promise<void> {
     while (this.#needsResync && !this.#stopped) {
       this.#needsResync = false;
       try {
@@ -134,7 +134,7 @@ export class EndpointLeases {
 
   /** Returns the sorted addresses of all API servers that hold a lease. Always includes this server, unless it is stopping. */
   #addresses(): string[] {
-    const leased = this.#watchCache.all().flatMap(({ object }) => (object as Leased).subsets?.[0]?.addresses?.[0]?.ip ?? []);
+    const leased = this.#watchCache.all().flatMap(({ object }) => (object as LeaseObject).subsets?.[0]?.addresses?.[0]?.ip ?? []);
     const own = this.#stopped ? [] : [this.#options.address];
     return [...new Set([...leased, ...own])].sort();
   }
@@ -146,26 +146,26 @@ export class EndpointLeases {
     if (addresses.length === 0) return;
     const ports = [{ name: "https", port: this.#port, protocol: "TCP" }];
     await Promise.all([
-      ensure(
+      ensureObject(
         registry,
         "",
         "endpoints",
         {
           kind: "Endpoints",
           apiVersion: "v1",
-          metadata: { ...service, labels: { "endpointslice.kubernetes.io/skip-mirror": "true" } },
+          metadata: { ...kubernetesService, labels: { "endpointslice.kubernetes.io/skip-mirror": "true" } },
           subsets: [{ addresses: addresses.map((ip) => ({ ip })), ports }],
         },
         ["subsets"],
       ),
-      ensure(
+      ensureObject(
         registry,
         "discovery.k8s.io",
         "endpointslices",
         {
           kind: "EndpointSlice",
           apiVersion: "discovery.k8s.io/v1",
-          metadata: { ...service, labels: { [SERVICE_NAME_LABEL]: service.name } },
+          metadata: { ...kubernetesService, labels: { [SERVICE_NAME_LABEL]: kubernetesService.name } },
           addressType: this.#options.address.includes(":") ? "IPv6" : "IPv4",
           endpoints: addresses.map((ip) => ({ addresses: [ip], conditions: { ready: true } })),
           ports,

@@ -4,36 +4,36 @@ import { formatAddress, formatNetwork, type Network, nthAddress } from "../../ap
 import { isAlreadyExists, isConflict, isNotFound, isReason } from "../../api/status.ts";
 import { retry } from "../../platform/time/wait.ts";
 import type { MutableObject } from "../model/object.ts";
-import { loopback } from "../model/request.ts";
+import { loopbackUser } from "../model/request.ts";
 import { get } from "../registry/read.ts";
 import type { Registry } from "../registry/registry.ts";
 import { create, update } from "../registry/write.ts";
 
-export const service = { name: "kubernetes", namespace: "default" };
-const context = { user: loopback, fieldManager: "kube-apiserver" };
-const { name, namespace } = service;
+export const kubernetesService = { name: "kubernetes", namespace: "default" };
+const context = { user: loopbackUser, fieldManager: "kube-apiserver" };
+const { name, namespace } = kubernetesService;
 /** Milliseconds for which conflicts with other API servers are retried. */
 const RETRY_TIMEOUT = 10_000;
 
-type Wanted = KubeObject & Record<string, unknown>;
+type DesiredObject = KubeObject & Record<string, unknown>;
 
 /**
  * Creates an object, or updates the given fields of the existing one.
  * @param wanted the object, or a function that derives it from the stored one
  */
-export async function ensure(
+export async function ensureObject(
   registry: Registry,
   group: string,
   plural: string,
-  wanted: Wanted | ((stored?: Wanted) => Wanted),
+  wanted: DesiredObject | ((stored?: DesiredObject) => DesiredObject),
   fields: string[],
 ): Promise<void> {
   const resource = registry.resources.mustFind(group, "v1", plural);
-  const desiredFrom = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as Wanted) : structuredClone(wanted));
+  const desiredFrom = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as DesiredObject) : structuredClone(wanted));
   const { namespace, name } = desiredFrom().metadata;
   const attempt = async () => {
     try {
-      const found = (await get(resource, namespace, name!)).object as Wanted;
+      const found = (await get(resource, namespace, name!)).object as DesiredObject;
       const next = desiredFrom(found);
       if (fields.every((f) => deepEqual(found[f], next[f]))) return;
       await update(registry, resource, context, namespace, name!, (current) => {
@@ -58,14 +58,14 @@ export async function ensure(
 export async function ensureKubernetesService(registry: Registry, networks: readonly Network[], port: number): Promise<void> {
   const [first] = networks;
   const serviceIp = formatAddress(nthAddress(first!, 1));
-  await ensure(
+  await ensureObject(
     registry,
     "networking.k8s.io",
     "servicecidrs",
     { kind: "ServiceCIDR", apiVersion: "networking.k8s.io/v1", metadata: { name }, spec: { cidrs: networks.map(formatNetwork) } },
     [],
   );
-  await ensure(
+  await ensureObject(
     registry,
     "",
     "services",

@@ -6,7 +6,7 @@ import type { Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
-import { PortBitmap, rangeText } from "./port-bitmap.ts";
+import { formatPortRange, PortBitmap } from "./port-bitmap.ts";
 
 const log = logger("kube-apiserver");
 const KEY = "servicenodeports";
@@ -14,7 +14,7 @@ const KEY = "servicenodeports";
 const LEAK_REPAIRS = 3;
 
 interface Job {
-  run(taken: PortBitmap): void;
+  run(allocated: PortBitmap): void;
   done: PromiseWithResolvers<void>;
   /** This job's own failure. */
   error: unknown;
@@ -24,7 +24,7 @@ export interface NodePortsOptions {
   storage: Storage;
   range: PortRange;
   /** The ports of the cached Services. */
-  used(): Set<number>;
+  portsInUse(): Set<number>;
 }
 
 export class NodePorts {
@@ -41,28 +41,28 @@ export class NodePorts {
   }
 
   /** Updates the bitmap. `job` is called again after a conflict. If it throws, nothing changes. */
-  change<T>(job: (taken: PortBitmap) => T): Promise<T> {
+  updateBitmap<T>(job: (allocated: PortBitmap) => T): Promise<T> {
     let result: T;
     const entry: Job = {
-      run: (taken) => {
-        result = job(taken);
+      run: (allocated) => {
+        result = job(allocated);
       },
       done: Promise.withResolvers(),
       error: undefined,
     };
     this.#waiting.push(entry);
-    void this.#work();
+    void this.#processJobs();
     return entry.done.promise.then(() => result);
   }
 
   release(ports: Iterable<number>): Promise<void> {
-    return this.change((taken) => {
-      for (const port of ports) taken.clear(port);
+    return this.updateBitmap((allocated) => {
+      for (const port of ports) allocated.clear(port);
     });
   }
 
   /** Jobs that arrive during a write are batched into the next. */
-  async #work(): Promise<void> {
+  async #processJobs(): Promise<void> {
     if (this.#busy) return;
     this.#busy = true;
     while (this.#waiting.length > 0) {
@@ -77,69 +77,69 @@ export class NodePorts {
     this.#busy = false;
   }
 
-  #run(jobs: readonly Job[], taken: PortBitmap): PortBitmap {
+  #run(jobs: readonly Job[], allocated: PortBitmap): PortBitmap {
     for (const job of jobs) {
-      const draft = taken.copy();
+      const draft = allocated.copy();
       try {
         job.error = undefined;
         job.run(draft);
-        taken = draft;
+        allocated = draft;
       } catch (error) {
         job.error = error;
       }
     }
-    return taken;
+    return allocated;
   }
 
-  async #update(change: (taken: PortBitmap) => PortBitmap, allowsRangeChange = false): Promise<void> {
+  async #update(change: (allocated: PortBitmap) => PortBitmap, allowsRangeChange = false): Promise<void> {
     const { storage, range } = this.#options;
     await storage.update(this.#watchCache, KEY, async (current) => {
       const before = await this.#read(current, allowsRangeChange);
       const after = change(before.copy());
-      if (current && rangeOf(current) === rangeText(range) && after.equals(before)) return { keep: true };
+      if (current && rangeOf(current) === formatPortRange(range) && after.equals(before)) return { keep: true };
       return { put: { kind: "RangeAllocation", apiVersion: "v1", metadata: {}, ...after.encode() } as KubeObject };
     });
   }
 
   async #read(current: Entry | undefined, allowsRangeChange: boolean): Promise<PortBitmap> {
-    const { storage, range, used } = this.#options;
+    const { storage, range, portsInUse } = this.#options;
     if (current) {
       // As upstream, only repair changes the range, so that differently configured servers do not overwrite each other.
-      if (rangeOf(current) !== rangeText(range) && !allowsRangeChange)
+      if (rangeOf(current) !== formatPortRange(range) && !allowsRangeChange)
         throw new AllocationError("the provided range does not match the current range");
       return PortBitmap.decode(range, current.object as unknown as core.RangeAllocation);
     }
     // No bitmap is stored yet, but existing or restored Services may have ports.
     await storage.waitUntilFresh();
     const bitmap = new PortBitmap(range);
-    for (const port of used()) bitmap.set(port);
+    for (const port of portsInUse()) bitmap.set(port);
     return bitmap;
   }
 
   /** Marks the ports in use, and releases leaked ones. */
   async repair(): Promise<void> {
-    const { storage, used } = this.#options;
+    const { storage, portsInUse } = this.#options;
     const stored = this.#watchCache.get(KEY);
     // A cluster that never had a node port needs no bitmap.
-    if (!stored && used().size === 0) return;
+    if (!stored && portsInUse().size === 0) return;
     await storage.waitUntilFresh();
     const leaks = new Map<number, number>();
     const unallocated = new Set<number>();
-    await this.#update((taken) => {
+    await this.#update((allocated) => {
       leaks.clear();
       unallocated.clear();
-      const inUse = used();
+      const inUse = portsInUse();
       for (const port of inUse) {
-        if (!taken.has(port)) unallocated.add(port);
-        taken.set(port);
+        if (!allocated.has(port)) unallocated.add(port);
+        allocated.set(port);
       }
-      for (const port of taken.ports()) {
+      for (const port of allocated.ports()) {
         if (inUse.has(port)) continue;
         const left = (this.#leaks.get(port) ?? LEAK_REPAIRS) - 1;
         if (left > 0) leaks.set(port, left);
-        else taken.clear(port);
+        else allocated.clear(port);
       }
-      return taken;
+      return allocated;
     }, true);
     this.#leaks = leaks;
     if (unallocated.size > 0) log.warn("Node ports in use by services were not allocated; repaired", { ports: [...unallocated] });

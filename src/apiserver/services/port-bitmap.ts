@@ -28,7 +28,7 @@ export class PortBitmap {
 
   encode(): { range: string; data: string } {
     const length = this.#bits.findLastIndex((byte) => byte !== 0) + 1;
-    return { range: rangeText(this.range), data: Buffer.from(this.#bits.subarray(0, length)).reverse().toString("base64") };
+    return { range: formatPortRange(this.range), data: Buffer.from(this.#bits.subarray(0, length)).reverse().toString("base64") };
   }
 
   has(port: number): boolean {
@@ -65,4 +65,4 @@ export class PortBitmap {
   }
 }
 
-export const rangeText = (range: PortRange): string => `${range.from}-${range.to}`;
+export const formatPortRange = (range: PortRange): string => `${range.from}-${range.to}`;

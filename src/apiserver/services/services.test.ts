@@ -191,17 +191,17 @@ describe("on kubun's etcd", () => {
     const json = { decode: () => ({ metadata: {} }), encode: () => undefined };
     const storage = new Storage(new MemoryStore(), "/registry", json);
     const used = new Set([30_001]);
-    const ports = new NodePorts({ storage, range: { from: 30_000, to: 30_015 }, used: () => used });
+    const ports = new NodePorts({ storage, range: { from: 30_000, to: 30_015 }, portsInUse: () => used });
     await storage.start();
     undo.push(async () => storage.stop());
-    const taken = () => ports.change((bitmap) => [...bitmap.ports()]);
-    await ports.change((bitmap) => bitmap.set(30_002));
+    const taken = () => ports.updateBitmap((bitmap) => [...bitmap.ports()]);
+    await ports.updateBitmap((bitmap) => bitmap.set(30_002));
     for (const left of [[30_001, 30_002], [30_001, 30_002], [30_001]]) {
       await ports.repair();
       expect(await taken()).toEqual(left);
     }
     // The port's Service is created between repairs.
-    await ports.change((bitmap) => bitmap.set(30_003));
+    await ports.updateBitmap((bitmap) => bitmap.set(30_003));
     await ports.repair();
     await ports.repair();
     used.add(30_003);

@@ -2,11 +2,11 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { internalError } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
-import type { Hook, Reservation } from "../registry/hook.ts";
+import type { AllocationHook, Reservation } from "../registry/hook.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
-import { type ClusterIpOptions, ClusterIps, refuse } from "./cluster-ips.ts";
+import { type ClusterIpOptions, ClusterIps, throwInvalidField } from "./cluster-ips.ts";
 import { NodePorts } from "./node-ports.ts";
-import { needsPlan, nodePortsOf, PortRefused, planPorts, wantsHealthPort } from "./port-plan.ts";
+import { allocateNodePorts, hasUnallocatedPorts, needsHealthCheckNodePort, nodePortsOf, PortUnavailableError } from "./port-plan.ts";
 
 const log = logger("kube-apiserver");
 /** The interval of the allocation repair loop, in milliseconds. Matches upstream. */
@@ -18,7 +18,7 @@ export interface ServiceAllocationOptions extends ClusterIpOptions {
 
 type Spec = core.ServiceSpec;
 
-export class ServiceAllocation implements Hook<core.Service> {
+export class ServiceAllocation implements AllocationHook<core.Service> {
   readonly #options: ServiceAllocationOptions;
   readonly #addresses: ClusterIps;
   readonly #ports: NodePorts;
@@ -27,7 +27,7 @@ export class ServiceAllocation implements Hook<core.Service> {
   constructor(options: ServiceAllocationOptions) {
     this.#options = options;
     this.#addresses = new ClusterIps(options);
-    this.#ports = new NodePorts({ storage: options.storage, range: options.nodePorts, used: () => this.#used() });
+    this.#ports = new NodePorts({ storage: options.storage, range: options.nodePorts, portsInUse: () => this.#portsInUse() });
   }
 
   /** Repairs the allocations now and periodically. */
@@ -64,19 +64,19 @@ export class ServiceAllocation implements Hook<core.Service> {
 
   async #reserve(service: core.Service, before: Spec | undefined): Promise<Reservation> {
     const spec = service.spec;
-    const { txnPart, end } = await this.#addresses.assign(service, before);
+    const { txnPart, clearInFlight } = await this.#addresses.assign(service, before);
     const oldPorts = nodePortsOf(before);
     try {
       await this.#assignPorts(service, spec, before);
     } catch (error) {
-      end();
+      clearInFlight();
       throw error;
     }
     const ports = nodePortsOf(spec);
     return {
       txnPart,
       settle: async (stored) => {
-        end();
+        clearInFlight();
         // If the outcome is unknown, keep both the old and the new ports allocated. The repair loop releases the unused ones.
         if (stored === true) await this.#release(oldPorts.difference(ports));
         if (stored === false) await this.#release(ports.difference(oldPorts));
@@ -85,14 +85,14 @@ export class ServiceAllocation implements Hook<core.Service> {
   }
 
   async #assignPorts(service: core.Service, spec: Spec, before: Spec | undefined): Promise<void> {
-    if (!wantsHealthPort(spec) && spec.type !== "LoadBalancer") delete spec.healthCheckNodePort;
-    if (!needsPlan(spec, before)) return;
+    if (!needsHealthCheckNodePort(spec) && spec.type !== "LoadBalancer") delete spec.healthCheckNodePort;
+    if (!hasUnallocatedPorts(spec, before)) return;
     try {
-      const plan = await this.#ports.change((taken) => planPorts(spec, before, taken));
-      for (const [i, p] of (spec.ports ?? []).entries()) if (plan.ports[i]) p.nodePort = plan.ports[i];
-      if (plan.health) spec.healthCheckNodePort = plan.health;
+      const allocated = await this.#ports.updateBitmap((bitmap) => allocateNodePorts(spec, before, bitmap));
+      for (const [i, p] of (spec.ports ?? []).entries()) if (allocated.ports[i]) p.nodePort = allocated.ports[i];
+      if (allocated.healthCheckNodePort) spec.healthCheckNodePort = allocated.healthCheckNodePort;
     } catch (error) {
-      if (error instanceof PortRefused) refuse(service, error.field, error.port, error.message);
+      if (error instanceof PortUnavailableError) throwInvalidField(service, error.field, error.port, error.message);
       if (error instanceof AllocationError) throw internalError(`failed to allocate a nodePort: ${error.message}`);
       throw error;
     }
@@ -104,7 +104,7 @@ export class ServiceAllocation implements Hook<core.Service> {
     await this.#ports.release(ports).catch((error: unknown) => log.error("Failed to release node ports", error, { ports: [...ports] }));
   }
 
-  #used(): Set<number> {
+  #portsInUse(): Set<number> {
     const used = new Set<number>();
     for (const { object } of this.#options.resources.mustFind("", "v1", "services").watchCache.all())
       for (const port of nodePortsOf((object as unknown as core.Service).spec)) used.add(port);

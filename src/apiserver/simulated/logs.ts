@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { annotationFor } from "../../api/rules/simulated.ts";
+import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 import { badRequest } from "../../api/status.ts";
 import type { Payload } from "../http/reply.ts";
 
@@ -39,7 +39,7 @@ export function simulatedLog(
     throw badRequest(previous ? `previous terminated ${where} not found` : `${where} is waiting to start: ${state.waiting?.reason}`);
   const printedAt = Date.parse(run.startedAt ?? "") || 0;
   const since = sinceSeconds === undefined ? Date.parse(sinceTime ?? "") : now - sinceSeconds * 1000;
-  const text = annotations[annotationFor("logs", container)] ?? annotations[annotationFor("logs")] ?? "";
+  const text = annotations[simulationAnnotationKey("logs", container)] ?? annotations[simulationAnnotationKey("logs")] ?? "";
   const lines = text === "" || printedAt < since ? [] : text.replace(/\n$/, "").split("\n");
   const prefix = timestamps ? `${new Date(printedAt).toISOString().slice(0, -1)}000000Z ` : "";
   const shown = lines.slice(Math.max(0, lines.length - (tailLines ?? lines.length))).map((line) => `${prefix}${line}\n`);

@@ -1,6 +1,14 @@
 // The CPU and memory usage of containers on simulated nodes, from KWOK's annotations, ResourceUsages and ClusterResourceUsages.
-import { CALL_LIMIT, CelError, type Compiled, compileExpression, fromPlain, Meter, types } from "../../api/cel/mod.ts";
-import { type Functions, global, method } from "../../api/cel/model/functions.ts";
+import {
+  CelError,
+  type CompiledExpression,
+  CostTracker,
+  compileExpression,
+  fromUntypedJson,
+  PER_CALL_COST_LIMIT,
+  types,
+} from "../../api/cel/mod.ts";
+import { type Functions, globalOverload, memberOverload } from "../../api/cel/model/functions.ts";
 import { Timestamp, type Value } from "../../api/cel/model/values.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -40,15 +48,15 @@ const variables = { pod: dynType, node: dynType, container: dynType };
 /** KWOK's functions. Quantities are doubles here. */
 function functionsAt(now: number, created: (object: Value) => number): Functions {
   const globalAndMethod = (id: string, argument: types.Type, call: (argument: never) => number) => [
-    global(id, [argument], doubleType, call),
-    method(`${id}_member`, [argument], doubleType, call),
+    globalOverload(id, [argument], doubleType, call),
+    memberOverload(`${id}_member`, [argument], doubleType, call),
   ];
   const doubleIntOverload = (id: string, operate: (a: number, b: number) => number) => [
-    global(`${id}_double_int`, [doubleType, intType], doubleType, (a: number, b: bigint) => operate(a, Number(b))),
+    globalOverload(`${id}_double_int`, [doubleType, intType], doubleType, (a: number, b: bigint) => operate(a, Number(b))),
   ];
   return {
-    Now: [global("now", [], timestampType, () => new Timestamp(BigInt(now) * 1_000_000n))],
-    Rand: [global("rand", [], doubleType, Math.random)],
+    Now: [globalOverload("now", [], timestampType, () => new Timestamp(BigInt(now) * 1_000_000n))],
+    Rand: [globalOverload("rand", [], doubleType, Math.random)],
     Quantity: globalAndMethod("quantity_double", stringType, (text: string) => toNumber(text)),
     SinceSecond: globalAndMethod("since_second", dynType, (object: Value) => (now - created(object)) / 1000),
     UnixSecond: globalAndMethod("unix_second", dynType, (time: Value) =>
@@ -69,7 +77,7 @@ export class SimulatedUsage {
   readonly #podUsages: ReadonlyMap<string, UsageObject>;
   readonly #clusterUsages: readonly UsageObject[];
   readonly #functions: Functions;
-  readonly #compiled = new Map<string, Compiled | { error: string }>();
+  readonly #compiled = new Map<string, CompiledExpression | { error: string }>();
   /** Maps the CEL values of the `pod` and `node` variables to their creation times, for the SinceSecond function. */
   readonly #created = new Map<Value, number>();
 
@@ -87,18 +95,18 @@ export class SimulatedUsage {
   }
 
   /** A node's usage, which is the sum of its containers'. Undefined unless the node is simulated and up. */
-  ofNode(name: string): Usage | undefined {
+  nodeUsage(name: string): Usage | undefined {
     if (!this.#node(name)) return undefined;
     const all = () => this.#resources.mustFind("", "v1", "pods").watchCache.all();
     this.#podsByNode ??= Map.groupBy(
       all().map(({ object }) => object as core.Pod),
       ({ spec }) => spec.nodeName,
     );
-    return { ...totalOf((this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.ofPod(pod).values()])), ...this.#span };
+    return { ...totalOf((this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.podUsage(pod).values()])), ...this.#span };
   }
 
   /** The usage of each running container. A pod with an invalid value has no usage, as if its kubelet did not report it. */
-  ofPod(pod: core.Pod): Map<string, Usage> {
+  podUsage(pod: core.Pod): Map<string, Usage> {
     const node = this.#node(pod.spec.nodeName);
     if (!node) return new Map();
     const running = longRunningContainers(pod.spec).filter(({ name }) => containerStatusOf(pod, name)?.state?.running);
@@ -143,13 +151,13 @@ export class SimulatedUsage {
     const compiled = this.#compiled.get(source)!;
     if ("error" in compiled) throw new Error(compiled.error);
     this.#created.clear();
-    const values: Record<string, Value> = { pod: this.#variable(pod), node: this.#variable(node), container: fromPlain(container) };
-    return Number(compiled.program((name) => values[name], new Meter(CALL_LIMIT)));
+    const values: Record<string, Value> = { pod: this.#variable(pod), node: this.#variable(node), container: fromUntypedJson(container) };
+    return Number(compiled.program((name) => values[name], new CostTracker(PER_CALL_COST_LIMIT)));
   }
 
   #variable({ metadata, ...rest }: KubeObject): Value {
     // Default labels and annotations to empty maps, because KWOK's expressions test for keys in them.
-    const value = fromPlain({ ...rest, metadata: { labels: {}, annotations: {}, ...metadata } });
+    const value = fromUntypedJson({ ...rest, metadata: { labels: {}, annotations: {}, ...metadata } });
     this.#created.set(value, Date.parse(metadata.creationTimestamp ?? ""));
     return value;
   }

@@ -1,7 +1,7 @@
 // Records who made a change, and when. Each write also puts its author into one etcd key, in the same transaction. So the record
 // is as durable as the change, also for a delete, and every API server finds it in its watch.
 import type { Op } from "../../client/etcd.ts";
-import { impersonators, loopback, type RequestContext } from "../model/request.ts";
+import { impersonators, loopbackUser, type RequestContext } from "../model/request.ts";
 
 /** The author's key below the storage prefix. It has no slash, so it belongs to no collection. */
 export const AUTHOR_KEY = "kubun-author";
@@ -16,7 +16,7 @@ export interface Author {
   manager?: string | undefined;
 }
 
-export type Writer = Pick<RequestContext, "user" | "fieldManager">;
+export type AuthorContext = Pick<RequestContext, "user" | "fieldManager">;
 
 /**
  * Heartbeats and Events have no history: they would crowd out everything else.
@@ -24,7 +24,7 @@ export type Writer = Pick<RequestContext, "user" | "fieldManager">;
  */
 export const hasHistory = (path: string): boolean => !/^(leases|leasecandidates|masterleases|peerserverleases|events)(\/|$)/.test(path);
 
-export function authorOp(key: Uint8Array, { user, fieldManager }: Writer = { user: loopback }): Op {
+export function authorOp(key: Uint8Array, { user, fieldManager }: AuthorContext = { user: loopbackUser }): Op {
   const author: Author = { time: Date.now(), user: user.name, impersonator: impersonators.get(user), manager: fieldManager };
   return { type: "put", key, value: Buffer.from(JSON.stringify(author)) };
 }

@@ -1,10 +1,10 @@
 // Encodes and decodes stored objects: in upstream's protobuf form, or as compact
 // JSON, without resourceVersion. As upstream, both formats can be read, regardless of --storage-media-type.
-import { parseExact } from "../../api/codec/exact.ts";
+import { parseJsonInt64 } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
-import { sharedFields } from "../../api/codec/raw-json.ts";
+import { internFieldSet } from "../../api/codec/raw-json.ts";
 import { deepFreezeSharing } from "../../api/equal.ts";
-import { kindRows, rowName } from "../../api/kind-rows.ts";
+import { kindRowKey, kindRows } from "../../api/kind-rows.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 
@@ -14,7 +14,7 @@ const protobufMagic = [0x6b, 0x38, 0x73, 0x00];
 /** Begins every encrypted value. */
 const encryptedMagic = Buffer.from("k8s:enc:");
 
-export interface ProtobufForm {
+export interface ProtobufSerializer {
   decode(bytes: Uint8Array): KubeObject;
   /** Returns undefined for kinds without a protobuf message, such as custom resources, which are stored as JSON. */
   encode(object: KubeObject): Uint8Array | undefined;
@@ -25,7 +25,7 @@ export type StorageMediaType = "application/json" | "application/vnd.kubernetes.
 
 const text = new TextDecoder();
 
-const isBuiltin = ({ apiVersion = "", kind = "" }: KubeObject) => kindRows.has(rowName({ ...parseApiVersion(apiVersion), kind }));
+const isBuiltin = ({ apiVersion = "", kind = "" }: KubeObject) => kindRows.has(kindRowKey({ ...parseApiVersion(apiVersion), kind }));
 
 /** Returns the reason why a value could not be decrypted, or undefined if the value is usable plaintext. */
 export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "value" | "decryptionError">): string | undefined {
@@ -39,10 +39,10 @@ export class Codec {
    * on first use, because an in-process store keeps the bytes alive, and each garbage collection scans the whole WeakMap.
    */
   readonly #written = new WeakMap<Uint8Array, KubeObject>();
-  readonly #protobuf: ProtobufForm;
+  readonly #protobuf: ProtobufSerializer;
   readonly #mediaType: StorageMediaType;
 
-  constructor(protobuf: ProtobufForm, mediaType: StorageMediaType) {
+  constructor(protobuf: ProtobufSerializer, mediaType: StorageMediaType) {
     this.#protobuf = protobuf;
     this.#mediaType = mediaType;
   }
@@ -74,9 +74,9 @@ export class Codec {
     if (protobufMagic.every((b, i) => value[i] === b)) return this.#protobuf.decode(value);
     const stored = text.decode(value);
     const plain = JSON.parse(stored) as KubeObject;
-    const object = isBuiltin(plain) ? plain : (parseExact(stored) as KubeObject);
+    const object = isBuiltin(plain) ? plain : (parseJsonInt64(stored) as KubeObject);
     // Field sets take most of an object's memory, and are identical in many objects.
-    for (const entry of object.metadata?.managedFields ?? []) if (entry.fieldsV1) entry.fieldsV1 = sharedFields(entry.fieldsV1);
+    for (const entry of object.metadata?.managedFields ?? []) if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
     return object;
   }
 }

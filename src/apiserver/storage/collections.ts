@@ -4,8 +4,8 @@ import { type KeyValue, type TransformingStore, type WatchEvent, withValue } fro
 import { logger } from "../../platform/log.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
 import { Entry } from "./entry.ts";
-import type { Index } from "./indexes.ts";
-import { Joining } from "./joining.ts";
+import type { IndexFunc } from "./indexes.ts";
+import { SnapshotEventBuffer } from "./joining.ts";
 import { WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
@@ -13,86 +13,86 @@ const log = logger("kube-apiserver");
 const EVICTION_INTERVAL = 30_000;
 
 /** The storage operations that collections need. */
-export interface Source {
+export interface CollectionsBackend {
   /** Visits every key-value pair under a prefix at one revision, and returns that revision. */
   visit(prefix: string, each: (kv: KeyValue) => void): Promise<number>;
   /** Waits until the events up to a revision have been applied. */
   waitForRevision(revision: number): Promise<void>;
   /** Called when a collection has a value that cannot be decrypted. */
-  undecrypted(watchCache: WatchCache): void;
+  onDecryptionFailure(watchCache: WatchCache): void;
 }
 
-interface Undecrypted {
+interface UndecryptedValue {
   readonly watchCache: WatchCache;
   readonly key: string;
   readonly kv: KeyValue;
 }
 
 export class Collections {
-  readonly #source: Source;
+  readonly #backend: CollectionsBackend;
   /** The storage prefix with its trailing slash, such as "/registry/". */
   readonly #prefix: string;
   readonly #codec: Codec;
   readonly #watchCaches = new Map<string, WatchCache>();
   /** Collections added after the initial load, such as for a new CRD. Each stays here until the watch reaches its snapshot revision. */
-  readonly #joining = new Map<WatchCache, { events: Joining; done: Promise<void> }>();
+  readonly #pendingLoads = new Map<WatchCache, { events: SnapshotEventBuffer; done: Promise<void> }>();
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
   readonly #inFlightWrites = new Map<string, Uint8Array>();
   #loaded: Promise<number> | undefined;
   #lastEviction = 0;
 
-  constructor(source: Source, prefix: string, codec: Codec) {
-    this.#source = source;
+  constructor(backend: CollectionsBackend, prefix: string, codec: Codec) {
+    this.#backend = backend;
     this.#prefix = prefix;
     this.#codec = codec;
   }
 
-  add(prefix: string, indexes?: Record<string, Index>): WatchCache {
+  add(prefix: string, indexes?: Record<string, IndexFunc>): WatchCache {
     let watchCache = this.#watchCaches.get(prefix);
     if (!watchCache) {
       watchCache = new WatchCache(prefix, indexes);
       this.#watchCaches.set(prefix, watchCache);
-      if (this.#loaded) this.#join(watchCache);
+      if (this.#loaded) this.#loadAddedCollection(watchCache);
     }
     return watchCache;
   }
 
   drop(watchCache: WatchCache): void {
     if (this.#watchCaches.get(watchCache.prefix) === watchCache) this.#watchCaches.delete(watchCache.prefix);
-    this.#joining.delete(watchCache);
+    this.#pendingLoads.delete(watchCache);
   }
 
   /** Resolves when a collection is loaded. Rejects if the read fails. */
   async whenLoaded(watchCache: WatchCache): Promise<void> {
     // The load may have been restarted.
-    for (let joining = this.#joining.get(watchCache); joining; joining = this.#joining.get(watchCache)) await joining.done;
+    for (let pending = this.#pendingLoads.get(watchCache); pending; pending = this.#pendingLoads.get(watchCache)) await pending.done;
   }
 
-  #join(watchCache: WatchCache): void {
-    const events = new Joining();
+  #loadAddedCollection(watchCache: WatchCache): void {
+    const events = new SnapshotEventBuffer();
     const read = async () => {
       await this.#loaded;
       const entries: Entry[] = [];
-      const undecrypted: Undecrypted[] = [];
+      const undecrypted: UndecryptedValue[] = [];
       const from = `${this.#prefix}${watchCache.prefix}/`;
-      const revision = await this.#source.visit(from, (kv) => {
+      const revision = await this.#backend.visit(from, (kv) => {
         const key = Buffer.from(kv.key).toString("utf8", from.length);
         if (decryptionErrorOf(kv)) return void undecrypted.push({ watchCache, key, kv });
-        const object = this.#read(watchCache, key, kv);
+        const object = this.#decode(watchCache, key, kv);
         if (object) entries.push(new Entry(key, kv.modRevision, object));
       });
       // A full reload has superseded this load.
-      if (this.#joining.get(watchCache)?.events !== events) return;
+      if (this.#pendingLoads.get(watchCache)?.events !== events) return;
       watchCache.reset(entries, revision);
       for (const value of undecrypted) this.#markUndecrypted(value);
       this.apply(events.onSnapshot(revision));
       // Lists report the cache's revision, so the collection's history must not start after it.
-      await this.#source.waitForRevision(revision);
-      if (this.#joining.get(watchCache)?.events === events) this.#joining.delete(watchCache);
+      await this.#backend.waitForRevision(revision);
+      if (this.#pendingLoads.get(watchCache)?.events === events) this.#pendingLoads.delete(watchCache);
     };
     const done = read();
     done.catch(() => undefined);
-    this.#joining.set(watchCache, { events, done });
+    this.#pendingLoads.set(watchCache, { events, done });
   }
 
   /** Reloads all collections. Resolves with the snapshot's revision. */
@@ -104,28 +104,28 @@ export class Collections {
 
   async #load(): Promise<number> {
     const found = new Map([...this.#watchCaches.values()].map((watchCache): [WatchCache, Entry[]] => [watchCache, []]));
-    for (const watchCache of found.keys()) watchCache.unreadable.clear();
-    const undecrypted: Undecrypted[] = [];
-    const revision = await this.#source.visit(this.#prefix, (kv) => {
+    for (const watchCache of found.keys()) watchCache.undecodableKeys.clear();
+    const undecrypted: UndecryptedValue[] = [];
+    const revision = await this.#backend.visit(this.#prefix, (kv) => {
       const location = this.#locate(this.#pathOf(kv.key));
       if (location && decryptionErrorOf(kv)) return void undecrypted.push({ ...location, kv });
-      const object = location && this.#read(location.watchCache, location.key, kv);
+      const object = location && this.#decode(location.watchCache, location.key, kv);
       if (object) found.get(location.watchCache)?.push(new Entry(location.key, kv.modRevision, object));
     });
     for (const [watchCache, entries] of found) {
       watchCache.reset(entries, revision);
-      this.#joining.delete(watchCache);
+      this.#pendingLoads.delete(watchCache);
     }
     for (const value of undecrypted) this.#markUndecrypted(value);
     // Collections that were added during the load have missed the changes before this revision.
-    for (const watchCache of this.#joining.keys()) this.#join(watchCache);
+    for (const watchCache of this.#pendingLoads.keys()) this.#loadAddedCollection(watchCache);
     return revision;
   }
 
-  #markUndecrypted({ watchCache, key, kv }: Undecrypted): void {
+  #markUndecrypted({ watchCache, key, kv }: UndecryptedValue): void {
     log.error("Failed to decrypt a value in etcd", new Error(decryptionErrorOf(kv)), { key: Buffer.from(kv.key).toString() });
     watchCache.undecrypted.set(key, kv);
-    this.#source.undecrypted(watchCache);
+    this.#backend.onDecryptionFailure(watchCache);
   }
 
   get hasUndecrypted(): boolean {
@@ -136,7 +136,7 @@ export class Collections {
    * Retries the values that could not be decrypted, and adds those that succeed to the cache.
    * @param revision returns the cache's current revision
    */
-  async decryptAgain(store: Pick<TransformingStore, "decrypt">, revision: () => number): Promise<void> {
+  async retryDecryption(store: Pick<TransformingStore, "decrypt">, revision: () => number): Promise<void> {
     const waiting = [...this.#watchCaches.values()].flatMap((watchCache) =>
       [...watchCache.undecrypted].map(([key, kv]) => ({ watchCache, key, kv })),
     );
@@ -149,21 +149,21 @@ export class Collections {
         continue;
       }
       watchCache.undecrypted.delete(key);
-      watchCache.apply(key, kv.modRevision, this.#read(watchCache, key, result), performance.now());
+      watchCache.apply(key, kv.modRevision, this.#decode(watchCache, key, result), performance.now());
       watchCache.dropHistory(revision());
     }
   }
 
   /** Reports and skips a corrupt value, so that other objects are still served. */
-  #read(watchCache: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
+  #decode(watchCache: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
     try {
       // Share memory with the previous version, or with the previous object, which often has the same template.
       const before = watchCache.get(key)?.object;
-      const object = this.#codec.decode(kv, before ?? watchCache.newest);
-      if (!before) watchCache.newest = object;
+      const object = this.#codec.decode(kv, before ?? watchCache.lastAddedObject);
+      if (!before) watchCache.lastAddedObject = object;
       return object;
     } catch (error) {
-      watchCache.unreadable.add(key);
+      watchCache.undecodableKeys.add(key);
       log.error("Failed to decode an object in etcd; skipping it until it is rewritten", error, {
         key: Buffer.from(kv.key).toString(),
       });
@@ -199,9 +199,9 @@ export class Collections {
     for (const event of events) {
       const path = this.#pathOf(event.kv.key);
       const location = this.#locate(path);
-      if (!location || this.#joining.get(location.watchCache)?.events.shouldApply(event) === false) continue;
+      if (!location || this.#pendingLoads.get(location.watchCache)?.events.shouldApply(event) === false) continue;
       const { watchCache, key } = location;
-      watchCache.unreadable.delete(key);
+      watchCache.undecodableKeys.delete(key);
       if (event.type === "put" && decryptionErrorOf(event.kv)) {
         this.#markUndecrypted({ watchCache, key, kv: event.kv });
         continue;
@@ -210,7 +210,7 @@ export class Collections {
       watchCache.apply(
         key,
         event.kv.modRevision,
-        event.type === "put" ? this.#read(watchCache, key, this.#withOriginalBuffer(path, event.kv)) : undefined,
+        event.type === "put" ? this.#decode(watchCache, key, this.#withOriginalBuffer(path, event.kv)) : undefined,
         now,
       );
     }

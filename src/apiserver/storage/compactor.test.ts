@@ -41,7 +41,7 @@ afterEach(() => setSystemTime());
 async function shortRun(store: MemoryStore, minute: number): Promise<number> {
   setSystemTime(Date.UTC(2027, 0, 1, 0, minute));
   const { revision } = await put(store);
-  await new Compactor(store).resume(INTERVAL);
+  await new Compactor(store).runIfOverdue(INTERVAL);
   return revision;
 }
 

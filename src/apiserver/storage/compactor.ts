@@ -31,7 +31,7 @@ export class Compactor {
       }, delay);
       this.#timer.unref?.();
     };
-    after(Math.min(STARTUP_DELAY, interval), () => this.resume(interval));
+    after(Math.min(STARTUP_DELAY, interval), () => this.runIfOverdue(interval));
   }
 
   stop(): void {
@@ -42,7 +42,7 @@ export class Compactor {
    * Runs a compaction round at startup if one is overdue. Upstream first compacts after two intervals,
    * so a cluster that only ever runs briefly would never be compacted.
    */
-  async resume(interval: number): Promise<void> {
+  async runIfOverdue(interval: number): Promise<void> {
     const [last] = (await this.#client.range(key)).kvs;
     const [time] = (await this.#client.range(timeKey)).kvs;
     // The time of a round is unknown if upstream or an earlier release ran it.

@@ -9,7 +9,7 @@ const BLOCK_TIMEOUT = 3000;
 const PROGRESS_REQUEST_DELAY = 50;
 
 /** The storage operations that consistent reads need. */
-export interface Feed {
+export interface ConsistentReadBackend {
   /** Reads a range from etcd. etcd errors are converted to StatusErrors. */
   range(key: Uint8Array, options: RangeOptions): Promise<RangeResult>;
   /** Requests a progress notification for the cache's watch. */
@@ -28,11 +28,11 @@ export interface CachedRange {
 interface Waiter {
   /** Whether the wait is over. Checked whenever the cache advances. */
   isDone(): boolean;
-  go(): void;
+  wake(): void;
 }
 
 export class ConsistentReader {
-  readonly #feed: Feed;
+  readonly #backend: ConsistentReadBackend;
   readonly #cachedRange: Pick<CachedRange, "key">;
   #revision = 0;
   #ended = false;
@@ -41,8 +41,8 @@ export class ConsistentReader {
   readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
   /** @param cachedRange the key range of the whole cache; its first key is read to get etcd's current revision */
-  constructor(feed: Feed, cachedRange: Pick<CachedRange, "key">) {
-    this.#feed = feed;
+  constructor(backend: ConsistentReadBackend, cachedRange: Pick<CachedRange, "key">) {
+    this.#backend = backend;
     this.#cachedRange = cachedRange;
   }
 
@@ -58,7 +58,7 @@ export class ConsistentReader {
     const due = this.#waiters.filter((w) => w.isDone());
     if (due.length === 0) return;
     this.#waiters = this.#waiters.filter((w) => !due.includes(w));
-    for (const w of due) w.go();
+    for (const w of due) w.wake();
   }
 
   /** Resets the revision when the cache is discarded. */
@@ -69,13 +69,13 @@ export class ConsistentReader {
   /** Releases all waiters at shutdown. */
   end(): void {
     this.#ended = true;
-    for (const w of this.#waiters.splice(0)) w.go();
+    for (const w of this.#waiters.splice(0)) w.wake();
   }
 
   /** Waits until the cache has seen a revision. As upstream, throws 504 on timeout. */
   waitForRevision(revision: number): Promise<void> {
     if (this.#revision >= revision) return Promise.resolve();
-    this.#feed.requestProgress();
+    this.#backend.requestProgress();
     return this.#wait(revision, () => this.#revision >= revision);
   }
 
@@ -93,14 +93,14 @@ export class ConsistentReader {
    * Calls `read` once, when the cached range equals the store's at some time since this call. `read` must be
    * synchronous. `direct` reads from the store instead, if that is cheaper than waiting for the cache.
    */
-  async consistentRead<T>(part: CachedRange, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  async consistentRead<T>(range: CachedRange, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const storeRevision = await this.#storeRevision();
     if (this.#revision >= storeRevision) return read();
-    if (this.#feed.hasImmediateProgress) {
+    if (this.#backend.hasImmediateProgress) {
       await this.waitForRevision(storeRevision);
       return read();
     }
-    return direct ? direct() : this.#readByComparison(part, read);
+    return direct ? direct() : this.#readByComparison(range, read);
   }
 
   /** Whether the cache contains every write that was acknowledged before this call. */
@@ -112,7 +112,7 @@ export class ConsistentReader {
   #storeRevision(): Promise<number> {
     this.#pendingRevisionRead ??= Promise.resolve().then(async () => {
       this.#pendingRevisionRead = undefined;
-      return (await this.#feed.range(this.#cachedRange.key, { limit: 1, keysOnly: true })).revision;
+      return (await this.#backend.range(this.#cachedRange.key, { limit: 1, keysOnly: true })).revision;
     });
     return this.#pendingRevisionRead;
   }
@@ -123,12 +123,12 @@ export class ConsistentReader {
    * they were at S, plus possibly some that were deleted since. So it equals the store once the counts match, which
    * ordinary watch events bring about.
    */
-  async #readByComparison<T>(part: CachedRange, read: () => T): Promise<T> {
-    const { revision, kvs, count } = await this.#changes(part);
+  async #readByComparison<T>(range: CachedRange, read: () => T): Promise<T> {
+    const { revision, kvs, count } = await this.#changes(range);
     const newest = kvs.reduce((max, kv) => Math.max(max, kv.modRevision), 0);
-    const matchesStore = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && part.size() === count);
+    const matchesStore = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && range.size() === count);
     if (matchesStore()) return read();
-    const timer = setTimeout(() => this.#feed.requestProgress(), PROGRESS_REQUEST_DELAY);
+    const timer = setTimeout(() => this.#backend.requestProgress(), PROGRESS_REQUEST_DELAY);
     let result: { value: T } | undefined;
     try {
       // Read synchronously as soon as the cache matches. The next event could add a key that etcd had already deleted before this call.
@@ -142,24 +142,26 @@ export class ConsistentReader {
   }
 
   /** Queries the keys that changed since the cache's revision. Concurrent callers share a query. */
-  #changes(part: CachedRange): Promise<RangeResult> {
-    const name = Buffer.from(part.key).toString("latin1");
+  #changes(range: CachedRange): Promise<RangeResult> {
+    const name = Buffer.from(range.key).toString("latin1");
     let query = this.#changeQueries.get(name);
     if (!query) {
-      query = new CoalescedTask(() => this.#feed.range(part.key, { end: part.end, keysOnly: true, minModRevision: this.#revision + 1 }));
+      query = new CoalescedTask(() =>
+        this.#backend.range(range.key, { end: range.end, keysOnly: true, minModRevision: this.#revision + 1 }),
+      );
       this.#changeQueries.set(name, query);
     }
     return query.call();
   }
 
-  async #wait(revision: number, isDone: () => boolean, go?: () => void): Promise<void> {
-    if (isDone()) return go?.();
+  async #wait(revision: number, isDone: () => boolean, onDone?: () => void): Promise<void> {
+    if (isDone()) return onDone?.();
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const waiter: Waiter = {
       isDone,
-      go: () => {
+      wake: () => {
         try {
-          go?.();
+          onDone?.();
           resolve(true);
         } catch (error) {
           reject(error);

@@ -9,7 +9,7 @@ export class Entry<T extends KubeObject = KubeObject> {
   readonly revision: number;
   readonly object: T;
   /** The stored entry, if this one is a conversion of it. */
-  readonly stored: Entry | undefined;
+  readonly storedEntry: Entry | undefined;
   #json: Uint8Array | undefined;
   #encoded: Map<string, Uint8Array> | undefined;
   #converted: { by: object; entry: Entry } | undefined;
@@ -19,7 +19,7 @@ export class Entry<T extends KubeObject = KubeObject> {
     this.key = key;
     this.revision = revision;
     this.object = object;
-    this.stored = stored;
+    this.storedEntry = stored;
   }
 
   /** The object as compact JSON in UTF-8, resourceVersion included. */
@@ -43,7 +43,7 @@ export class Entry<T extends KubeObject = KubeObject> {
 
   /** An entry for a write's response, which avoids caching an encoding that only the writer reads. */
   get forResponse(): Entry<T> {
-    return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.stored);
+    return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.storedEntry);
   }
 
   /** Returns this entry converted from the storage version to a served version. The result is cached. */
@@ -71,12 +71,12 @@ export class Entry<T extends KubeObject = KubeObject> {
 }
 
 /** A change of one object, as every watcher of its collection sees it. */
-export interface Change {
+export interface WatchCacheEvent {
   readonly revision: number;
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
   /** The object after the change. For DELETED, this is its last state, with the revision of the deletion. */
   readonly entry: Entry;
   readonly before?: Entry;
   /** Milliseconds on a monotonic clock. */
-  readonly at: number;
+  readonly recordTime: number;
 }

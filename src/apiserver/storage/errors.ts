@@ -1,10 +1,10 @@
 // Maps etcd errors to API errors.
 import type { KubeObject } from "../../api/object.ts";
-import { conflict, gone, StatusError, timeout, tooManyRequests, unknown } from "../../api/status.ts";
+import { conflict, gone, StatusError, timeout, tooManyRequests, unknownError } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
 
 /** As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim, with code 500. */
-export function fromStore(error: unknown): unknown {
+export function interpretStoreError(error: unknown): unknown {
   if (!(error instanceof StoreError)) return error;
   const apiError = statusOf(error);
   apiError.cause = error;
@@ -22,13 +22,13 @@ function statusOf(error: StoreError): StatusError {
     case "deadline":
       return timeout("request did not complete within the allotted timeout");
     default:
-      if (error.message !== "etcdserver: request is too large") return unknown(error.message);
-      return unknown(`${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`);
+      if (error.message !== "etcdserver: request is too large") return unknownError(error.message);
+      return unknownError(`${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`);
   }
 }
 
 /** Errors which guarantee that nothing was applied. */
-const refusals: ReadonlySet<string> = new Set<StoreError["reason"]>([
+const notAppliedReasons: ReadonlySet<string> = new Set<StoreError["reason"]>([
   "busy",
   "compacted",
   "future-revision",
@@ -40,7 +40,7 @@ const refusals: ReadonlySet<string> = new Set<StoreError["reason"]>([
 /** Whether a write that failed with this error may still have been applied. */
 export function mayHaveBeenApplied(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
-  return cause instanceof StoreError && !refusals.has(cause.reason);
+  return cause instanceof StoreError && !notAppliedReasons.has(cause.reason);
 }
 
 /** A secondary key of the transaction has changed. The caller recomputes it and retries. */

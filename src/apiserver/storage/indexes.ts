@@ -1,14 +1,14 @@
 // Indexes objects by field and label values, so that a selector scans only its candidates.
 import type { Entry } from "./entry.ts";
-import { type Row, Rows } from "./rows.ts";
+import { type Row, SortedRows } from "./rows.ts";
 
-export type Index = (entry: Entry) => string | undefined;
+export type IndexFunc = (entry: Entry) => string | undefined;
 
 /** A value that an object must have in an index. */
 export interface IndexTerm {
-  /** Identifies the index function `of`, such as "spec.nodeName". */
+  /** Identifies `indexFunc`, such as "spec.nodeName". */
   readonly name: string;
-  readonly of: Index;
+  readonly indexFunc: IndexFunc;
   readonly value: string;
 }
 
@@ -16,12 +16,12 @@ export interface IndexTerm {
 const MAX_ON_DEMAND = 16;
 const IDLE_TTL = 300_000;
 
-const none = new Rows();
+const emptyRows = new SortedRows();
 
 interface IndexState {
-  readonly of: Index;
+  readonly indexFunc: IndexFunc;
   /** A row is listed under its current value and all values in its retained history. */
-  readonly rows: Map<string, Rows>;
+  readonly rows: Map<string, SortedRows>;
   /** The last use, in milliseconds on a monotonic clock. Undefined for a permanent index. */
   lastUsed: number | undefined;
 }
@@ -30,28 +30,28 @@ export class Indexer {
   readonly #all = new Map<string, IndexState>();
 
   /** @param declared the permanent indexes */
-  constructor(declared: Readonly<Record<string, Index>>) {
-    for (const [name, of] of Object.entries(declared)) this.#all.set(name, { of, rows: new Map(), lastUsed: undefined });
+  constructor(declared: Readonly<Record<string, IndexFunc>>) {
+    for (const [name, indexFunc] of Object.entries(declared)) this.#all.set(name, { indexFunc, rows: new Map(), lastUsed: undefined });
   }
 
   /** The candidate rows for a term. The first use of an index builds it from all rows. */
-  find({ name, of, value }: IndexTerm, all: Iterable<Row>, now: number): Rows {
+  find({ name, indexFunc, value }: IndexTerm, all: Iterable<Row>, now: number): SortedRows {
     let index = this.#all.get(name);
     if (!index) {
-      index = { of, rows: new Map(), lastUsed: now };
+      index = { indexFunc, rows: new Map(), lastUsed: now };
       for (const row of all) indexRow(index, row);
       this.#all.set(name, index);
-      this.#shrink();
+      this.#evictLeastRecentlyUsed();
     }
     if (index.lastUsed !== undefined) index.lastUsed = now;
-    return index.rows.get(value) ?? none;
+    return index.rows.get(value) ?? emptyRows;
   }
 
-  /** Looks up a value in a permanent index. The rows include those that only had the value in the past, so callers must filter by `of`. */
-  byIndex(name: string, value: string): { rows: Rows; of: Index } {
+  /** Looks up a value in a permanent index. The rows include those that only had the value in the past, so callers must filter by `indexFunc`. */
+  byIndex(name: string, value: string): { rows: SortedRows; indexFunc: IndexFunc } {
     const index = this.#all.get(name);
     if (!index) throw new RangeError(`no index ${name}`);
-    return { rows: index.rows.get(value) ?? none, of: index.of };
+    return { rows: index.rows.get(value) ?? emptyRows, indexFunc: index.indexFunc };
   }
 
   /** Forgets all rows. */
@@ -63,18 +63,18 @@ export class Indexer {
   }
 
   /** Indexes a row's new state. */
-  changed(row: Row, now: Entry, before: Entry | undefined): void {
+  onChange(row: Row, now: Entry, before: Entry | undefined): void {
     for (const index of this.#all.values()) {
-      const value = index.of(now);
-      if (value !== undefined && (!before || index.of(before) !== value)) put(index, value, row);
+      const value = index.indexFunc(now);
+      if (value !== undefined && (!before || index.indexFunc(before) !== value)) put(index, value, row);
     }
   }
 
   /** Unindexes a state that was evicted from a row's history. */
-  evicted(row: Row, state: Entry): void {
-    for (const { of, rows } of this.#all.values()) {
-      const value = of(state);
-      if (value === undefined || has(row, of, value)) continue;
+  onEvict(row: Row, state: Entry): void {
+    for (const { indexFunc, rows } of this.#all.values()) {
+      const value = indexFunc(state);
+      if (value === undefined || has(row, indexFunc, value)) continue;
       const found = rows.get(value);
       found?.delete(row.key);
       if (found?.isEmpty) rows.delete(value);
@@ -86,7 +86,7 @@ export class Indexer {
     for (const [name, { lastUsed }] of this.#all) if (lastUsed !== undefined && now - lastUsed > IDLE_TTL) this.#all.delete(name);
   }
 
-  #shrink(): void {
+  #evictLeastRecentlyUsed(): void {
     const onDemand = [...this.#all].filter(([, { lastUsed }]) => lastUsed !== undefined);
     if (onDemand.length <= MAX_ON_DEMAND) return;
     const [oldest] = onDemand.reduce((a, b) => (b[1].lastUsed! < a[1].lastUsed! ? b : a));
@@ -97,7 +97,7 @@ export class Indexer {
 function put({ rows }: IndexState, value: string, row: Row): void {
   let found = rows.get(value);
   if (!found) {
-    found = new Rows();
+    found = new SortedRows();
     rows.set(value, found);
   }
   found.add(row);
@@ -105,16 +105,16 @@ function put({ rows }: IndexState, value: string, row: Row): void {
 
 function indexRow(index: IndexState, row: Row): void {
   const add = (state: Entry | undefined) => {
-    const value = state && index.of(state);
+    const value = state && index.indexFunc(state);
     if (value !== undefined) put(index, value, row);
   };
   add(row.entry);
-  for (let change = row.last; change; change = change.older) add(change.before);
+  for (let change = row.lastChange; change; change = change.older) add(change.before);
 }
 
 /** Whether a row has a value now, or had it in its retained history. */
-function has(row: Row, of: Index, value: string): boolean {
-  if (row.entry && of(row.entry) === value) return true;
-  for (let change = row.last; change; change = change.older) if (change.before && of(change.before) === value) return true;
+function has(row: Row, indexFunc: IndexFunc, value: string): boolean {
+  if (row.entry && indexFunc(row.entry) === value) return true;
+  for (let change = row.lastChange; change; change = change.older) if (change.before && indexFunc(change.before) === value) return true;
   return false;
 }

@@ -1,7 +1,7 @@
 // Merges the snapshot of a newly added collection with the running watch, which may be behind or ahead of it. No I/O.
 import type { WatchEvent } from "../../client/etcd.ts";
 
-export class Joining {
+export class SnapshotEventBuffer {
   /** Events that arrived before the snapshot; undefined afterwards. */
   #buffered: WatchEvent[] | undefined = [];
   #snapshotRevision = 0;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Leases } from "./leases.ts";
+import { LeaseManager } from "./leases.ts";
 
 const counted = (fails = 0) => {
   const granted: number[] = [];
@@ -13,20 +13,20 @@ const counted = (fails = 0) => {
 
 test("up to a thousand objects with the same TTL share a lease that outlives them", async () => {
   const { granted, grant } = counted();
-  const leases = new Leases(grant);
-  const ids = new Set(await Promise.all(Array.from({ length: 1001 }, () => leases.of(3600))));
+  const leases = new LeaseManager(grant);
+  const ids = new Set(await Promise.all(Array.from({ length: 1001 }, () => leases.getLease(3600))));
   expect([...ids]).toEqual([1n, 2n]);
-  expect(await leases.of(15)).toBe(3n);
-  expect(await leases.of(3600)).toBe(2n);
+  expect(await leases.getLease(15)).toBe(3n);
+  expect(await leases.getLease(3600)).toBe(2n);
   expect(granted).toEqual([3660, 3660, 15]);
 });
 
 test("a failed or lost lease is granted again", async () => {
   const { grant } = counted(1);
-  const leases = new Leases(grant);
-  expect(leases.of(3600)).rejects.toThrow("no quorum");
-  await leases.of(3600).catch(() => {});
-  expect(await leases.of(3600)).toBe(2n);
-  leases.forget();
-  expect(await leases.of(3600)).toBe(3n);
+  const leases = new LeaseManager(grant);
+  expect(leases.getLease(3600)).rejects.toThrow("no quorum");
+  await leases.getLease(3600).catch(() => {});
+  expect(await leases.getLease(3600)).toBe(2n);
+  leases.clear();
+  expect(await leases.getLease(3600)).toBe(3n);
 });

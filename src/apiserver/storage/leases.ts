@@ -8,11 +8,11 @@ const MAX_OBJECTS = 1000;
 interface Lease {
   id: Promise<bigint>;
   /** Until when the lease is reused, in milliseconds on the monotonic clock. */
-  until: number;
-  objects: number;
+  reusableUntil: number;
+  objectCount: number;
 }
 
-export class Leases {
+export class LeaseManager {
   readonly #grant: (ttl: number) => Promise<{ id: bigint }>;
   readonly #reuse: number;
   /** The lease that is currently being reused, keyed by the objects' TTL in seconds. */
@@ -28,24 +28,24 @@ export class Leases {
   }
 
   /** A lease for an object with this TTL in seconds. Rejects if the grant fails. */
-  of(ttl: number): Promise<bigint> {
+  getLease(ttl: number): Promise<bigint> {
     const now = performance.now();
     let lease = this.#leases.get(ttl);
-    if (!lease || lease.until < now || lease.objects >= MAX_OBJECTS) {
+    if (!lease || lease.reusableUntil < now || lease.objectCount >= MAX_OBJECTS) {
       const reuse = Math.min(this.#reuse, Math.floor(ttl / 20));
-      const granted: Lease = { id: this.#grant(ttl + reuse).then((l) => l.id), until: now + reuse * 1000, objects: 0 };
+      const granted: Lease = { id: this.#grant(ttl + reuse).then((l) => l.id), reusableUntil: now + reuse * 1000, objectCount: 0 };
       lease = granted;
       this.#leases.set(ttl, granted);
       granted.id.catch(() => {
         if (this.#leases.get(ttl) === granted) this.#leases.delete(ttl);
       });
     }
-    lease.objects++;
+    lease.objectCount++;
     return lease.id;
   }
 
   /** Drops the cached leases after etcd has lost them. */
-  forget(): void {
+  clear(): void {
     this.#leases.clear();
   }
 }

@@ -1,8 +1,8 @@
 // Indexes change listeners by namespace and by field or label value, so that dispatch visits only matching listeners.
-import type { Change } from "./entry.ts";
-import type { Index, IndexTerm } from "./indexes.ts";
+import type { WatchCacheEvent } from "./entry.ts";
+import type { IndexFunc, IndexTerm } from "./indexes.ts";
 
-export type Listener = (change: Change) => void;
+export type Listener = (change: WatchCacheEvent) => void;
 
 /** Selects the changes for a listener. An empty filter matches all. */
 export interface ChangeFilter {
@@ -12,11 +12,11 @@ export interface ChangeFilter {
 }
 
 interface Group {
-  readonly of: Index;
+  readonly indexFunc: IndexFunc;
   readonly byValue: Map<string, Set<Listener>>;
 }
 
-const everything: IndexTerm = { name: "", of: () => "", value: "" };
+const everything: IndexTerm = { name: "", indexFunc: () => "", value: "" };
 
 export class Listeners {
   /** Listeners by namespace ("" for all namespaces), and then by index name. */
@@ -24,10 +24,10 @@ export class Listeners {
 
   /** Returns a function that removes the listener. */
   add(listener: Listener, { namespace = "", indexTerm = everything }: ChangeFilter): () => void {
-    const { name, of, value } = indexTerm;
+    const { name, indexFunc, value } = indexTerm;
     const groups = this.#groups.get(namespace) ?? new Map<string, Group>();
     this.#groups.set(namespace, groups);
-    const group = groups.get(name) ?? { of, byValue: new Map<string, Set<Listener>>() };
+    const group = groups.get(name) ?? { indexFunc, byValue: new Map<string, Set<Listener>>() };
     groups.set(name, group);
     const set = group.byValue.get(value) ?? new Set();
     group.byValue.set(value, set);
@@ -40,19 +40,19 @@ export class Listeners {
     };
   }
 
-  dispatch(change: Change): void {
+  dispatch(change: WatchCacheEvent): void {
     this.#notify(change, "");
     const { namespace } = change.entry.object.metadata;
     if (namespace) this.#notify(change, namespace);
   }
 
-  #notify(change: Change, namespace: string): void {
+  #notify(change: WatchCacheEvent, namespace: string): void {
     const groups = this.#groups.get(namespace);
     if (!groups) return;
     const { entry, before } = change;
-    for (const { of, byValue } of groups.values()) {
-      const newValue = of(entry);
-      const oldValue = before ? of(before) : newValue;
+    for (const { indexFunc, byValue } of groups.values()) {
+      const newValue = indexFunc(entry);
+      const oldValue = before ? indexFunc(before) : newValue;
       for (const listener of (newValue !== undefined && byValue.get(newValue)) || []) listener(change);
       if (oldValue !== newValue) for (const listener of (oldValue !== undefined && byValue.get(oldValue)) || []) listener(change);
     }

@@ -15,7 +15,7 @@ const builtin = new Map(
 );
 
 /** The resource of a key, or undefined if the key holds no API object. */
-export function resourceAt(path: string): GroupResource | undefined {
+export function resourceOfStoragePath(path: string): GroupResource | undefined {
   const [first = "", second = ""] = path.split("/", 2);
   const known = builtin.get(first) ?? builtin.get(`${first}/${second}`);
   // Only custom resources are stored under a group name with a dot.
@@ -23,8 +23,8 @@ export function resourceAt(path: string): GroupResource | undefined {
 }
 
 /** The resource, namespace ("" if none) and name of a key. */
-export function locate(path: string): (GroupResource & { namespace: string; name: string }) | undefined {
-  const resource = resourceAt(path);
+export function parseStoragePath(path: string): (GroupResource & { namespace: string; name: string }) | undefined {
+  const resource = resourceOfStoragePath(path);
   const parts = path.split("/");
   const [name, namespace = ""] = parts.slice(builtin.has(parts[0]!) ? 1 : 2).reverse();
   return resource && name ? { ...resource, namespace, name } : undefined;

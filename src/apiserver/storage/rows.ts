@@ -1,11 +1,11 @@
 // A sorted set of keys, split into chunks. A million keys take about 5,000 chunks.
-import type { Change, Entry } from "./entry.ts";
+import type { Entry, WatchCacheEvent } from "./entry.ts";
 
 /** A change in a key's linked history. */
-export interface Recorded extends Change {
+export interface HistoryEvent extends WatchCacheEvent {
   /** The previous and the next change of the same key, if they are in the retained history. */
-  older?: Recorded;
-  newer?: Recorded;
+  older?: HistoryEvent;
+  newer?: HistoryEvent;
 }
 
 /** A key's state and history. A deleted object's row is kept while the cache can still serve lists at revisions before the deletion. */
@@ -14,7 +14,7 @@ export class Row {
   /** The current state; undefined where the object is deleted. */
   entry: Entry | undefined;
   /** The key's most recent change, if it is still in the retained history. */
-  last: Recorded | undefined;
+  lastChange: HistoryEvent | undefined;
 
   constructor(key: string, entry: Entry) {
     this.key = key;
@@ -24,13 +24,13 @@ export class Row {
   /** The state at a revision, which must be within the retained history. */
   at(revision: number): Entry | undefined {
     let found = this.entry;
-    for (let change = this.last; change && change.revision > revision; change = change.older) found = change.before;
+    for (let change = this.lastChange; change && change.revision > revision; change = change.older) found = change.before;
     return found;
   }
 }
 
 /** Keys from `from` on, up to but not including `end`. */
-export interface Span {
+export interface KeySpan {
   readonly from: string;
   readonly end?: string;
 }
@@ -49,7 +49,7 @@ function position(chunk: readonly Row[], key: string): number {
   return low;
 }
 
-export class Rows {
+export class SortedRows {
   readonly #chunks: Row[][] = [];
 
   get isEmpty(): boolean {
@@ -91,7 +91,7 @@ export class Rows {
   }
 
   /** Visits the rows of a span in order, until `visit` returns false. */
-  visit({ from, end }: Span, visit: (row: Row) => boolean | void): void {
+  visit({ from, end }: KeySpan, visit: (row: Row) => boolean | void): void {
     let c = this.#chunkFor(from);
     let at = c < this.#chunks.length ? position(this.#chunks[c]!, from) : 0;
     for (; c < this.#chunks.length; c++, at = 0) {
@@ -105,7 +105,7 @@ export class Rows {
   }
 
   /** Counts the rows in a span by adding up chunk lengths, without visiting each row. */
-  count({ from, end }: Span): number {
+  count({ from, end }: KeySpan): number {
     if (end !== undefined && end <= from) return 0;
     const first = this.#chunkFor(from);
     if (first >= this.#chunks.length) return 0;

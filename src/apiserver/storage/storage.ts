@@ -16,18 +16,18 @@ import {
 } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { Backoff, backoffDelay } from "../../platform/time/backoff.ts";
-import { AUTHOR_KEY, authorOp, hasHistory, type Writer } from "./author.ts";
-import { Codec, type ProtobufForm, type StorageMediaType } from "./codec.ts";
+import { AUTHOR_KEY, type AuthorContext, authorOp, hasHistory } from "./author.ts";
+import { Codec, type ProtobufSerializer, type StorageMediaType } from "./codec.ts";
 import { Collections } from "./collections.ts";
 import { ConsistentReader } from "./consistent-read.ts";
 import { Entry } from "./entry.ts";
-import { fromStore, TxnPartConflict } from "./errors.ts";
+import { interpretStoreError, TxnPartConflict } from "./errors.ts";
 import { checkStore } from "./health.ts";
-import type { Index } from "./indexes.ts";
-import { Leases } from "./leases.ts";
+import type { IndexFunc } from "./indexes.ts";
+import { LeaseManager } from "./leases.ts";
 import { prefixEnd, visitAll } from "./prefix.ts";
-import { noPart, type TxnPart } from "./txn-part.ts";
-import { spanOf, type WatchCache } from "./watch-cache.ts";
+import { emptyTxnPart, type TxnPart } from "./txn-part.ts";
+import { namespaceKeySpan, type WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
 /** Milliseconds between attempts to decrypt a value. */
@@ -43,48 +43,48 @@ export interface StorageOptions {
 }
 
 /** Narrows a read to a namespace or a key. An empty scope is the whole collection. */
-export interface Scope {
+export interface ReadScope {
   namespace?: string;
   key?: string;
 }
 
 /** The action that an update takes on a key. */
-export type Change = { put: KubeObject; ttl?: number; txnPart?: TxnPart } | { delete: true; txnPart?: TxnPart } | { keep: true };
+export type UpdateAction = { put: KubeObject; ttl?: number; txnPart?: TxnPart } | { delete: true; txnPart?: TxnPart } | { keep: true };
 
 export class Storage {
   readonly client: StoreClient;
   readonly #prefix: string;
   readonly #codec: Codec;
   readonly #collections: Collections;
-  readonly #freshness: ConsistentReader;
+  readonly #consistentReader: ConsistentReader;
   #watch: Watch | undefined;
   #stopped = false;
   #ready = false;
   readonly #progressListeners = new Set<(revision: number) => void>();
   readonly #resetListeners = new Set<() => void>();
-  readonly #leases: Leases;
+  readonly #leases: LeaseManager;
   readonly #authorKey: Uint8Array | undefined;
   readonly #undecryptedListeners = new Set<(watchCache: WatchCache) => void>();
   #isDecrypting = false;
   readonly #backoff = new Backoff({ initial: 100, max: 10_000 });
 
-  constructor(client: StoreClient, prefix: string, protobuf: ProtobufForm, options: StorageOptions = {}) {
+  constructor(client: StoreClient, prefix: string, protobuf: ProtobufSerializer, options: StorageOptions = {}) {
     this.client = client;
     this.#prefix = `/${prefix.replace(/^\/+|\/+$/g, "")}/`;
     if (options.recordsAuthors) this.#authorKey = Buffer.from(this.#prefix + AUTHOR_KEY);
     this.#codec = new Codec(protobuf, options.mediaType ?? "application/json");
-    this.#leases = new Leases((ttl) => this.#call(this.client.leaseGrant(ttl)), options.leaseReuse);
+    this.#leases = new LeaseManager((ttl) => this.#call(this.client.leaseGrant(ttl)), options.leaseReuse);
     this.#collections = new Collections(
       {
         visit: (from, each) => visitAll(this.client, from, each),
         waitForRevision: (revision) => this.waitForRevision(revision),
-        undecrypted: (watchCache) => this.#foundUndecrypted(watchCache),
+        onDecryptionFailure: (watchCache) => this.#handleDecryptionFailure(watchCache),
       },
       this.#prefix,
       this.#codec,
     );
     const watch = () => this.#watch;
-    this.#freshness = new ConsistentReader(
+    this.#consistentReader = new ConsistentReader(
       {
         range: (key, o) => this.#call(this.client.range(key, o)),
         requestProgress: () => watch()?.requestProgress(),
@@ -97,7 +97,7 @@ export class Storage {
   }
 
   /** Adds a collection. If the cache is running, await `whenLoaded` before reading it. */
-  addWatchCache(prefix: string, indexes?: Record<string, Index>): WatchCache {
+  addWatchCache(prefix: string, indexes?: Record<string, IndexFunc>): WatchCache {
     return this.#collections.add(prefix, indexes);
   }
 
@@ -113,7 +113,7 @@ export class Storage {
 
   /** The cache has seen every change up to this revision. */
   get revision(): number {
-    return this.#freshness.revision;
+    return this.#consistentReader.revision;
   }
 
   get ready(): boolean {
@@ -130,7 +130,7 @@ export class Storage {
   stop(): void {
     this.#stopped = true;
     this.#watch?.cancel();
-    this.#freshness.end();
+    this.#consistentReader.end();
     for (const reset of this.#resetListeners) reset();
   }
 
@@ -147,23 +147,23 @@ export class Storage {
   }
 
   /** Called when a collection gets a value that cannot be decrypted, and its listeners therefore miss a change. */
-  onUndecrypted(listener: (watchCache: WatchCache) => void): () => void {
+  onDecryptionFailure(listener: (watchCache: WatchCache) => void): () => void {
     this.#undecryptedListeners.add(listener);
     return () => this.#undecryptedListeners.delete(listener);
   }
 
-  #foundUndecrypted(watchCache: WatchCache): void {
+  #handleDecryptionFailure(watchCache: WatchCache): void {
     for (const listener of this.#undecryptedListeners) listener(watchCache);
-    if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as TransformingStore);
+    if (!this.#isDecrypting && "decrypt" in this.client) void this.#retryDecryption(this.client as TransformingStore);
   }
 
   /** Retries decryption with backoff, because a KMS plugin may recover or a reload may add the key. */
-  async #keepDecrypting(store: TransformingStore): Promise<void> {
+  async #retryDecryption(store: TransformingStore): Promise<void> {
     this.#isDecrypting = true;
     for (let retries = 0; this.#collections.hasUndecrypted; retries++) {
       await sleep(backoffDelay(decryptionBackoff, retries), undefined, { ref: false });
       if (this.#stopped) return;
-      await this.#collections.decryptAgain(store, () => this.revision);
+      await this.#collections.retryDecryption(store, () => this.revision);
     }
     this.#isDecrypting = false;
   }
@@ -195,7 +195,7 @@ export class Storage {
 
   #advance(revision: number): void {
     if (revision <= this.revision) return;
-    this.#freshness.advance(revision);
+    this.#consistentReader.advance(revision);
     for (const listener of this.#progressListeners) listener(revision);
     this.#collections.evictHistory();
   }
@@ -211,7 +211,7 @@ export class Storage {
     if (this.#stopped) return;
     if (reload) {
       try {
-        this.#freshness.reset();
+        this.#consistentReader.reset();
         this.#advance(await this.#collections.load());
       } catch (error) {
         this.#onWatchClosed({ compacted: 0, error: error as Error });
@@ -224,34 +224,34 @@ export class Storage {
 
   /** Waits until the cache has seen a revision. As upstream, throws 504 on timeout. */
   waitForRevision(revision: number): Promise<void> {
-    return this.#freshness.waitForRevision(revision);
+    return this.#consistentReader.waitForRevision(revision);
   }
 
   /** Waits until the cache contains every write that was acknowledged before this call. */
   waitUntilFresh(): Promise<void> {
-    return this.#freshness.waitUntilFresh();
+    return this.#consistentReader.waitUntilFresh();
   }
 
   /** A consistent read of a collection, namespace or key from the cache. For `read` and `direct`, see consistent-read.ts. */
-  consistentRead<T>(watchCache: WatchCache, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  consistentRead<T>(watchCache: WatchCache, scope: ReadScope, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const { namespace, key } = scope;
     if (key !== undefined) {
-      const at = this.key(watchCache, key);
-      return this.#freshness.consistentRead(
-        { key: at, end: Buffer.concat([at, Buffer.of(0)]), size: () => (watchCache.get(key) ? 1 : 0) },
+      const storeKey = this.key(watchCache, key);
+      return this.#consistentReader.consistentRead(
+        { key: storeKey, end: Buffer.concat([storeKey, Buffer.of(0)]), size: () => (watchCache.get(key) ? 1 : 0) },
         read,
       );
     }
     const start = `${this.#prefix}${watchCache.prefix}/${namespace === undefined ? "" : `${namespace}/`}`;
-    const size = () => watchCache.count(spanOf(namespace));
-    return this.#freshness.consistentRead({ key: Buffer.from(start), end: prefixEnd(start), size }, read, direct);
+    const size = () => watchCache.count(namespaceKeySpan(namespace));
+    return this.#consistentReader.consistentRead({ key: Buffer.from(start), end: prefixEnd(start), size }, read, direct);
   }
 
   /**
    * Checks that the store responds within a timeout in milliseconds.
    * @returns the error message, or undefined
    */
-  check(timeout: number): Promise<string | undefined> {
+  checkHealth(timeout: number): Promise<string | undefined> {
     return checkStore(this.client, this.#prefix, timeout);
   }
 
@@ -262,7 +262,7 @@ export class Storage {
 
   /** A consistent read of one key. It uses the cache if that is current, so concurrent requests share one revision check. */
   async get(watchCache: WatchCache, key: string): Promise<Entry | undefined> {
-    if (watchCache.get(key) && (await this.#freshness.isFresh())) {
+    if (watchCache.get(key) && (await this.#consistentReader.isFresh())) {
       const entry = watchCache.get(key);
       if (entry && !watchCache.undecrypted.has(key)) return entry;
     }
@@ -277,14 +277,14 @@ export class Storage {
 
   /** Deletes a key only if its value can't be decrypted or decoded. Returns the state that the key was in. */
   async deleteUnreadable(watchCache: WatchCache, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
-    const at = this.key(watchCache, key);
+    const storeKey = this.key(watchCache, key);
     for (;;) {
-      const [kv] = (await this.#call(this.client.range(at))).kvs;
+      const [kv] = (await this.#call(this.client.range(storeKey))).kvs;
       if (!kv) return "absent";
       if (this.#isReadable(kv)) return "readable";
       if (isDryRun) return "unreadable";
-      const unchanged: Compare = { key: at, target: "modRevision", op: "=", value: kv.modRevision };
-      const { succeeded, revision } = await this.#call(this.client.txn([unchanged], [{ type: "delete", key: at }]));
+      const unchanged: Compare = { key: storeKey, target: "modRevision", op: "=", value: kv.modRevision };
+      const { succeeded, revision } = await this.#call(this.client.txn([unchanged], [{ type: "delete", key: storeKey }]));
       if (!succeeded) continue;
       await this.#waitForEvent(revision);
       return "unreadable";
@@ -320,18 +320,18 @@ export class Storage {
    * @param before the key's expected revision (0 for absent) or value
    */
   txnPart(watchCache: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
-    const at = this.key(watchCache, key);
+    const storeKey = this.key(watchCache, key);
     return {
       compare: [
         typeof before === "number"
-          ? { key: at, target: "modRevision", op: "=", value: before }
-          : { key: at, target: "value", op: "=", value: this.#codec.encode(before) },
+          ? { key: storeKey, target: "modRevision", op: "=", value: before }
+          : { key: storeKey, target: "value", op: "=", value: this.#codec.encode(before) },
       ],
-      ops: [object ? { type: "put", key: at, value: this.#codec.encode(object) } : { type: "delete", key: at }],
+      ops: [object ? { type: "put", key: storeKey, value: this.#codec.encode(object) } : { type: "delete", key: storeKey }],
     };
   }
 
-  #authorOps(watchCache: WatchCache, writer?: Writer): Op[] {
+  #authorOps(watchCache: WatchCache, writer?: AuthorContext): Op[] {
     return this.#authorKey && hasHistory(watchCache.prefix) ? [authorOp(this.#authorKey, writer)] : [];
   }
 
@@ -341,19 +341,19 @@ export class Storage {
     key: string,
     object: KubeObject,
     ttl?: number,
-    txnPart = noPart,
-    writer?: Writer,
+    txnPart = emptyTxnPart,
+    writer?: AuthorContext,
   ): Promise<Entry | undefined> {
     const storeKey = this.key(watchCache, key);
     const value = this.#codec.encode(object);
-    const lease = ttl ? await this.#leases.of(ttl) : undefined;
+    const lease = ttl ? await this.#leases.getLease(ttl) : undefined;
     const untrack = this.#collections.trackWrite(watchCache, key, value);
     try {
       const result = await this.#call(
         this.client.txn(
           [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...txnPart.compare],
           [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...txnPart.ops, ...this.#authorOps(watchCache, writer)],
-          txnPart === noPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
+          txnPart === emptyTxnPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
         ),
       );
       const [existing] = result.results;
@@ -370,15 +370,15 @@ export class Storage {
   async createAll(objects: { watchCache: WatchCache; key: string; object: KubeObject }[]): Promise<void> {
     // etcd allows at most 128 operations per transaction by default (--max-txn-ops).
     for (let i = 0; i < objects.length; i += 100) {
-      const part = objects
+      const batch = objects
         .slice(i, i + 100)
         .map((o) => ({ ...o, storeKey: this.key(o.watchCache, o.key), value: this.#codec.encode(o.object) }));
-      const untrack = part.map((o) => this.#collections.trackWrite(o.watchCache, o.key, o.value));
+      const untrack = batch.map((o) => this.#collections.trackWrite(o.watchCache, o.key, o.value));
       try {
         const result = await this.#call(
           this.client.txn(
-            part.map(({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 })),
-            [...part.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })), ...this.#authorOps(part[0]!.watchCache)],
+            batch.map(({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 })),
+            [...batch.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })), ...this.#authorOps(batch[0]!.watchCache)],
           ),
         );
         if (result.succeeded) {
@@ -388,7 +388,7 @@ export class Storage {
       } finally {
         for (const end of untrack) end();
       }
-      for (const o of part) await this.create(o.watchCache, o.key, o.object);
+      for (const o of batch) await this.create(o.watchCache, o.key, o.object);
     }
   }
 
@@ -403,10 +403,10 @@ export class Storage {
    * turns out to be stale, `change` is called again with the latest object.
    */
   async updateAs(
-    writer: Writer | undefined,
+    writer: AuthorContext | undefined,
     watchCache: WatchCache,
     key: string,
-    change: (current: Entry | undefined) => Change | Promise<Change>,
+    change: (current: Entry | undefined) => UpdateAction | Promise<UpdateAction>,
   ): Promise<{ entry: Entry | undefined; changed: boolean; deleted: boolean }> {
     const storeKey = this.key(watchCache, key);
     let current = watchCache.get(key);
@@ -416,7 +416,7 @@ export class Storage {
       isFromStore = true;
     }
     for (;;) {
-      let next: Change;
+      let next: UpdateAction;
       try {
         next = await change(current);
       } catch (error) {
@@ -437,8 +437,8 @@ export class Storage {
       }
       if ("delete" in next && !current) return { entry: undefined, changed: false, deleted: false };
       const value = "put" in next ? this.#codec.encode(next.put) : undefined;
-      const lease = "put" in next && next.ttl ? await this.#leases.of(next.ttl) : undefined;
-      const { txnPart = noPart } = next;
+      const lease = "put" in next && next.ttl ? await this.#leases.getLease(next.ttl) : undefined;
+      const { txnPart = emptyTxnPart } = next;
       const untrack = value && this.#collections.trackWrite(watchCache, key, value);
       const op: Op = value ? { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) } : { type: "delete", key: storeKey };
       let result: TxnResult;
@@ -462,7 +462,7 @@ export class Storage {
       const read = result.results[0];
       const kv = read?.type === "range" ? read.kvs[0] : undefined;
       // The key is unchanged, so a comparison in `txnPart` failed. Let the cache catch up before retrying.
-      if (txnPart !== noPart && kv?.modRevision === current?.revision) await this.waitUntilFresh();
+      if (txnPart !== emptyTxnPart && kv?.modRevision === current?.revision) await this.waitUntilFresh();
       current = kv && this.#entry(watchCache, key, kv);
       isFromStore = true;
     }
@@ -479,7 +479,7 @@ export class Storage {
    * broken watch does not fail the write.
    */
   async #waitForEvent(revision: number): Promise<void> {
-    if (this.revision < revision && this.#ready && !this.#stopped) await this.#freshness.waitForEvent(revision).catch(() => {});
+    if (this.revision < revision && this.#ready && !this.#stopped) await this.#consistentReader.waitForEvent(revision).catch(() => {});
   }
 
   /** Awaits an etcd call, converting etcd errors to StatusErrors. */
@@ -488,8 +488,8 @@ export class Storage {
       return await work;
     } catch (error) {
       // The lease expired, or was lost in a restore.
-      if (error instanceof StoreError && error.reason === "lease-not-found") this.#leases.forget();
-      throw fromStore(error);
+      if (error instanceof StoreError && error.reason === "lease-not-found") this.#leases.clear();
+      throw interpretStoreError(error);
     }
   }
 }

@@ -31,7 +31,7 @@ export class Storages {
   }
 
   /** The storage of a kind. Kinds that share a collection share their storage. */
-  of(kind: Kind): Storage {
+  forKind(kind: Kind): Storage {
     return this.#byCollection.get((kind.storedAs ?? kind).collection) ?? this.main;
   }
 

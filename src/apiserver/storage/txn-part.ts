@@ -6,9 +6,9 @@ export interface TxnPart {
   readonly ops: readonly Op[];
 }
 
-export const noPart: TxnPart = { compare: [], ops: [] };
+export const emptyTxnPart: TxnPart = { compare: [], ops: [] };
 
-export const joinParts = (list: readonly TxnPart[]): TxnPart => ({
+export const mergeTxnParts = (list: readonly TxnPart[]): TxnPart => ({
   compare: list.flatMap((a) => a.compare),
   ops: list.flatMap((a) => a.ops),
 });

@@ -2,15 +2,15 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
 import { messageSchema } from "../../api/schema.ts";
-import { type Change, Entry } from "./entry.ts";
+import { Entry, type WatchCacheEvent } from "./entry.ts";
 import type { IndexTerm } from "./indexes.ts";
 import type { ChangeFilter } from "./listeners.ts";
-import { type CacheRange, spanOf, WatchCache } from "./watch-cache.ts";
+import { type CacheRange, namespaceKeySpan, WatchCache } from "./watch-cache.ts";
 
 const pod = (namespace: string, name: string, node: string, rv: number) =>
   ({ metadata: { namespace, name, resourceVersion: String(rv) }, spec: { nodeName: node } }) as unknown as KubeObject;
 const nodeOf = (e: Entry) => (e.object as unknown as { spec: { nodeName: string } }).spec.nodeName;
-const on = (node: string): IndexTerm => ({ name: "spec.nodeName", of: nodeOf, value: node });
+const on = (node: string): IndexTerm => ({ name: "spec.nodeName", indexFunc: nodeOf, value: node });
 const watchCache = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
 
 const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
@@ -64,7 +64,7 @@ describe("history", () => {
     for (let rv = 1; rv <= 300; rv++) b.apply("a/p", rv, pod("a", "p", "n", rv), 0);
     expect(b.changesAfter(0)).toHaveLength(300);
     b.apply("a/p", 301, pod("a", "p", "n", 301), 80_000);
-    expect(b.since).toBe(201);
+    expect(b.oldestRevision).toBe(201);
     expect(b.changesAfter(201)).toHaveLength(100);
     expect(b.changesAfter(200)).toBeUndefined();
   });
@@ -82,7 +82,7 @@ test("replaying the changes gives the same result as a list, by every index", ()
       const b = watchCache();
       b.reset([], 0);
       const mirror = new Map<string, Entry>();
-      const apply = (c: Change) => void (c.type === "DELETED" ? mirror.delete(c.entry.key) : mirror.set(c.entry.key, c.entry));
+      const apply = (c: WatchCacheEvent) => void (c.type === "DELETED" ? mirror.delete(c.entry.key) : mirror.set(c.entry.key, c.entry));
       steps.forEach((s, i) => {
         if (i === Math.min(from, steps.length - 1)) {
           for (const e of b.all()) mirror.set(e.key, e);
@@ -107,7 +107,7 @@ test("history expires even without new changes", () => {
   expect(b.changesAfter(1)).toHaveLength(4999);
   b.expire(76_000);
   expect(b.changesAfter(1)).toBeUndefined();
-  expect(b.changesAfter(b.since)).toHaveLength(100);
+  expect(b.changesAfter(b.oldestRevision)).toHaveLength(100);
 });
 
 test("old revisions drop their cached encodings, and the current one keeps them", () => {
@@ -166,8 +166,8 @@ test("every retained revision can be listed, from any key and by index", () => {
         then.push(b.all());
         if (i === first % steps.length) visited(b, { from: "", indexTerms: [made("n1")] });
       });
-      for (let revision = b.since; revision < then.length; revision++)
-        for (const part of [{ from: "" }, spanOf("a"), { from: "a/q" }, { from: "a-b/r\0", end: "b/q" }]) {
+      for (let revision = b.oldestRevision; revision < then.length; revision++)
+        for (const part of [{ from: "" }, namespaceKeySpan("a"), { from: "a/q" }, { from: "a-b/r\0", end: "b/q" }]) {
           const inPart = then[revision]!.filter((e) => e.key >= part.from && (!("end" in part) || e.key < part.end!));
           expect(visited(b, { ...part, revision })).toEqual(inPart);
           expect(b.count({ ...part, revision })).toBe(inPart.length);

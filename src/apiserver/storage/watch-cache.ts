@@ -4,57 +4,57 @@
 import { internalError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 import { decryptionErrorOf } from "./codec.ts";
-import { type Change, Entry } from "./entry.ts";
-import { type Index, Indexer, type IndexTerm } from "./indexes.ts";
+import { Entry, type WatchCacheEvent } from "./entry.ts";
+import { Indexer, type IndexFunc, type IndexTerm } from "./indexes.ts";
 import { type ChangeFilter, type Listener, Listeners } from "./listeners.ts";
-import { type Recorded, Row, Rows, type Span } from "./rows.ts";
+import { type HistoryEvent, type KeySpan, Row, SortedRows } from "./rows.ts";
 
 /** How long changes are kept, so that a disconnected client can resume its watch. */
-const KEEP_MILLISECONDS = 75_000;
+const HISTORY_RETENTION_MS = 75_000;
 const MIN_HISTORY = 100;
 const MAX_HISTORY = 50_000;
 /** The interval between sweeps that drop cached encodings not read since the last sweep. They are several times an object's size. */
-const UNREAD_MILLISECONDS = 120_000;
+const ENCODING_SWEEP_INTERVAL_MS = 120_000;
 
 /** A placeholder for evicted slots of the ring. */
-const evictedSlot: Recorded = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), at: 0 };
+const evictedSlot: HistoryEvent = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), recordTime: 0 };
 
 /** A key range at a revision, by default the latest. */
-export interface CacheRange extends Span {
+export interface CacheRange extends KeySpan {
   readonly revision?: number;
   /** Index values to narrow the scan. The most selective one is used. */
   readonly indexTerms?: readonly IndexTerm[];
 }
 
-export const spanOf = (namespace: string | undefined): Span =>
+export const namespaceKeySpan = (namespace: string | undefined): KeySpan =>
   namespace === undefined ? { from: "" } : { from: `${namespace}/`, end: `${namespace}0` };
 
 export class WatchCache {
   readonly prefix: string;
   /** Keys whose values could not be decoded, and that lists therefore lack. */
-  readonly unreadable = new Set<string>();
+  readonly undecodableKeys = new Set<string>();
   /** Values that cannot be decrypted at the moment, by key. Their entries are missing or outdated. */
   readonly undecrypted = new Map<string, KeyValue>();
   /** The most recently added object. The next one shares equal subtrees with it. */
-  newest: Entry["object"] | undefined;
+  lastAddedObject: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
-  readonly #sorted = new Rows();
+  readonly #sorted = new SortedRows();
   /** The rows of deleted objects, which are kept to serve lists at earlier revisions. */
-  readonly #deleted = new Rows();
+  readonly #deleted = new SortedRows();
   readonly #indexer: Indexer;
   readonly #listeners = new Listeners();
   #size = 0;
-  #ring: Recorded[] = [];
+  #ring: HistoryEvent[] = [];
   #head = 0;
   /** Every change after this revision is in the ring. */
-  #since = 0;
+  #oldestRevision = 0;
   #generation = 0;
   #scanned = 0;
   #now = 0;
   #lastEncodingSweep = 0;
 
   /** @param indexes the permanent indexes */
-  constructor(prefix: string, indexes: Record<string, Index> = {}) {
+  constructor(prefix: string, indexes: Record<string, IndexFunc> = {}) {
     this.prefix = prefix;
     this.#indexer = new Indexer(indexes);
   }
@@ -69,7 +69,7 @@ export class WatchCache {
   }
 
   /** The number of objects that visit() has scanned. */
-  get scanned(): number {
+  get scannedCount(): number {
     return this.#scanned;
   }
 
@@ -78,7 +78,7 @@ export class WatchCache {
   }
 
   /** Throws 500 if a read of these keys would omit an object or show an outdated one. */
-  checkDecrypted({ from, end }: Span = { from: "" }): void {
+  checkDecrypted({ from, end }: KeySpan = { from: "" }): void {
     if (this.undecrypted.size === 0) return;
     for (const [key, kv] of this.undecrypted)
       if (key >= from && (end === undefined || key < end))
@@ -92,16 +92,16 @@ export class WatchCache {
 
   /** The entries of a namespace, ordered by key. */
   inNamespace(namespace: string): Entry[] {
-    return this.#entries(this.#sorted, spanOf(namespace));
+    return this.#entries(this.#sorted, namespaceKeySpan(namespace));
   }
 
   /** Returns the entries that have `value` in a permanent index, such as the pods with a given spec.nodeName, ordered by key. */
   byIndex(index: string, value: string): Entry[] {
-    const { rows, of } = this.#indexer.byIndex(index, value);
-    return this.#entries(rows, { from: "" }).filter((e) => of(e) === value);
+    const { rows, indexFunc } = this.#indexer.byIndex(index, value);
+    return this.#entries(rows, { from: "" }).filter((e) => indexFunc(e) === value);
   }
 
-  #entries(rows: Rows, span: Span): Entry[] {
+  #entries(rows: SortedRows, span: KeySpan): Entry[] {
     const found: Entry[] = [];
     rows.visit(span, ({ entry }) => {
       if (entry) found.push(entry);
@@ -148,44 +148,44 @@ export class WatchCache {
     this.#indexer.clear();
     this.#ring = [];
     this.#head = 0;
-    this.#since = revision;
+    this.#oldestRevision = revision;
     this.#size = 0;
     for (const entry of entries) this.#put(entry);
   }
 
   /** Puts a key, or deletes it if there is no object, and notifies the matching listeners. */
-  apply(key: string, revision: number, object: Entry["object"] | undefined, at: number): Change | undefined {
+  apply(key: string, revision: number, object: Entry["object"] | undefined, recordTime: number): WatchCacheEvent | undefined {
     const row = this.#rows.get(key);
     const before = row?.entry;
-    let change: Recorded;
+    let change: HistoryEvent;
     if (object) {
       const entry = new Entry(key, revision, object);
-      change = { revision, type: before ? "MODIFIED" : "ADDED", entry, before, at, older: undefined, newer: undefined };
+      change = { revision, type: before ? "MODIFIED" : "ADDED", entry, before, recordTime, older: undefined, newer: undefined };
       this.#record(this.#put(entry), change);
     } else {
       if (!row || !before) return undefined;
       this.#generation++;
       const last = { ...before.object, metadata: Object.freeze({ ...before.object.metadata, resourceVersion: String(revision) }) };
       const entry = new Entry(key, revision, Object.freeze(last));
-      change = { revision, type: "DELETED", entry, before, at, older: undefined, newer: undefined };
+      change = { revision, type: "DELETED", entry, before, recordTime, older: undefined, newer: undefined };
       row.entry = undefined;
       this.#size--;
       this.#deleted.add(row);
       this.#record(row, change);
     }
-    this.expire(at);
+    this.expire(recordTime);
     this.#listeners.dispatch(change);
     return change;
   }
 
   /** The oldest revision that is available to watches and lists. */
-  get since(): number {
-    return this.#since;
+  get oldestRevision(): number {
+    return this.#oldestRevision;
   }
 
   /** Returns the changes after a revision, or undefined if some of them have been evicted from the history. */
-  changesAfter(revision: number): Change[] | undefined {
-    if (revision < this.#since) return undefined;
+  changesAfter(revision: number): WatchCacheEvent[] | undefined {
+    if (revision < this.#oldestRevision) return undefined;
     let low = this.#head;
     let high = this.#ring.length;
     while (low < high) {
@@ -214,14 +214,14 @@ export class WatchCache {
       this.#rows.set(row.key, row);
       this.#sorted.add(row);
     }
-    this.#indexer.changed(row, entry, before);
+    this.#indexer.onChange(row, entry, before);
     return row;
   }
 
-  #record(row: Row, change: Recorded): void {
-    change.older = row.last;
-    if (row.last) row.last.newer = change;
-    row.last = change;
+  #record(row: Row, change: HistoryEvent): void {
+    change.older = row.lastChange;
+    if (row.lastChange) row.lastChange.newer = change;
+    row.lastChange = change;
     this.#ring.push(change);
   }
 
@@ -230,9 +230,9 @@ export class WatchCache {
     this.#now = now;
     const ring = this.#ring;
     let head = this.#head;
-    while (ring.length - head > MIN_HISTORY && (now - ring[head]!.at > KEEP_MILLISECONDS || ring.length - head > MAX_HISTORY)) {
-      this.#since = ring[head]!.revision;
-      this.#forget(ring[head]!);
+    while (ring.length - head > MIN_HISTORY && (now - ring[head]!.recordTime > HISTORY_RETENTION_MS || ring.length - head > MAX_HISTORY)) {
+      this.#oldestRevision = ring[head]!.revision;
+      this.#evictChange(ring[head]!);
       // The array is only compacted occasionally, so overwrite the slot now to let its objects be garbage collected.
       ring[head++] = evictedSlot;
     }
@@ -245,20 +245,20 @@ export class WatchCache {
 
   /** Discards the whole history after a change was missed. Clients that watch from before `revision` have to relist. */
   dropHistory(revision: number): void {
-    for (const change of this.#ring.slice(this.#head)) this.#forget(change);
+    for (const change of this.#ring.slice(this.#head)) this.#evictChange(change);
     this.#ring = [];
     this.#head = 0;
-    this.#since = Math.max(this.#since, revision);
+    this.#oldestRevision = Math.max(this.#oldestRevision, revision);
   }
 
   /** Takes the oldest change out of the history of its key. */
-  #forget(change: Recorded): void {
+  #evictChange(change: HistoryEvent): void {
     const row = this.#rows.get(change.entry.key)!;
     if (change.newer) change.newer.older = undefined;
-    else row.last = undefined;
+    else row.lastChange = undefined;
     change.newer = undefined;
-    if (change.before) this.#indexer.evicted(row, change.before);
-    if (row.entry || row.last) return;
+    if (change.before) this.#indexer.onEvict(row, change.before);
+    if (row.entry || row.lastChange) return;
     this.#rows.delete(row.key);
     this.#sorted.delete(row.key);
     this.#deleted.delete(row.key);
@@ -268,12 +268,12 @@ export class WatchCache {
   dropCaches(now: number): void {
     this.#indexer.expire(now);
     for (let i = this.#head; i < this.#ring.length; i++) {
-      const { at, entry, before } = this.#ring[i]!;
-      if (now - at <= KEEP_MILLISECONDS) break;
+      const { recordTime, entry, before } = this.#ring[i]!;
+      if (now - recordTime <= HISTORY_RETENTION_MS) break;
       if (this.get(entry.key) !== entry) entry.dropCaches();
       before?.dropCaches();
     }
-    if (now - this.#lastEncodingSweep < UNREAD_MILLISECONDS) return;
+    if (now - this.#lastEncodingSweep < ENCODING_SWEEP_INTERVAL_MS) return;
     this.#lastEncodingSweep = now;
     for (const { entry } of this.#rows.values()) entry?.dropUnreadEncodings();
   }

@@ -14,7 +14,7 @@ import type { Subresource } from "../registry/registry.ts";
 import { failedPrecondition } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
 import { objectKey } from "../storage/keys.ts";
-import { success, successMeta } from "./success.ts";
+import { successMeta, successStatus } from "./success.ts";
 
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 
@@ -41,14 +41,14 @@ export const binding: Subresource<core.Binding> = {
     if (!node)
       throw invalid({ kind: "Binding" }, target.name, [{ reason: "FieldValueRequired", field: "target.name", message: "Required value" }]);
     const errors = new Errors();
-    if (registry.gates.has("BindingNodeNameValidated")) errors.names("target.name", node, dns1123Subdomain(node));
+    if (registry.gates.has("BindingNodeNameValidated")) errors.invalidEach("target.name", node, dns1123Subdomain(node));
     const { uid, resourceVersion, name, labels = {}, annotations = {} } = object.metadata;
     validateLabels(labels, "metadata.labels", errors);
     validateAnnotations(annotations, "metadata.annotations", errors);
     if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
     const topology = topologyLabels(registry.resources.mustFind("", "v1", "nodes").watchCache.get(node)?.object);
-    const refuse = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
+    const bindingConflict = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
     const { entry } = await update(
       registry,
       resource,
@@ -61,9 +61,10 @@ export const binding: Subresource<core.Binding> = {
         if (uid && uid !== pod.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", uid, pod.metadata.uid);
         if (resourceVersion && resourceVersion !== pod.metadata.resourceVersion)
           throw failedPrecondition({ resource, context }, key, "ResourceVersion", resourceVersion, pod.metadata.resourceVersion);
-        if (pod.metadata.deletionTimestamp) throw refuse(`pod ${target.name} is being deleted, cannot be assigned to a host`);
-        if (pod.spec?.nodeName) throw refuse(`pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
-        if (pod.spec?.schedulingGates?.length) throw refuse(`pod ${target.name} has non-empty .spec.schedulingGates`);
+        if (pod.metadata.deletionTimestamp) throw bindingConflict(`pod ${target.name} is being deleted, cannot be assigned to a host`);
+        if (pod.spec?.nodeName)
+          throw bindingConflict(`pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
+        if (pod.spec?.schedulingGates?.length) throw bindingConflict(`pod ${target.name} has non-empty .spec.schedulingGates`);
         // Share the other fields with the stored pod, so that comparisons can skip them.
         const next = { ...pod, metadata: { ...pod.metadata }, spec: { ...pod.spec, nodeName: node } as core.PodSpec };
         next.metadata.annotations = { ...next.metadata.annotations, ...annotations };
@@ -87,8 +88,8 @@ export const binding: Subresource<core.Binding> = {
         return next;
       },
       // As upstream, a binding leaves the pod's managedFields unchanged.
-      { subresource: "binding", prepare: () => {}, tracked: true },
+      { subresource: "binding", prepare: () => {}, skipManagedFields: true },
     );
-    return success(201, undefined, successMeta(entry, registry.gates));
+    return successStatus(201, undefined, successMeta(entry, registry.gates));
   },
 };

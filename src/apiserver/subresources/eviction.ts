@@ -16,7 +16,7 @@ import { get } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { checkPreconditions } from "../storage/errors.ts";
-import { success, successMeta } from "./success.ts";
+import { successMeta, successStatus } from "./success.ts";
 
 const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
 /** The maximum number of entries in a budget's disruptedPods. */
@@ -35,7 +35,7 @@ const canIgnoreBudget = (pod: core.Pod): boolean =>
   ["Succeeded", "Failed", "Pending"].includes(pod.status?.phase ?? "") || pod.metadata.deletionTimestamp !== undefined;
 
 /** @param seconds the Retry-After value; without one, clients show the error to the user */
-function refused(why: string, seconds: number): StatusError {
+function budgetViolationError(why: string, seconds: number): StatusError {
   const error = tooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", seconds);
   error.status.details = {
     causes: [{ reason: "DisruptionBudget", message: why }],
@@ -80,14 +80,14 @@ async function checkAndDecrement(
       const pdb = current as policy.PodDisruptionBudget;
       const { disruptionsAllowed = 0, ...status }: Partial<policy.PodDisruptionBudgetStatus> = pdb.status ?? {};
       if ((status.observedGeneration ?? 0) < (pdb.metadata.generation ?? 0))
-        throw refused(`The disruption budget ${name} is still being processed by the server.`, 10);
+        throw budgetViolationError(`The disruption budget ${name} is still being processed by the server.`, 10);
       if (disruptionsAllowed < 0) throw invalidBudget("pdb disruptions allowed is negative");
       if (Object.keys(status.disruptedPods ?? {}).length > MAX_DISRUPTED)
         throw invalidBudget(
           "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
           "too many pending evictions not confirmed by PDB controller",
         );
-      if (disruptionsAllowed === 0) throw refused(`The disruption budget ${name} ${denialReason(pdb)}`, 0);
+      if (disruptionsAllowed === 0) throw budgetViolationError(`The disruption budget ${name} ${denialReason(pdb)}`, 0);
       const next = mutableCopy(pdb);
       const disruptedPods = { ...status.disruptedPods, [podName]: timestamp(registry.now()) };
       next.status = { ...next.status!, disruptionsAllowed: disruptionsAllowed - 1, disruptedPods };
@@ -126,7 +126,7 @@ async function addDisruptionCondition(
   const { entry } = await update(registry, resource, context, target.namespace, target.name, (c) => append(c as core.Pod), {
     subresource: "status",
     // As upstream, the condition has no field manager.
-    tracked: true,
+    skipManagedFields: true,
   });
   if (preconditions?.resourceVersion === undefined) return options;
   return { ...options, preconditions: { ...preconditions, resourceVersion: entry.object.metadata.resourceVersion } };
@@ -164,6 +164,6 @@ export const eviction: Subresource<policy.Eviction> = {
       ? options
       : await addDisruptionCondition(registry, resource, evictionContext, target, options);
     const { entry } = await remove(registry, resource, evictionContext, target.namespace, target.name, deleteOptions);
-    return success(201, undefined, successMeta(entry, registry.gates));
+    return successStatus(201, undefined, successMeta(entry, registry.gates));
   },
 };

@@ -1,5 +1,5 @@
 // Maps the field managers of an object's replicas to and from spec.replicas of its Scale.
-import { decodeManagers, encodeManagers, type Manager, type Managers, withSharedFields } from "../../api/apply/managers.ts";
+import { decodeManagers, encodeManagers, internFieldSets, type Manager, type Managers } from "../../api/apply/managers.ts";
 import { difference, type FieldSet, insert, intersects } from "../../api/apply/sets.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -44,5 +44,5 @@ export function managersAfterScale(object: KubeObject, path: readonly string[], 
     if (!before.has(id))
       managers.set(id, { ...manager, apiVersion: object.apiVersion!, time: managers.get(id)?.time, set: objectReplicas });
   const entries = encodeManagers(managers);
-  return entries.length > 0 ? withSharedFields(entries) : undefined;
+  return entries.length > 0 ? internFieldSets(entries) : undefined;
 }

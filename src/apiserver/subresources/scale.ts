@@ -15,7 +15,7 @@ import { managedFieldsOf } from "../registry/managed.ts";
 import { mutableCopy } from "../registry/patch.ts";
 import { groupResourceOf } from "../registry/read.ts";
 import type { Subresource } from "../registry/registry.ts";
-import { MODIFIED_TEXT } from "../registry/steps.ts";
+import { OPTIMISTIC_LOCK_MESSAGE } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
 import { Entry } from "../storage/entry.ts";
 import { managersAfterScale, managersOfScale } from "./scale-managers.ts";
@@ -29,10 +29,10 @@ interface Scalable extends KubeObject {
 }
 
 /** Reads and writes a kind's replicas. */
-export interface Replicas {
+export interface ReplicasAccessor {
   /** The field path of the desired replicas. */
   readonly path: readonly string[];
-  read(object: KubeObject): { wanted?: number; present?: number; selector?: string };
+  read(object: KubeObject): { specReplicas?: number; statusReplicas?: number; selector?: string };
   /** Sets the desired replicas in place. The caller passes a mutable copy of the object. */
   write(object: KubeObject, desired: number): void;
 }
@@ -45,10 +45,10 @@ function validateScale({ metadata, spec }: autoscaling.Scale): void {
   if (errors.list.length > 0) throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", errors.list);
 }
 
-export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
+export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
   const scaleOf = (object: KubeObject): autoscaling.Scale => {
     const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
-    const { wanted: desired, present: observed = 0, selector } = replicas.read(object);
+    const { specReplicas: desired, statusReplicas: observed = 0, selector } = replicas.read(object);
     return deepFreeze({
       kind: "Scale",
       apiVersion: "autoscaling/v1",
@@ -62,7 +62,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
     kind: info,
     read,
     async write(registry, resource, context, target, next, patchType) {
-      const scaled = async (current: KubeObject | undefined) => {
+      const applyScale = async (current: KubeObject | undefined) => {
         const [object, old] = [mutableCopy(current!), scaleOf(current!)];
         // Field management runs on the Scale. A Scale omits `replicas: 0`, so scaling to zero leaves the field without a manager.
         const managed = { ...old, metadata: { ...old.metadata, managedFields: managersOfScale(object, replicas.path) } };
@@ -72,24 +72,24 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
             ? sent.metadata.managedFields
             : managedFieldsOf(info, managed, sent, context, "scale", timestamp(registry.now()));
         object.metadata.managedFields = managersAfterScale(object, replicas.path, entries);
-        const attributes = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
+        const attributes = { operation: "update", resource, subresource: "scale", bodyKind: info, old, context } as const;
         const desired = await runAdmission(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
           validateScale({ ...desired, metadata: { ...desired.metadata, name: target.name, namespace: target.namespace } });
         const { resourceVersion } = desired.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
-          throw conflict(groupResourceOf(resource), target.name, MODIFIED_TEXT);
+          throw conflict(groupResourceOf(resource), target.name, OPTIMISTIC_LOCK_MESSAGE);
         replicas.write(object, desired.spec?.replicas ?? 0);
         return object;
       };
-      const options = { subresource: "scale", prepare: () => {}, tracked: true };
+      const options = { subresource: "scale", prepare: () => {}, skipManagedFields: true };
       const { entry, created } = await update(
         registry,
         resource,
-        { ...context, admitted: true },
+        { ...context, skipAdmission: true },
         target.namespace,
         target.name,
-        scaled,
+        applyScale,
         options,
       );
       return { entry: read(entry), created };
@@ -97,11 +97,15 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
   };
 }
 
-export const scale = scaleBy({
+export const scale = scaleSubresource({
   path: ["spec", "replicas"],
   read({ kind, spec = {}, status }: Scalable) {
     const selector = kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
-    return { wanted: spec.replicas, present: status?.replicas, selector: spec.selector && labelSelectorAsSelector(selector).toString() };
+    return {
+      specReplicas: spec.replicas,
+      statusReplicas: status?.replicas,
+      selector: spec.selector && labelSelectorAsSelector(selector).toString(),
+    };
   },
   write(object: Scalable, replicas) {
     object.spec = { ...object.spec, replicas };

@@ -3,7 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { Entry } from "../storage/entry.ts";
 
 /** A successful Status with the given HTTP code. */
-export function success(code: number, details?: object, metadata: object = {}): Entry {
+export function successStatus(code: number, details?: object, metadata: object = {}): Entry {
   const status = {
     kind: "Status",
     apiVersion: "v1",

@@ -13,7 +13,7 @@ import { Entry } from "../storage/entry.ts";
 const info = kindOf({ group: "authentication.k8s.io", version: "v1", kind: "TokenRequest" })!;
 const plurals: Record<string, string> = { Pod: "pods", Secret: "secrets", Node: "nodes" };
 
-async function boundTo(
+async function resolveBoundObject(
   registry: Registry,
   namespace: string | undefined,
   account: KubeObject,
@@ -46,7 +46,7 @@ async function boundTo(
 export const token: Subresource<authn.TokenRequest> = {
   kind: info,
   async create(registry, resource, context, target, object) {
-    const { tokens } = registry.parts;
+    const { tokens } = registry.dependencies;
     const account = (await get(resource, target.namespace, target.name)).object;
     // Go clients send an unset expirationSeconds as null.
     const { expirationSeconds, ...rest } = object.spec ?? {};
@@ -74,7 +74,7 @@ export const token: Subresource<authn.TokenRequest> = {
       context.warn?.(`requested expiration of ${spec.expirationSeconds} seconds shortened to ${maxSeconds} seconds`);
       spec.expirationSeconds = maxSeconds;
     }
-    const bound = spec.boundObjectRef && (await boundTo(registry, target.namespace, account, spec.boundObjectRef));
+    const bound = spec.boundObjectRef && (await resolveBoundObject(registry, target.namespace, account, spec.boundObjectRef));
     const owner = { namespace: target.namespace!, name: target.name, uid: account.metadata.uid };
     const { id, ...status } = await tokens.create(owner, spec, bound);
     context.audit?.annotate("authentication.kubernetes.io/issued-credential-id", id);

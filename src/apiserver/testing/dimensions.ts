@@ -12,7 +12,7 @@ export const times = <T>(n: number, make: (i: number) => T): T[] => Array.from({
 const keys = (n: number, value: (i: number) => unknown = () => "v"): Json => Object.fromEntries(times(n, (i) => [`k${i}`, value(i)]));
 
 /** A collection's URL path and a generator of objects of size `n`. Pass `version` 2 to get a modified object for an update. */
-export interface Subject {
+export interface SizedObjectGenerator {
   readonly path: string;
   readonly kind?: Kind;
   object(n: number, name: string, version: number): Json;
@@ -27,12 +27,12 @@ for (const line of readFileSync(join(import.meta.dir, "../../api/validation/test
 }
 
 /** The paths of all lists, maps and strings of a message. Pod and Job templates are skipped, since those kinds cover them. */
-function dimensions(schema: MessageSchema, ancestors: readonly FieldSchema[] = []): FieldSchema[][] {
+function scalableFieldPaths(schema: MessageSchema, ancestors: readonly FieldSchema[] = []): FieldSchema[][] {
   return schema.jsonFields.flatMap((field) => {
     if (field.json === "status" || /^(job)?template$/i.test(field.json) || ancestors.includes(field)) return [];
     const path = [...ancestors, field];
     const own = field.list || field.map || field.type === "string" ? [path] : [];
-    return field.message?.json === "OBJECT" && !field.map ? [...own, ...dimensions(field.message, path)] : own;
+    return field.message?.json === "OBJECT" && !field.map ? [...own, ...scalableFieldPaths(field.message, path)] : own;
   });
 }
 
@@ -58,7 +58,7 @@ function valueOfSize(field: FieldSchema, shape: keyof typeof shapes, n: number, 
   return field.map ? keys(n, (i) => sample(field, index(i) + version, version)) : `${shapes[shape].repeat(4 * n)}!`;
 }
 
-export function builtin(kind: Kind, path: readonly FieldSchema[], shape: keyof typeof shapes): Subject {
+export function builtinKindGenerator(kind: Kind, path: readonly FieldSchema[], shape: keyof typeof shapes): SizedObjectGenerator {
   const put = (into: unknown, [field, ...rest]: readonly FieldSchema[], value: unknown): Json => {
     const current = (into as Json | undefined)?.[field!.json];
     if (rest.length === 0) return { ...(into as Json), [field!.json]: value };
@@ -79,11 +79,11 @@ export function builtin(kind: Kind, path: readonly FieldSchema[], shape: keyof t
 }
 
 const textOf = (kind: Kind, path: readonly FieldSchema[]) => `${kind.kind}.${path.map((field) => field.json).join(".")}`;
-export const all = [...examples.keys()].flatMap((kind) =>
-  dimensions(kind.schema).map((path) => ({ kind, path, text: textOf(kind, path) })),
+export const scalableFields = [...examples.keys()].flatMap((kind) =>
+  scalableFieldPaths(kind.schema).map((path) => ({ kind, path, text: textOf(kind, path) })),
 );
 
-export function field(text: string, shape: keyof typeof shapes = "distinct"): Subject {
-  const { kind, path } = all.find((dimension) => dimension.text === text)!;
-  return builtin(kind, path, shape);
+export function generatorForField(text: string, shape: keyof typeof shapes = "distinct"): SizedObjectGenerator {
+  const { kind, path } = scalableFields.find((dimension) => dimension.text === text)!;
+  return builtinKindGenerator(kind, path, shape);
 }

@@ -3,7 +3,7 @@ import type { TestApiServer } from "../../testing/api-server.ts";
 import { times } from "./dimensions.ts";
 import { defineWidgets, type RawRequest, types, WIDGETS, widget } from "./raw-requests.ts";
 
-export const MAPS = "/api/v1/namespaces/default/configmaps";
+export const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 const RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
 const PODS = "/api/v1/namespaces/default/pods";
 export const keys = (n: number, prefix = "k"): Record<string, string> => Object.fromEntries(times(n, (i) => [prefix + i, "v"]));
@@ -27,8 +27,8 @@ const hugeRole: RawRequest = {
   headers: { "impersonate-user": "jane" },
 };
 
-/** Creates the CRD, the widget and the RBAC objects that the requests in {@link pastLimits} need. */
-export async function preparePastLimits(s: Pick<TestApiServer, "call">): Promise<void> {
+/** Creates the CRD, the widget and the RBAC objects that the requests in {@link overLimitRequests} need. */
+export async function prepareOverLimitRequests(s: Pick<TestApiServer, "call">): Promise<void> {
   await defineWidgets(s);
   await s.call("POST", WIDGETS, widget("w", { any: { a: ["x".repeat(1000)] } }));
   const rules = [{ apiGroups: ["*"], resources: ["roles"], verbs: ["create"] }];
@@ -37,7 +37,7 @@ export async function preparePastLimits(s: Pick<TestApiServer, "call">): Promise
   await s.call("POST", `${RBAC}/rolebindings`, { metadata: { name: "author" }, ...binding });
 }
 
-export const pastLimits: [name: string, request: RawRequest, code: number, message: string][] = [
+export const overLimitRequests: [name: string, request: RawRequest, code: number, message: string][] = [
   ["JSON patch copies", jsonPatch(times(30, () => ({ op: "copy", from: "/spec/any/a", path: "/spec/any/a/-" }))), 422, "limit 3145728"],
   ["JSON patch operations", jsonPatch(times(10_001, () => ({ op: "test", path: "/x" }))), 413, "is 10000, got 10001"],
   ["aliases of a long YAML string", yaml(`[&a ${"x".repeat(100_000)}${", *a".repeat(900)}]`), 400, "at most 3145728 bytes"],
@@ -54,7 +54,7 @@ export const pastLimits: [name: string, request: RawRequest, code: number, messa
   ["a duration that backtracks", post(WIDGETS, widget("z", { duration: `${"111s".repeat(30)}!` })), 422, "must be of type duration"],
   ["a long quantity", pod({ resources: { limits: { cpu: "1".repeat(100_000) } } }), 400, "longer than 1000 characters"],
   ["a quantity's exponent", pod({ resources: { limits: { cpu: "1e9999" } } }), 400, "may not exceed 1000"],
-  ["errors of a built-in kind", post(MAPS, { metadata: { name: "m" }, data: keys(20_000, "!") }), 422, "only the first 200 errors"],
+  ["errors of a built-in kind", post(CONFIG_MAPS, { metadata: { name: "m" }, data: keys(20_000, "!") }), 422, "only the first 200 errors"],
   ["errors of a custom kind", post(WIDGETS, widget("z", { numbers: times(20_000, () => "x") })), 422, "only the first 200 errors"],
   ["unknown fields", post(`${WIDGETS}?fieldValidation=Strict`, widget("z", keys(20_000))), 400, "unknown field"],
   [

@@ -3,11 +3,11 @@ import { expect, test } from "bun:test";
 import type { ManagedFieldsEntry, Status } from "../../api/gen/meta/v1.ts";
 import { types } from "./raw-requests.ts";
 
-interface Answer extends Pick<Status, "code" | "message" | "details"> {
+interface ApiResponse extends Pick<Status, "code" | "message" | "details"> {
   metadata: { generation?: number; managedFields: ManagedFieldsEntry[] };
 }
 
-type Call = (method: string, path: string, body?: object, type?: string) => Promise<Answer>;
+type Call = (method: string, path: string, body?: object, type?: string) => Promise<ApiResponse>;
 
 const collection = (plural: string, group?: string): string =>
   `${group ? `/apis/${group}` : "/api"}/v1/namespaces/kube-node-lease/${plural}`;
@@ -97,12 +97,12 @@ export function rareWrites(call: Call): void {
   let count = 0;
   /** Returns the new object's path. */
   async function create(path: string, body: object): Promise<string> {
-    const metadata = { name: `rare${count++}`, ...(body as Partial<Answer>).metadata };
+    const metadata = { name: `rare${count++}`, ...(body as Partial<ApiResponse>).metadata };
     expect((await call("POST", `${path}?fieldManager=first`, { ...body, metadata })).message).toBeUndefined();
     return `${path}/${metadata.name}`;
   }
-  const patch = (path: string, body: object): Promise<Answer> => call("PATCH", `${path}?fieldManager=second`, body, types.merge);
-  const managersOf = ({ metadata }: Answer): unknown[] => metadata.managedFields.map(({ manager }) => manager).sort();
+  const patch = (path: string, body: object): Promise<ApiResponse> => call("PATCH", `${path}?fieldManager=second`, body, types.merge);
+  const managersOf = ({ metadata }: ApiResponse): unknown[] => metadata.managedFields.map(({ manager }) => manager).sort();
 
   test.each(rejectedCreates)("a create is rejected with /%s/", async (message, path, body) => {
     expect((await call("POST", path, { metadata: { name: "a" }, ...body })).message).toMatch(new RegExp(message));
@@ -129,7 +129,7 @@ export function rareWrites(call: Call): void {
       metadata: { name: "a" },
       spec: { template: { metadata: { labels: { a: "a" } }, ...pod() } },
     });
-    const apply = (subresource: string, body: object): Promise<Answer> =>
+    const apply = (subresource: string, body: object): Promise<ApiResponse> =>
       call("PATCH", `${path}/${subresource}?fieldManager=second`, { ...body, metadata: { name: "a" } }, types.apply);
     const { details } = await patch(`${path}/scale`, { metadata: { labels: { a: "/" } }, spec: { replicas: -1 } });
     expect(details).toMatchObject({ kind: "Scale", causes: [{ field: "metadata.labels" }, { field: "spec.replicas" }] });

@@ -19,7 +19,7 @@ export function recordedUser(name: string): UserInfo {
 }
 
 /** @param what such as "deployments.apps/scale" */
-export function partsOf(what: string): { resource: string; group: string; subresource?: string } {
+export function parseResourceName(what: string): { resource: string; group: string; subresource?: string } {
   const [, resource = "", group = "", subresource] = /^([^./]+)(?:\.([^/]+))?(?:\/(.+))?$/.exec(what)!;
   return { resource, group, ...(subresource && { subresource }) };
 }

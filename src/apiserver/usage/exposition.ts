@@ -1,5 +1,5 @@
 // Parses the subset of the Prometheus text format that a kubelet's /metrics/resource uses.
-import type { Point, Points } from "./history.ts";
+import type { MetricsBatch, MetricsPoint } from "./history.ts";
 
 const LINE = /^([a-z_]+)(?:\{(.*)\})? (\S+)(?: (-?\d+))?$/;
 const LABELS = /([a-z_]+)="((?:[^"\\]|\\.)*)"/g;
@@ -13,8 +13,8 @@ const fields: Readonly<Record<string, "cpu" | "memory" | "start">> = {
 };
 
 /** @param now the default timestamp, in milliseconds since the epoch */
-export function readPoints(text: string, now: number): Points {
-  const found = new Map<string, Partial<Record<keyof Point, number>>>();
+export function parseResourceMetrics(text: string, now: number): MetricsBatch {
+  const found = new Map<string, Partial<Record<keyof MetricsPoint, number>>>();
   for (const row of text.split("\n")) {
     const [, family = "", labelText = "", value = "", time] = LINE.exec(row) ?? [];
     const field = fields[family];
@@ -27,8 +27,8 @@ export function readPoints(text: string, now: number): Points {
     // The CPU sample's timestamp determines the rate. Memory may have been sampled later.
     if (field === "cpu") point.time = time === undefined ? now : Number(time);
   }
-  return new Map([...found].filter((entry): entry is [string, Point] => isComplete(entry[1])));
+  return new Map([...found].filter((entry): entry is [string, MetricsPoint] => isComplete(entry[1])));
 }
 
-const isComplete = ({ time, cpu, memory }: Partial<Point>): boolean =>
+const isComplete = ({ time, cpu, memory }: Partial<MetricsPoint>): boolean =>
   [time, cpu, memory].every((value) => value !== undefined && Number.isFinite(value));

@@ -1,19 +1,19 @@
 import { describe, expect, test } from "bun:test";
-import { readPoints } from "./exposition.ts";
-import { advance, type History, type Point, podUsages, usageOf } from "./history.ts";
+import { parseResourceMetrics } from "./exposition.ts";
+import { addScrape, type MetricsPoint, podUsages, type ScrapeHistory, usageOf } from "./history.ts";
 
 const SECOND = 1000;
 const AT = 1_700_000_000_000;
-const point = (age: number, cpu: number, more: Partial<Point> = {}): Point => ({
+const point = (age: number, cpu: number, more: Partial<MetricsPoint> = {}): MetricsPoint => ({
   start: AT,
   time: AT + age * SECOND,
   cpu,
   memory: 7,
   ...more,
 });
-const after = (...looks: Record<string, Point>[]): History =>
-  looks.reduce<History>((known, points) => advance(known, new Map(Object.entries(points))), new Map());
-const cpuOf = (history: History, pod = "ns/p", container = "c") => podUsages(history).get(pod)?.get(container)?.cpu;
+const after = (...looks: Record<string, MetricsPoint>[]): ScrapeHistory =>
+  looks.reduce<ScrapeHistory>((known, points) => addScrape(known, new Map(Object.entries(points))), new Map());
+const cpuOf = (history: ScrapeHistory, pod = "ns/p", container = "c") => podUsages(history).get(pod)?.get(container)?.cpu;
 
 describe("usage", () => {
   test("is the CPU rate between the last two samples", () => {
@@ -62,7 +62,7 @@ node_memory_working_set_bytes 1.616273408e+09
 pod_cpu_usage_seconds_total{namespace="ns",pod="p"} 4.8 1700000000123
 scrape_error 0
 `;
-  expect(Object.fromEntries(readPoints(text, 5))).toEqual({
+  expect(Object.fromEntries(parseResourceMetrics(text, 5))).toEqual({
     "": { time: 5, cpu: 357.35, memory: 1_616_273_408 },
     "ns/p/c": { time: 1_700_000_000_123, cpu: 4.75, memory: 1_234_000, start: 1_699_990_000_000 },
   });

@@ -1,7 +1,7 @@
 // Computes node and container usage from two samples, following metrics-server's rules. No I/O.
 
 /** A sample of CPU and memory usage. Times are milliseconds since the epoch. */
-export interface Point {
+export interface MetricsPoint {
   readonly time: number;
   /** The container's start time. Absent for a node. */
   readonly start?: number;
@@ -22,13 +22,13 @@ export interface Usage {
 }
 
 /** The samples from one scrape of a node. The key is "" for the node itself, and "NAMESPACE/POD/CONTAINER" for a container. */
-export type Points = ReadonlyMap<string, Point>;
+export type MetricsBatch = ReadonlyMap<string, MetricsPoint>;
 
-interface Span {
-  readonly last: Point;
-  readonly before?: Point;
+interface SamplePair {
+  readonly last: MetricsPoint;
+  readonly before?: MetricsPoint;
 }
-export type History = ReadonlyMap<string, Span>;
+export type ScrapeHistory = ReadonlyMap<string, SamplePair>;
 
 /** A container's usage right after its start is not representative. */
 const MIN_CONTAINER_AGE = 10_000;
@@ -38,13 +38,13 @@ const FRESH_CONTAINER_AGE = 60_000;
 const MIN_WINDOW = 500;
 
 /** Adds a scrape to a node's history. */
-export function advance(previous: History | undefined, points: Points): History {
-  const next = new Map<string, Span>();
+export function addScrape(previous: ScrapeHistory | undefined, points: MetricsBatch): ScrapeHistory {
+  const next = new Map<string, SamplePair>();
   for (const [key, last] of points) next.set(key, { last, before: windowStart(previous?.get(key), last) });
   return next;
 }
 
-function windowStart(previous: Span | undefined, last: Point): Point | undefined {
+function windowStart(previous: SamplePair | undefined, last: MetricsPoint): MetricsPoint | undefined {
   const { start } = last;
   if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
   // Use the previous sample only if the container has not restarted, because a restart resets its CPU counter.
@@ -57,7 +57,7 @@ function windowStart(previous: Span | undefined, last: Point): Point | undefined
 }
 
 /** Milliseconds after a scrape until the next new container is old enough to report, or Infinity. */
-export function timeUntilUsable(history: History): number {
+export function timeUntilUsable(history: ScrapeHistory): number {
   let soonest = Number.POSITIVE_INFINITY;
   for (const { last } of history.values()) {
     const age = last.start === undefined ? MIN_CONTAINER_AGE : last.time - last.start;
@@ -66,14 +66,14 @@ export function timeUntilUsable(history: History): number {
   return soonest;
 }
 
-export function usageOf({ last, before }: Span): Usage | undefined {
+export function usageOf({ last, before }: SamplePair): Usage | undefined {
   if (!before) return undefined;
   const window = last.time - before.time;
   return { time: last.time, window, cpu: (last.cpu - before.cpu) / (window / 1000), memory: last.memory };
 }
 
 /** The usage of each pod's containers, by "NAMESPACE/POD". A pod is omitted until all its containers have a usage. */
-export function podUsages(history: History): Map<string, Map<string, Usage>> {
+export function podUsages(history: ScrapeHistory): Map<string, Map<string, Usage>> {
   const pods = new Map<string, Map<string, Usage>>();
   const incomplete = new Set<string>();
   for (const [key, span] of history) {

@@ -14,12 +14,12 @@ import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { kubeletOrigin } from "../kubelet/location.ts";
 import { get, list } from "../registry/read.ts";
 import type { Resources } from "../registry/registry.ts";
-import { parse, unknownField } from "../registry/select.ts";
+import { parseSelector, unknownFieldSelectorError } from "../registry/select.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { VirtualResource } from "../verbs/virtual.ts";
-import { readPoints } from "./exposition.ts";
-import { type Points, podUsages, type Usage, usageOf } from "./history.ts";
+import { parseResourceMetrics } from "./exposition.ts";
+import { type MetricsBatch, podUsages, type Usage, usageOf } from "./history.ts";
 import { Scraper } from "./scraper.ts";
 
 const log = logger("kube-apiserver");
@@ -33,14 +33,14 @@ const SCRAPE_TIMEOUT = 5000;
 const CACHED = "0";
 
 /** Reads the counters of a node's kubelet. */
-function reader(resources: Resources, tls: TlsClientOptions): (node: string) => Promise<Points | undefined> {
+function kubeletMetricsReader(resources: Resources, tls: TlsClientOptions): (node: string) => Promise<MetricsBatch | undefined> {
   const client = import("../kubelet/client.ts").then(({ KubeletClient }) => new KubeletClient({ tls, tunnels: resources.tunnels }));
   return async (name) => {
     try {
       const node = (await get(resources.mustFind("", "v1", "nodes"), undefined, name, CACHED)).object as core.Node;
       const location = { origin: kubeletOrigin(node), node: name, path: "/metrics/resource" };
       const response = await (await client).get(location, AbortSignal.timeout(SCRAPE_TIMEOUT));
-      return readPoints(await response.text(), Date.now());
+      return parseResourceMetrics(await response.text(), Date.now());
     } catch (error) {
       // As with metrics-server, a node that does not respond has no metrics.
       log.info("Failed to scrape node", { node: name, err: (error as Error).message }, 1);
@@ -54,28 +54,28 @@ const resourcesOf = ({ cpu, memory }: Usage) => ({
   memory: fromValue(Math.round(memory), "BinarySI"),
 });
 
-const header = ({ metadata }: KubeObject) => ({
+const metadataOf = ({ metadata }: KubeObject) => ({
   name: metadata.name,
   ...(metadata.namespace ? { namespace: metadata.namespace } : {}),
   creationTimestamp: formatTime(Math.floor(Date.now() / 1000)),
   ...(metadata.labels ? { labels: metadata.labels } : {}),
 });
 
-const spanOf = ({ time, window }: Usage) => ({
+const timeWindowOf = ({ time, window }: Usage) => ({
   timestamp: formatTime(Math.floor(time / 1000)),
   window: formatDuration(Math.round(window * 1e6)),
 });
 
 /** Only the metadata fields are selectable. */
 function checkFields({ fieldSelector = "" }: ListOptions): void {
-  for (const { field } of fieldSelector === "" ? [] : parse(parseFieldSelector, fieldSelector).requirements)
-    if (field !== "metadata.name" && field !== "metadata.namespace") throw unknownField(field);
+  for (const { field } of fieldSelector === "" ? [] : parseSelector(parseFieldSelector, fieldSelector).requirements)
+    if (field !== "metadata.name" && field !== "metadata.namespace") throw unknownFieldSelectorError(field);
 }
 
-export function usage(resources: Resources, tls: TlsClientOptions, now: () => number): VirtualResource[] {
+export function metricsApiResources(resources: Resources, tls: TlsClientOptions, now: () => number): VirtualResource[] {
   let instance: Scraper | undefined;
   const scraper = () => {
-    instance ??= new Scraper(reader(resources, tls));
+    instance ??= new Scraper(kubeletMetricsReader(resources, tls));
     return instance;
   };
   const listEntries = async (plural: string, options: ListOptions, namespace?: string) => {
@@ -95,14 +95,14 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
     const simulated = await simulatedUsage(entries.map(({ key }) => key));
     const found = await Promise.all(
       entries.map(async ({ key, object }) => {
-        const samples = isSimulated(key) ? undefined : (await scraper().of(key))?.get("");
-        const used = samples ? usageOf(samples) : simulated?.ofNode(key);
+        const samples = isSimulated(key) ? undefined : (await scraper().historyOf(key))?.get("");
+        const used = samples ? usageOf(samples) : simulated?.nodeUsage(key);
         if (!used) return [];
         const node: InAnyVersion<metrics.NodeMetrics> = {
           apiVersion,
           kind: "NodeMetrics",
-          metadata: header(object),
-          ...spanOf(used),
+          metadata: metadataOf(object),
+          ...timeWindowOf(used),
           usage: resourcesOf(used),
         };
         return [new Entry(key, 0, node)];
@@ -116,16 +116,18 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
     const nodes = [...new Set(entries.map(nodeOf))].filter((name) => name !== undefined && name !== "") as string[];
     const simulated = await simulatedUsage(nodes);
     const real = nodes.filter((name) => !isSimulated(name));
-    const usageByNode = new Map(await Promise.all(real.map(async (n) => [n, podUsages((await scraper().of(n)) ?? new Map())] as const)));
+    const usageByNode = new Map(
+      await Promise.all(real.map(async (n) => [n, podUsages((await scraper().historyOf(n)) ?? new Map())] as const)),
+    );
     return entries.flatMap((entry) => {
-      const containers = [...(usageByNode.get(nodeOf(entry) ?? "")?.get(entry.key) ?? simulated?.ofPod(entry.object as core.Pod) ?? [])];
+      const containers = [...(usageByNode.get(nodeOf(entry) ?? "")?.get(entry.key) ?? simulated?.podUsage(entry.object as core.Pod) ?? [])];
       if (containers.length === 0) return [];
       const earliest = containers.map(([, u]) => u).reduce((a, b) => (b.time < a.time ? b : a));
       const pod: InAnyVersion<metrics.PodMetrics> = {
         apiVersion,
         kind: "PodMetrics",
-        metadata: header(entry.object),
-        ...spanOf(earliest),
+        metadata: metadataOf(entry.object),
+        ...timeWindowOf(earliest),
         containers: containers.map(([name, u]) => ({ name, usage: resourcesOf(u) })),
       };
       return [new Entry(entry.key, 0, pod)];

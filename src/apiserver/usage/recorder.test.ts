@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { StatusError } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { MemoryStore } from "../../store/memory.ts";
-import { Recorder } from "./recorder.ts";
+import { StatsRecorder } from "./recorder.ts";
 
 test("usage and latency are sampled, even if nodes report no metrics", async () => {
   const store = new MemoryStore();
@@ -20,7 +20,7 @@ test("usage and latency are sampled, even if nodes report no metrics", async () 
       return { items: [node("a", "1", "500m"), node("b", "2", "1"), node("c", "2", "1")] };
     },
   } as unknown as ApiTransport;
-  const recorder = new Recorder({ store, api, nodes: () => 3, pods: () => 3, requests: () => requests });
+  const recorder = new StatsRecorder({ store, api, nodes: () => 3, pods: () => 3, requests: () => requests });
   requests = { count: 10, seconds: 0.1 };
   await recorder.sample();
   isSilent = true;

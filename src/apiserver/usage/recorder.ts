@@ -23,7 +23,7 @@ export interface Sample {
   storeLatency?: number;
 }
 
-export interface RecorderSource {
+export interface StatsSource {
   store: StoreClient;
   /** A transport that may read all resources. */
   api: ApiTransport;
@@ -50,13 +50,13 @@ export async function readLatency(store: StoreClient): Promise<number | undefine
   }
 }
 
-export class Recorder {
-  readonly #source: RecorderSource;
+export class StatsRecorder {
+  readonly #source: StatsSource;
   readonly #samples: Sample[] = [];
   #last = { time: performance.now(), count: 0, seconds: 0 };
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  constructor(source: RecorderSource) {
+  constructor(source: StatsSource) {
     this.#source = source;
   }
 
@@ -76,7 +76,7 @@ export class Recorder {
 
   async sample(): Promise<void> {
     const { store, pods, requests } = this.#source;
-    const [used, storeLatency] = await Promise.all([this.#used(), readLatency(store)]);
+    const [used, storeLatency] = await Promise.all([this.#totalUsage(), readLatency(store)]);
     const now = { time: performance.now(), ...requests() };
     const count = now.count - this.#last.count;
     this.#samples.push({
@@ -91,7 +91,7 @@ export class Recorder {
     if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
   }
 
-  async #used(): Promise<Pick<Sample, "cpu" | "memory">> {
+  async #totalUsage(): Promise<Pick<Sample, "cpu" | "memory">> {
     const { api, nodes } = this.#source;
     if (nodes() === 0 || nodes() > MAX_NODES) return {};
     try {

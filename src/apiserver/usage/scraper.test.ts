@@ -16,7 +16,7 @@ function nodeWith({ started = -3_600_000, answers = true } = {}) {
   };
   const onDemand = new Scraper(read, { now: () => now, delay: pass });
   const window = async () =>
-    podUsages((await onDemand.of("n")) ?? new Map())
+    podUsages((await onDemand.historyOf("n")) ?? new Map())
       .get("ns/p")
       ?.get("c")?.window;
   return { scrapes, pass, window };

@@ -1,38 +1,38 @@
 // Scrapes the resource metrics of nodes on demand.
 import { setTimeout as delay } from "node:timers/promises";
-import { advance, type History, type Points, timeUntilUsable } from "./history.ts";
+import { addScrape, type MetricsBatch, type ScrapeHistory, timeUntilUsable } from "./history.ts";
 
 /** Milliseconds for which a scrape is cached: the usual --metric-resolution of metrics-server. */
 const RESOLUTION = 15_000;
 /** Milliseconds after which a scrape is too old to compute a current rate from. */
-const STALE = 60_000;
+const MAX_SCRAPE_AGE = 60_000;
 /** Milliseconds between the first two scrapes of a node. */
 const INITIAL_WINDOW = 1000;
 
 type Clock = { now(): number; delay(milliseconds: number): Promise<unknown> };
 
-interface Node {
+interface CachedScrape {
   readonly scrapedAt: number;
   /** When the cached result expires. */
-  readonly until: number;
-  readonly history?: History;
+  readonly expiresAt: number;
+  readonly history?: ScrapeHistory;
 }
 
 export class Scraper {
-  readonly #read: (node: string) => Promise<Points | undefined>;
+  readonly #read: (node: string) => Promise<MetricsBatch | undefined>;
   readonly #clock: Clock;
   /** Least recently scraped first. */
-  readonly #nodes = new Map<string, Node>();
-  readonly #running = new Map<string, Promise<History | undefined>>();
+  readonly #nodes = new Map<string, CachedScrape>();
+  readonly #running = new Map<string, Promise<ScrapeHistory | undefined>>();
 
   /** @param read scrapes a node's current counters; resolves with undefined if the kubelet does not respond */
-  constructor(read: (node: string) => Promise<Points | undefined>, clock: Clock = { now: Date.now, delay }) {
+  constructor(read: (node: string) => Promise<MetricsBatch | undefined>, clock: Clock = { now: Date.now, delay }) {
     this.#read = read;
     this.#clock = clock;
   }
 
   /** A node's samples, or undefined if it does not respond. */
-  of(node: string): Promise<History | undefined> {
+  historyOf(node: string): Promise<ScrapeHistory | undefined> {
     let running = this.#running.get(node);
     if (!running) {
       running = this.#refresh(node).finally(() => this.#running.delete(node));
@@ -41,10 +41,10 @@ export class Scraper {
     return running;
   }
 
-  async #refresh(name: string): Promise<History | undefined> {
-    this.#forget();
+  async #refresh(name: string): Promise<ScrapeHistory | undefined> {
+    this.#evictStale();
     const known = this.#nodes.get(name);
-    if (known && this.#clock.now() < known.until) return known.history;
+    if (known && this.#clock.now() < known.expiresAt) return known.history;
     let history = await this.#scrape(name, known?.history);
     if (history && !known?.history) {
       await this.#clock.delay(INITIAL_WINDOW);
@@ -52,19 +52,23 @@ export class Scraper {
     }
     const scrapedAt = this.#clock.now();
     this.#nodes.delete(name);
-    this.#nodes.set(name, { scrapedAt, until: scrapedAt + Math.min(RESOLUTION, history ? timeUntilUsable(history) : RESOLUTION), history });
+    this.#nodes.set(name, {
+      scrapedAt,
+      expiresAt: scrapedAt + Math.min(RESOLUTION, history ? timeUntilUsable(history) : RESOLUTION),
+      history,
+    });
     return history;
   }
 
-  #forget(): void {
+  #evictStale(): void {
     for (const [name, { scrapedAt }] of this.#nodes) {
-      if (this.#clock.now() - scrapedAt <= STALE) return;
+      if (this.#clock.now() - scrapedAt <= MAX_SCRAPE_AGE) return;
       this.#nodes.delete(name);
     }
   }
 
-  async #scrape(name: string, known: History | undefined): Promise<History | undefined> {
+  async #scrape(name: string, known: ScrapeHistory | undefined): Promise<ScrapeHistory | undefined> {
     const points = await this.#read(name);
-    return points && advance(known, points);
+    return points && addScrape(known, points);
   }
 }

@@ -5,23 +5,23 @@ import { subresourceOf } from "../../api/discovery/discovery.ts";
 import { copy } from "../../api/equal.ts";
 import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { addedBy } from "../../api/patch/json.ts";
+import { valuesAddedByPatch } from "../../api/patch/json.ts";
 import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest, internalError, isForbidden, methodNotAllowed, notFound, unsupportedMediaType } from "../../api/status.ts";
 import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/transport.ts";
-import { nodeOf } from "../auth/node-identity.ts";
+import { nodeNameOfUser } from "../auth/node-identity.ts";
 import { forbiddenFor } from "../auth/rbac.ts";
 import type { AuditContext } from "../model/audit.ts";
 import type { Attributes, Decision, RequestContext } from "../model/request.ts";
 import { runAdmission } from "../registry/admit.ts";
-import type { Body, Scope } from "../registry/body.ts";
-import { type Deleted, type DeleteOptions, remove, removeCollection } from "../registry/delete.ts";
+import type { Body, RequestScope } from "../registry/body.ts";
+import { type DeleteOptions, type DeleteResult, remove, removeCollection } from "../registry/delete.ts";
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
-import { invalidUnsafeDeleteError, isUnsafe, removeUnreadable } from "../registry/unsafe-delete.ts";
+import { invalidUnsafeDeleteError, isUnsafeDelete, removeUnreadable } from "../registry/unsafe-delete.ts";
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
@@ -42,7 +42,7 @@ export interface ApiOptions {
   whenServed(target: Target): Promise<void> | undefined;
 }
 
-type Named = Target & { name: string };
+type NamedTarget = Target & { name: string };
 
 /** A body, or a function that reads it: the body of a request that is not authorized is never parsed. */
 type LazyBody<T> = T | (() => Promise<T>);
@@ -50,7 +50,7 @@ type LazyBody<T> = T | (() => Promise<T>);
 type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[] };
 
 /** Subresources that any kind can have. */
-const common: Readonly<Record<string, Subresource>> = { status: { read: readWholeObject }, scale };
+const commonSubresources: Readonly<Record<string, Subresource>> = { status: { read: readWholeObject }, scale };
 
 /** The result of a write. */
 export interface WriteResult {
@@ -83,14 +83,14 @@ export class Api {
       const info = this.kind(target);
       if (info) checkScope(info, verb, target);
     };
-    const wait = this.check({ user: context.user, verb, resource, path: "" }, context.audit);
+    const wait = this.authorizeAttributes({ user: context.user, verb, resource, path: "" }, context.audit);
     return wait ? wait.then(inScope) : inScope();
   }
 
   /** Like `authorize`, but retries a node's denial after the cache has caught up: another API server may have just bound a pod to it. */
-  #permit(context: RequestContext, verb: string, target: Target, authorizedTarget?: AuthorizationTarget): Promise<void> | void {
+  #authorizeWithRetry(context: RequestContext, verb: string, target: Target, authorizedTarget?: AuthorizationTarget): Promise<void> | void {
     const retryWhenFresh = async (error: unknown) => {
-      if (nodeOf(context.user) === undefined || !isForbidden(error)) throw error;
+      if (nodeNameOfUser(context.user) === undefined || !isForbidden(error)) throw error;
       await this.registry.resources.mustFind("", "v1", "pods").storage.waitUntilFresh();
       await this.authorize(context, verb, target, authorizedTarget);
     };
@@ -103,7 +103,7 @@ export class Api {
   }
 
   /** Throws 403 unless the attributes are allowed. Returns a promise, which the caller must await, if a webhook has to be asked. */
-  check(attributes: Attributes, audit?: AuditContext): Promise<void> | void {
+  authorizeAttributes(attributes: Attributes, audit?: AuditContext): Promise<void> | void {
     const enforce = ({ allowed, reason, error }: Decision) => {
       audit?.logDecision(allowed, error ? "internal error" : reason);
       if (error) throw internalError(error);
@@ -144,7 +144,7 @@ export class Api {
   /** The subresource of a target. Throws 404 where the resource has none of that name. */
   subresource(resource: Resource, name: string): Subresource {
     const { info, strategy } = resource;
-    const found = info.subresources.includes(name) ? (strategy.subresources?.[name] ?? common[name]) : undefined;
+    const found = info.subresources.includes(name) ? (strategy.subresources?.[name] ?? commonSubresources[name]) : undefined;
     if (!found) throw unknownPath();
     return found;
   }
@@ -162,8 +162,8 @@ export class Api {
     return this.virtual(target)?.info ?? this.resource(target).info;
   }
 
-  async get(context: RequestContext, target: Named, resourceVersion?: string): Promise<Entry> {
-    const wait = this.#permit(context, "get", target);
+  async get(context: RequestContext, target: NamedTarget, resourceVersion?: string): Promise<Entry> {
+    const wait = this.#authorizeWithRetry(context, "get", target);
     if (wait) await wait;
     const virtual = this.virtual(target);
     if (virtual?.get) return virtual.get(target);
@@ -181,7 +181,7 @@ export class Api {
   }
 
   async list(context: RequestContext, target: Target, options: ListOptions): Promise<ListResult> {
-    const wait = this.#permit(context, "list", target, listAuthorizationTarget(target, options));
+    const wait = this.#authorizeWithRetry(context, "list", target, listAuthorizationTarget(target, options));
     if (wait) await wait;
     const virtual = this.virtual(target);
     if (virtual?.list) return virtual.list(options, target);
@@ -198,15 +198,15 @@ export class Api {
   }
 
   async watch(context: RequestContext, target: Target, options: WatchOptions): Promise<Watcher> {
-    const wait = this.#permit(context, "watch", target, listAuthorizationTarget(target, options));
+    const wait = this.#authorizeWithRetry(context, "watch", target, listAuthorizationTarget(target, options));
     if (wait) await wait;
     return watch(this.resource(target), target.namespace, options, target.name, this.#shardOf(options));
   }
 
-  async create(context: RequestContext, target: Target, sent: LazyBody<Body>): Promise<WriteResult> {
-    const wait = this.#permit(context, "create", target);
+  async create(context: RequestContext, target: Target, lazyBody: LazyBody<Body>): Promise<WriteResult> {
+    const wait = this.#authorizeWithRetry(context, "create", target);
     if (wait) await wait;
-    const body = typeof sent === "function" ? await sent() : sent;
+    const body = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     const virtual = this.virtual(target);
     if (virtual?.create) {
       const object = await decode(this.#scope(virtual.info, context), body);
@@ -223,28 +223,28 @@ export class Api {
       // The name and namespace default to those in the path.
       given.metadata.name ||= target.name;
       if (target.namespace) given.metadata.namespace ||= target.namespace;
-      const attributes = { operation: "create", resource, subresource: target.subresource, body: kind, context } as const;
+      const attributes = { operation: "create", resource, subresource: target.subresource, bodyKind: kind, context } as const;
       const object = await runAdmission(this.registry, { ...attributes, object: given });
-      const inner = { ...context, admitted: true };
-      return { entry: await sub.create(this.registry, resource, inner, target as Named, object), created: true };
+      const inner = { ...context, skipAdmission: true };
+      return { entry: await sub.create(this.registry, resource, inner, target as NamedTarget, object), created: true };
     }
     if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.logRequestObject(resource.info, object);
-    return { entry: await create(this.registry, resource, context, target.namespace, object, { sent: body.value }), created: true };
+    return { entry: await create(this.registry, resource, context, target.namespace, object, { requestBody: body.value }), created: true };
   }
 
-  async update(context: RequestContext, target: Named, sent: LazyBody<Body>): Promise<WriteResult> {
-    const wait = this.#permit(context, "update", target);
+  async update(context: RequestContext, target: NamedTarget, lazyBody: LazyBody<Body>): Promise<WriteResult> {
+    const wait = this.#authorizeWithRetry(context, "update", target);
     if (wait) await wait;
-    const body = typeof sent === "function" ? await sent() : sent;
+    const body = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     const resource = this.resource(target);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     const object = await decode(this.#scope(info, context), body);
     context.audit?.logRequestObject(info, object);
     // Do not default the name from the URL, because a body without a name may have been meant for a different object.
-    if (!object.metadata.name) throw unnamed(target.name);
+    if (!object.metadata.name) throw missingNameError(target.name);
     // A name mismatch is reported before NotFound.
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
     checkNamespace(resource, object, target.namespace);
@@ -266,19 +266,19 @@ export class Api {
       {
         subresource: target.subresource,
         prepare: sub?.prepare,
-        sent: body.value,
-        create: resource.info.createOnUpdate ? () => this.authorize(context, "create", target) : undefined,
+        requestBody: body.value,
+        authorizeCreate: resource.info.createOnUpdate ? () => this.authorize(context, "create", target) : undefined,
       },
     );
   }
 
-  async patch(context: RequestContext, target: Named, type: PatchType, sent: LazyBody<Body>): Promise<WriteResult> {
-    const wait = this.#permit(context, "patch", target);
+  async patch(context: RequestContext, target: NamedTarget, type: PatchType, lazyBody: LazyBody<Body>): Promise<WriteResult> {
+    const wait = this.#authorizeWithRetry(context, "patch", target);
     if (wait) await wait;
-    const body = typeof sent === "function" ? await sent() : sent;
+    const body = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     context.audit?.logRequestBody(body.value);
     const resource = this.resource(target);
-    if (type === "strategic" && resource.info.schema.own) throw unsupportedMediaType([...patchTypesOf(resource.info)]);
+    if (type === "strategic" && resource.info.schema.customShape) throw unsupportedMediaType([...patchTypesOf(resource.info)]);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     if (sub?.write) {
@@ -287,9 +287,9 @@ export class Api {
       return sub.write(this.registry, resource, context, target, next, type);
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch")) throw methodNotAllowed();
-    const values = type === "json" ? addedBy(body.value) : body.value;
-    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true, sent: values };
-    const applying = type === "apply" && { create: () => this.authorize(context, "create", target), tracked: true };
+    const values = type === "json" ? valuesAddedByPatch(body.value) : body.value;
+    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true, requestBody: values };
+    const applyOptions = type === "apply" && { authorizeCreate: () => this.authorize(context, "create", target), skipManagedFields: true };
     const transform = async (current: KubeObject | undefined) => {
       const next = await patch(this.registry.resources, this.#scope(info, context), {
         type,
@@ -297,38 +297,40 @@ export class Api {
         body,
         subresource: target.subresource,
       });
-      if (!next.metadata.name) throw unnamed(target.name);
+      if (!next.metadata.name) throw missingNameError(target.name);
       return next;
     };
-    return update(this.registry, resource, context, target.namespace, target.name, transform, { ...options, ...applying });
+    return update(this.registry, resource, context, target.namespace, target.name, transform, { ...options, ...applyOptions });
   }
 
-  async delete(context: RequestContext, target: Named, sent: LazyBody<DeleteOptions>): Promise<Deleted> {
+  async delete(context: RequestContext, target: NamedTarget, lazyBody: LazyBody<DeleteOptions>): Promise<DeleteResult> {
     await this.authorize(context, "delete", target);
-    const options = typeof sent === "function" ? await sent() : sent;
+    const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     if (target.subresource) throw methodNotAllowed();
     const resource = this.resource(target);
-    if (!isUnsafe(options, this.registry.gates)) return remove(this.registry, resource, context, target.namespace, target.name, options);
+    if (!isUnsafeDelete(options, this.registry.gates))
+      return remove(this.registry, resource, context, target.namespace, target.name, options);
     await this.authorize(context, "unsafe-delete-ignore-read-errors", target);
     return removeUnreadable(resource, context, target.namespace, target.name, options);
   }
 
-  async deleteCollection(context: RequestContext, target: Target, sent: LazyBody<DeleteOptions>, selection: ListOptions) {
+  async deleteCollection(context: RequestContext, target: Target, lazyBody: LazyBody<DeleteOptions>, selection: ListOptions) {
     await this.authorize(context, "deletecollection", target, { ...target, fieldSelector: fieldRequirements(selection.fieldSelector) });
-    const options = typeof sent === "function" ? await sent() : sent;
+    const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     const resource = this.resource(target);
     if (!resource.info.deleteCollection) throw methodNotAllowed();
-    if (isUnsafe(options, this.registry.gates))
+    if (isUnsafeDelete(options, this.registry.gates))
       throw invalidUnsafeDeleteError(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
     return removeCollection(this.registry, resource, context, target.namespace, options, selection, this.#shardOf(selection));
   }
 
-  #scope(info: Kind, context: RequestContext): Scope {
+  #scope(info: Kind, context: RequestContext): RequestScope {
     return { info, gates: this.registry.gates, context };
   }
 }
 
-const unnamed = (name: string) => badRequest(`the name of the object (${name} based on URL) was undeterminable: name must be provided`);
+const missingNameError = (name: string) =>
+  badRequest(`the name of the object (${name} based on URL) was undeterminable: name must be provided`);
 
 /** Whether a request is for a Namespace itself, which a Role in that namespace can allow. */
 const isNamespaceRequest = ({ group, resource, name }: Target) => group === "" && resource === "namespaces" && name !== undefined;

@@ -20,7 +20,7 @@ function entryOf(name: string, condition: { status: string; message: string }): 
 }
 
 /** @param colocated the components in this process. Upstream probes their default ports, which here may be another cluster's. */
-export function components(registry: Registry, store: StoreClient, colocated: readonly Component[]): VirtualResource[] {
+export function coreVirtualResources(registry: Registry, store: StoreClient, colocated: readonly Component[]): VirtualResource[] {
   const list = async () => {
     const entries = ["controller-manager", "scheduler"].map((name) => {
       const component = colocated.find((c) => c.name === `kube-${name}`);

@@ -16,7 +16,7 @@ import type { RequestContext, UserInfo } from "../model/request.ts";
 import type { WatchItem } from "../registry/watch.ts";
 import type { Api } from "./api.ts";
 
-type Named = Target & { name: string };
+type NamedTarget = Target & { name: string };
 
 export class DirectTransport implements ApiTransport {
   readonly #api: Api;
@@ -45,7 +45,7 @@ export class DirectTransport implements ApiTransport {
     return { user: this.#user, fieldManager, fieldValidation, ...(dryRun ? { dryRun } : {}), ...(force ? { force } : {}) };
   }
 
-  async get<T = KubeObject>(target: Named, options: { resourceVersion?: string } = {}): Promise<T> {
+  async get<T = KubeObject>(target: NamedTarget, options: { resourceVersion?: string } = {}): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.get<T>(target, options);
     return (await this.#api.get(this.#context(), target, options.resourceVersion)).object as T;
@@ -74,19 +74,19 @@ export class DirectTransport implements ApiTransport {
     return deepFreeze((await this.#api.create(this.#context(options), target, { value: object })).entry.object) as T;
   }
 
-  async update<T = KubeObject>(target: Named, object: object, options?: WriteOptions): Promise<T> {
+  async update<T = KubeObject>(target: NamedTarget, object: object, options?: WriteOptions): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.update<T>(target, object, options);
     return deepFreeze((await this.#api.update(this.#context(options), target, { value: object })).entry.object) as T;
   }
 
-  async patch<T = KubeObject>(target: Named, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
+  async patch<T = KubeObject>(target: NamedTarget, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.patch<T>(target, type, patch, options);
     return deepFreeze((await this.#api.patch(this.#context(options), target, type, { value: patch })).entry.object) as T;
   }
 
-  async delete<T = KubeObject>(target: Named, options: DeleteOptions = {}): Promise<T> {
+  async delete<T = KubeObject>(target: NamedTarget, options: DeleteOptions = {}): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.delete<T>(target, options);
     return (await this.#api.delete(this.#context(), target, options)).entry.object as T;

@@ -13,7 +13,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
-import type { ModesAuthorizer } from "../auth/modes.ts";
+import type { UnionAuthorizer } from "../auth/modes.ts";
 import type { ApiObject } from "../model/object.ts";
 import type { Attributes, RequestContext, UserInfo } from "../model/request.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
@@ -23,7 +23,7 @@ import type { Authorizer } from "./api.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 export interface ReviewOptions {
-  authorizer: Authorizer & Pick<ModesAuthorizer, "rulesFor">;
+  authorizer: Authorizer & Pick<UnionAuthorizer, "rulesFor">;
   authenticator: Authenticator;
   gates: FeatureGates;
 }
@@ -31,15 +31,15 @@ export interface ReviewOptions {
 /** Computes a review's status. */
 type ReviewHandler<T = ApiObject> = (review: T, context: RequestContext, namespace: string | undefined) => Promise<object> | object;
 
-interface Row {
+interface ReviewKind {
   readonly info: Kind;
-  answer(options: ReviewOptions): ReviewHandler;
+  createHandler(options: ReviewOptions): ReviewHandler;
 }
 
 /** Pairs a review kind with its typed handler. */
-const row = <N extends keyof Kinds>(name: N, answer: (options: ReviewOptions) => ReviewHandler<Kinds[N]>): Row => ({
+const row = <N extends keyof Kinds>(name: N, createHandler: (options: ReviewOptions) => ReviewHandler<Kinds[N]>): ReviewKind => ({
   info: kindNamed(name),
-  answer: answer as Row["answer"],
+  createHandler: createHandler as ReviewKind["createHandler"],
 });
 
 const AUTHZ = "authorization.k8s.io";
@@ -69,14 +69,14 @@ function requirements(
     if (!takesValues && operators.includes(operator) && values.length > 0)
       errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
     if (isLabelSelector) {
-      errors.names(`${at}.key`, key, qualifiedName(key));
-      values.forEach((value, j) => errors.names(`${at}.values[${j}]`, value, labelValue(value)));
+      errors.invalidEach(`${at}.key`, key, qualifiedName(key));
+      values.forEach((value, j) => errors.invalidEach(`${at}.values[${j}]`, value, labelValue(value)));
     } else if (!key) errors.required(`${at}.key`, "must be specified");
   });
 }
 
 /** Validates the spec of an access review (pkg/apis/authorization/validation). */
-function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, requiresSubject: boolean): void {
+function validateAccessReviewSpec(spec: authz.SubjectAccessReviewSpec, errors: Errors, requiresSubject: boolean): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
   const exactlyOne = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
   if (!r === !n && errors.gates.has("AccessReviewUnionError")) errors.invalid("spec", n ?? null, exactlyOne);
@@ -91,7 +91,7 @@ function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, requiresSubj
 }
 
 /** A review's metadata must be empty. */
-function noMetadata({ metadata }: KubeObject, errors: Errors, ...except: string[]): void {
+function validateEmptyMetadata({ metadata }: KubeObject, errors: Errors, ...except: string[]): void {
   const rest = Object.entries(metadata).filter(([key, value]) => !except.includes(key) && !ignored.has(key) && value !== undefined);
   if (rest.length)
     errors.invalid("metadata", Object.fromEntries(rest), except.length ? `must be empty except for ${except}` : "must be empty");
@@ -188,26 +188,26 @@ async function decide(
   return { allowed, ...(denied ? { denied } : {}), ...(reason ? { reason } : {}), ...(evaluationError && { evaluationError }) };
 }
 
-const rows: readonly Row[] = [
+const reviewKinds: readonly ReviewKind[] = [
   row("authorization.k8s.io/v1/SubjectAccessReview", (o) => (r) => {
     const errors = new Errors(o.gates);
-    check(r.spec, errors, true);
-    noMetadata(r, errors);
+    validateAccessReviewSpec(r.spec, errors, true);
+    validateEmptyMetadata(r, errors);
     throwIfInvalid("SubjectAccessReview", errors);
     return decide(o, r.spec, subject(r.spec));
   }),
   row("authorization.k8s.io/v1/SelfSubjectAccessReview", (o) => (r, context) => {
     const errors = new Errors(o.gates);
-    check(r.spec, errors, false);
-    noMetadata(r, errors);
+    validateAccessReviewSpec(r.spec, errors, false);
+    validateEmptyMetadata(r, errors);
     throwIfInvalid("SelfSubjectAccessReview", errors);
     return decide(o, r.spec, context.user);
   }),
   row("authorization.k8s.io/v1/LocalSubjectAccessReview", (o) => (r, _context, namespace) => {
     const { spec } = r;
     const errors = new Errors(o.gates);
-    check(spec, errors, true);
-    noMetadata(r, errors, "namespace");
+    validateAccessReviewSpec(spec, errors, true);
+    validateEmptyMetadata(r, errors, "namespace");
     if (spec.nonResourceAttributes)
       errors.invalid("spec.nonResourceAttributes", spec.nonResourceAttributes, "disallowed on this kind of request");
     const { namespace: specNamespace = "" } = spec.resourceAttributes ?? {};
@@ -236,9 +236,9 @@ const rows: readonly Row[] = [
 ];
 
 /** The review resources. */
-export const reviews = (options: ReviewOptions): VirtualResource[] =>
-  rows.map(({ info, ...row }) => {
-    const answer = row.answer(options);
+export const reviewResources = (options: ReviewOptions): VirtualResource[] =>
+  reviewKinds.map(({ info, ...row }) => {
+    const handler = row.createHandler(options);
     return {
       info,
       async create(context, target, object) {
@@ -247,7 +247,7 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
         dropDisabled(info.schema, options.gates, object);
         const { metadata, spec = {}, ...rest } = object;
         if (info.namespaced) metadata.namespace ||= target.namespace;
-        const status = await answer({ ...object, spec }, context, target.namespace);
+        const status = await handler({ ...object, spec }, context, target.namespace);
         if (managedFields) metadata.managedFields = managedFields;
         const response = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
         if (info.kind === "SelfSubjectReview") response.metadata = { creationTimestamp: timestamp(Date.now()) };

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
-import { issue } from "../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { WatchCache } from "../storage/watch-cache.ts";
 import { callWebhook } from "./client.ts";
 
@@ -12,8 +12,8 @@ const received: string[] = [];
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "ca", isCa: true, ...times });
-  const { cert, key } = issue({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times }, ca);
+  const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
+  const { cert, key } = issueCertificate({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times }, ca);
   caBundle = Buffer.from(ca.cert).toString("base64");
   pinned = Buffer.from(cert).toString("base64");
   server = Bun.serve({
@@ -63,7 +63,7 @@ test("a Service's webhook is called at a ready endpoint, and verified against th
 test("a pinned certificate is trusted, and no other", async () => {
   expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({ fine: true });
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const other = issue({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times });
+  const other = issueCertificate({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times });
   const foreign = Buffer.from(other.cert).toString("base64");
   await expect(callWebhook(collections(), { service, caBundle: foreign }, {}, 30)).rejects.toThrow("certificate");
 });

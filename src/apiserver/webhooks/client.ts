@@ -1,9 +1,9 @@
 // Calls conversion and admission webhooks, by URL or through a Service.
 
-import { parseExact } from "../../api/codec/exact.ts";
+import { parseJsonInt64 } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
@@ -19,7 +19,7 @@ export interface WebhookAddress {
 }
 
 /** Provides Services and EndpointSlices. */
-export interface Collections {
+export interface ServiceResolverSource {
   readonly tunnels?: Pick<NodeTunnels, "route">;
   mustFind(group: string, version: string, plural: string): Pick<Resource, "watchCache">;
 }
@@ -34,14 +34,19 @@ export interface Endpoint {
  * Posts a review, and returns the parsed response.
  * @throws {Error} with upstream's message if the call fails
  */
-export async function callWebhook(collections: Collections, address: WebhookAddress, body: object, seconds: number): Promise<unknown> {
+export async function callWebhook(
+  resources: ServiceResolverSource,
+  address: WebhookAddress,
+  body: object,
+  seconds: number,
+): Promise<unknown> {
   const { url, service, caBundle = "" } = address;
   const webhookUrl = url ?? `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
   const ca = Buffer.from(caBundle, "base64").toString().trim();
   const errorPrefix = `Post "${webhookUrl}${webhookUrl.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
   const requestUrl = new URL(webhookUrl);
   requestUrl.searchParams.set("timeout", `${seconds}s`);
-  const endpoint = service && (await endpointOf(collections, service));
+  const endpoint = service && (await resolveServiceEndpoint(resources, service));
   const target = endpoint ? endpoint.origin + requestUrl.pathname + requestUrl.search : requestUrl;
   const tls = { ...tlsTrustOptions(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
   let response: Response;
@@ -60,7 +65,7 @@ export async function callWebhook(collections: Collections, address: WebhookAddr
   }
   const text = await response.text();
   if (!response.ok) throw new Error(httpErrorMessage(response.status, text.trim() || "unknown"));
-  return parseExact(text);
+  return parseJsonInt64(text);
 }
 
 /** client-go's generic messages for status codes. */
@@ -89,21 +94,21 @@ const withSlash = (path = "/") => (path.startsWith("/") ? path : `/${path}`);
  * A ready endpoint of a Service port.
  * @throws {Error} if no endpoint is ready
  */
-export async function endpointOf(
-  collections: Collections,
+export async function resolveServiceEndpoint(
+  resources: ServiceResolverSource,
   { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>,
 ): Promise<Endpoint> {
   const serverName = `${name}.${namespace}.svc`;
-  const found = collections.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
+  const found = resources.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);
   const servicePort = found.spec.ports?.find((p) => p.port === port);
   if (found.spec.type === "ExternalName") return { origin: `https://${found.spec.externalName}:${port}`, serverName };
   if (!servicePort) throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
-  const slices = collections.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.inNamespace(namespace);
+  const slices = resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.inNamespace(namespace);
   const origins = slices.flatMap(({ object }) => {
     const slice = object as discovery.EndpointSlice;
     const targetPort = slice.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""))?.port;
-    if (serviceOf(slice) !== `${namespace}/${name}` || targetPort === undefined) return [];
+    if (serviceKeyOf(slice) !== `${namespace}/${name}` || targetPort === undefined) return [];
     const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false);
     return ready.flatMap(({ addresses, nodeName }) =>
       addresses.map((ip) => ({ nodeName, origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${targetPort}` })),
@@ -111,5 +116,5 @@ export async function endpointOf(
   });
   if (origins.length === 0) throw new Error(`no endpoints available for service ${JSON.stringify(name)}`);
   const { nodeName, origin } = origins[Math.floor(Math.random() * origins.length)]!;
-  return { origin: (await collections.tunnels?.route(nodeName, origin)) ?? origin, serverName };
+  return { origin: (await resources.tunnels?.route(nodeName, origin)) ?? origin, serverName };
 }

@@ -1,7 +1,14 @@
 // Manages the speaker's TCP sockets.
 
 import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
-import { connectPeer, listenForPeers, type PeerListener, sendWithMaxTtl, setHops, setPassword } from "../../platform/linux/tcp-peers.ts";
+import {
+  connectPeer,
+  listenForPeers,
+  type PeerListener,
+  sendWithMaxTtl,
+  setTcpMd5Key,
+  setTtlSecurity,
+} from "../../platform/linux/tcp-peers.ts";
 import { logger } from "../../platform/log.ts";
 import type { TcpHandler, TcpSocket } from "../../platform/sockets.ts";
 import type { Transport } from "./speaker/config.ts";
@@ -80,8 +87,8 @@ export class Connections {
       const passwords = (of: ReadonlyMap<string, Transport>) =>
         new Map([...of.values()].flatMap((t) => (t.password && t.address.length === width ? [[t.address.join("."), t] as const] : [])));
       const [old, next] = [passwords(before), passwords(transports)];
-      for (const [key, { address }] of old) if (!next.has(key)) setPassword(listener, address);
-      for (const [key, { address, password }] of next) if (old.get(key)?.password !== password) setPassword(listener, address, password);
+      for (const [key, { address }] of old) if (!next.has(key)) setTcpMd5Key(listener, address);
+      for (const [key, { address, password }] of next) if (old.get(key)?.password !== password) setTcpMd5Key(listener, address, password);
     }
   }
 
@@ -159,7 +166,7 @@ export class Connections {
     const address = bytesOfText(remoteAddress);
     const transport = [...this.#transports.values()].find((t) => Buffer.compare(t.address, address) === 0);
     try {
-      if (transport?.hops) setHops({ fd }, address, transport.hops);
+      if (transport?.hops) setTtlSecurity({ fd }, address, transport.hops);
     } catch (error) {
       this.#log.error("Failed to set TTL security on the BGP connection; closing it", error, { peer: remoteAddress });
       return socket.terminate();

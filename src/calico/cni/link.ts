@@ -1,7 +1,7 @@
 // Connects a pod with a routed veth pair. There is no bridge, so every packet passes the host's policies.
 import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
-import { type Address, formatAddress, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { type Limits, shape } from "./bandwidth.ts";
@@ -34,7 +34,7 @@ export interface PodLink {
   limits?: Limits;
 }
 
-const hostCidr = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
+const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
 
 /** A static neighbour entry is needed, because proxy ARP only answers if the host has a route to the gateway, such as a default route. */
 const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;

@@ -1,6 +1,6 @@
 // Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run in the caller's process.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Address, formatAddress, parseAddress, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { CniCall, CniProgram, CniPrograms, CniResult } from "../../network/cni.ts";
@@ -21,7 +21,7 @@ export interface CalicoCniOptions {
 const MTU = 1500;
 
 const handleOf = ({ config, containerId }: CniCall) => containerHandle(config.name ?? "", containerId);
-const hostCidr = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
+const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
 
 class Plugins {
   readonly #o: CalicoCniOptions;

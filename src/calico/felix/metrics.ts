@@ -1,5 +1,5 @@
 // Felix's metrics, under upstream's names.
-import { exponentialBounds, MetricSet } from "../../platform/metrics.ts";
+import { exponentialBuckets, MetricSet } from "../../platform/metrics.ts";
 import type { Graph } from "./graph/graph.ts";
 
 export class Metrics {
@@ -13,12 +13,12 @@ export class Metrics {
   readonly #calculated = this.#set.histogram(
     "felix_calc_graph_update_time_seconds",
     "Seconds to update calculation graph for each datastore OnUpdate call.",
-    exponentialBounds(0.0001, 4, 8),
+    exponentialBuckets(0.0001, 4, 8),
   );
   readonly #applied = this.#set.histogram(
     "felix_int_dataplane_apply_time_seconds",
     "Time in seconds that it took to apply a dataplane update.",
-    exponentialBounds(0.001, 2, 14),
+    exponentialBuckets(0.001, 2, 14),
   );
   readonly #failures = this.#set.counter("felix_int_dataplane_failures", "Number of times dataplane updates failed and will be retried.");
   readonly #resyncs = this.#set.counter(

@@ -1,13 +1,13 @@
 // Pure functions that allocate and release addresses in an IPAMBlock.
 import {
   type Address,
+  addressCount,
   contains,
   formatAddress,
   formatNetwork,
   type Network,
   nthAddress,
   parseNetwork,
-  sizeOf,
 } from "../../api/rules/ip.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import type { Attribute, BlockSpec } from "./model/resources.ts";
@@ -26,7 +26,7 @@ export interface BlockOptions {
 }
 
 export function newBlock(block: Network, { affinity, now, windows = false }: BlockOptions): BlockSpec {
-  const size = Number(sizeOf(block));
+  const size = Number(addressCount(block));
   const isReservedForWindows = (ordinal: number) => windows && (ordinal < 3 || ordinal === size - 1);
   const ordinals = Array.from({ length: size }, (_, i) => i);
   return {

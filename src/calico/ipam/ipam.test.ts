@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { type Address, addressIn, contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { type Address, contains, formatAddress, nthAddressInCidr, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -37,12 +37,12 @@ const allocations = async (api: MemoryApi) =>
 test("a node allocates sequentially from its own block, and reuses a released address last", async () => {
   const { api, ipam, assign } = await cluster({ v4: { cidr: "10.1.0.0/16" }, v6: { cidr: "fd00:1::/64" } });
   const first = await assign("n1", "a");
-  expect([await assign("n1", "b"), await assign("n1", "c")]).toEqual([1, 2].map((n) => addressIn(`${first}/26`, n)));
+  expect([await assign("n1", "b"), await assign("n1", "c")]).toEqual([1, 2].map((n) => nthAddressInCidr(`${first}/26`, n)));
   expect(contains(parseNetwork(`${first}/26`), parseAddress(await assign("n2", "d"))!)).toBe(false);
   expect(await assign("n1", "a", { family: "IPv6" })).toMatch(/^fd00:1::/);
   await ipam.releaseHandle("a");
   expect(await allocations(api)).toHaveLength(3);
-  expect(await assign("n1", "e")).toBe(addressIn(`${first}/26`, 3));
+  expect(await assign("n1", "e")).toBe(nthAddressInCidr(`${first}/26`, 3));
   const block = (await api.list<{ metadata: { name: string }; spec: object }>(ipamBlocks)).items.find(({ metadata }) =>
     metadata.name.startsWith(first.replaceAll(".", "-")),
   );
@@ -116,7 +116,7 @@ describe("when all blocks are taken", () => {
     const { assign } = await cluster(pool);
     const [one, other] = [await assign("n1", "a"), await assign("n2", "b")];
     const third = await assign("n3", "c");
-    expect([one, other].map((ip) => addressIn(`${ip}/29`, 1))).toContain(third);
+    expect([one, other].map((ip) => nthAddressInCidr(`${ip}/29`, 1))).toContain(third);
   });
 
   test("strict affinity prevents borrowing", async () => {

@@ -1,5 +1,7 @@
 // Selects the pools for a request, and finds free blocks in them.
 import {
+  addressBits,
+  addressCount,
   type Family,
   formatNetwork,
   type Network,
@@ -7,8 +9,6 @@ import {
   nthSubnet,
   overlaps,
   parseNetwork,
-  sizeOf,
-  widthOf,
 } from "../../api/rules/ip.ts";
 import { matches } from "../felix/model/selector.ts";
 import { parseSelector } from "../felix/model/selector-text.ts";
@@ -85,7 +85,7 @@ function startOf(node: string, blocks: bigint): bigint {
 
 /** Returns the first block from the node's start index that overlaps none of `taken`, or undefined if the pool is full. */
 export function freeBlock({ network, blockSize }: Pool, node: string, taken: readonly Network[]): Network | undefined {
-  const blocks = sizeOf(network) / (1n << BigInt(widthOf(network.family) - blockSize));
+  const blocks = addressCount(network) / (1n << BigInt(addressBits(network.family) - blockSize));
   const names = new Set(taken.filter((t) => t.prefix === blockSize).map(formatNetwork));
   const others = taken.filter((t) => t.prefix !== blockSize);
   const isLarger = (t: Network) => t.prefix < blockSize;
@@ -96,8 +96,8 @@ export function freeBlock({ network, blockSize }: Pool, node: string, taken: rea
     const larger = others.find((t) => isLarger(t) && overlaps(t, block));
     if (!larger && !names.has(formatNetwork(block)) && !others.some((t) => overlaps(t, block))) return block;
     // Skip a large network in one step, because an IPv6 pool can have too many blocks to iterate.
-    const end = larger ? larger.base + sizeOf(larger) : undefined;
-    const step = end === undefined ? 1n : (end - block.base) >> BigInt(widthOf(network.family) - blockSize);
+    const end = larger ? larger.base + addressCount(larger) : undefined;
+    const step = end === undefined ? 1n : (end - block.base) >> BigInt(addressBits(network.family) - blockSize);
     offset += step < blocks - index ? step : blocks - index;
   }
   return undefined;

@@ -1,6 +1,15 @@
 // Computes pool utilization and consistency checks, for `calicoctl ipam show` and `ipam check`.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { contains, formatAddress, formatNetwork, type Network, overlaps, parseAddress, parseNetwork, sizeOf } from "../../api/rules/ip.ts";
+import {
+  addressCount,
+  contains,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  overlaps,
+  parseAddress,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { allocationsOf } from "./block.ts";
 import { handleName } from "./model/names.ts";
 import type { IpamBlock, IpamHandle, IpPool } from "./model/resources.ts";
@@ -16,17 +25,17 @@ export interface Use {
 /** Counts the addresses of `network` that are in any of the CIDRs in `others`. Nested CIDRs are not counted twice. */
 function coveredBy(network: Network, others: readonly Network[]): bigint {
   const inside = others.filter((o) => overlaps(o, network));
-  if (inside.some((o) => o.prefix <= network.prefix)) return sizeOf(network);
+  if (inside.some((o) => o.prefix <= network.prefix)) return addressCount(network);
   const outermost = inside.filter(
     (o, i) => !inside.some((p, j) => overlaps(o, p) && (p.prefix < o.prefix || (p.prefix === o.prefix && j < i))),
   );
-  return outermost.reduce((sum, o) => sum + sizeOf(o), 0n);
+  return outermost.reduce((sum, o) => sum + addressCount(o), 0n);
 }
 
 /** Returns the utilization of each pool, followed by that of its blocks. */
 export function utilization(pools: readonly IpPool[], blocks: readonly IpamBlock[], reserved: readonly Network[]): Use[] {
   const useOf = (grouping: Use["grouping"], network: Network, used: number): Use => ({
-    ...{ grouping, cidr: formatNetwork(network), total: sizeOf(network), used: BigInt(used) },
+    ...{ grouping, cidr: formatNetwork(network), total: addressCount(network), used: BigInt(used) },
     reserved: coveredBy(network, reserved),
   });
   return pools.flatMap(({ spec }) => {

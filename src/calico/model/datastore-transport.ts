@@ -1,11 +1,19 @@
 // kubun's Calico components speak projectcalico.org/v3. On a cluster that stores Calico's objects
 // only in crd.projectcalico.org/v1, as most do, this transport translates their requests.
 import type { KubeList, KubeObject } from "../../api/object.ts";
-import { CRD_V1, crdNameInOtherGroup, nameIn, objectIn, unpackMetadata, V1_GROUP, V3_GROUP } from "../../api/rules/calico-groups.ts";
+import {
+  CALICO_V1_GROUP,
+  CALICO_V3_GROUP,
+  CRD_V1,
+  convertToCalicoGroup,
+  crdNameInOtherGroup,
+  nameInCalicoGroup,
+  unpackMetadata,
+} from "../../api/rules/calico-groups.ts";
 import { isNotFound, StatusError } from "../../api/status.ts";
 import type { ApiTransport, Target, WatchEvent } from "../../client/transport.ts";
 
-const V3 = `${V3_GROUP}/v3`;
+const V3 = `${CALICO_V3_GROUP}/v3`;
 
 async function hasIpam(api: ApiTransport, groupVersion: string): Promise<boolean> {
   try {
@@ -39,7 +47,9 @@ const identity = <O>(object: O): O => object;
 
 function fromV1<O>(received: O): O {
   const object = received as KubeObject;
-  return object.apiVersion === CRD_V1 ? (objectIn(V3_GROUP, { ...object, metadata: unpackMetadata(object.metadata) }) as O) : received;
+  return object.apiVersion === CRD_V1
+    ? (convertToCalicoGroup(CALICO_V3_GROUP, { ...object, metadata: unpackMetadata(object.metadata) }) as O)
+    : received;
 }
 
 /** Gives a v1 CRD the name of its v3 counterpart, and vice versa, because components detect a served kind by its v3 CRD name. */
@@ -50,11 +60,11 @@ function swapCrdName<O>(received: O): O {
 }
 
 function routeToV1<T extends Target>(target: T): Route<T> {
-  if (target.group !== V3_GROUP) return { target, sent: identity, received: swapCrdName };
-  const next: T = { ...target, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, target.resource) };
+  if (target.group !== CALICO_V3_GROUP) return { target, sent: identity, received: swapCrdName };
+  const next: T = { ...target, group: CALICO_V1_GROUP, version: "v1", resource: nameInCalicoGroup(CALICO_V1_GROUP, target.resource) };
   // The v1 CRD of CalicoNodeStatus has no status subresource.
   if (target.resource === "caliconodestatuses") delete next.subresource;
-  return { target: next, sent: (object) => objectIn(V1_GROUP, object as KubeObject), received: fromV1 };
+  return { target: next, sent: (object) => convertToCalicoGroup(CALICO_V1_GROUP, object as KubeObject), received: fromV1 };
 }
 
 /** @param group upstream's CALICO_API_GROUP. If it is unset, the group is detected through API discovery on first use. */
@@ -62,7 +72,7 @@ export function datastoreTransport(api: ApiTransport, group = process.env.CALICO
   if (group && ![V3, CRD_V1].includes(group.toLowerCase())) throw new Error(`CALICO_API_GROUP must be ${V3} or ${CRD_V1}, not ${group}`);
   let isV1: boolean | undefined = group ? group.toLowerCase() === CRD_V1 : undefined;
   async function routeOf<T extends Target>(target: T): Promise<Route<T>> {
-    const isAffected = target.group === V3_GROUP || target.resource === "customresourcedefinitions";
+    const isAffected = target.group === CALICO_V3_GROUP || target.resource === "customresourcedefinitions";
     if (isAffected) isV1 ??= await storesInV1(api);
     return isAffected && isV1 ? routeToV1(target) : { target, sent: identity, received: identity };
   }

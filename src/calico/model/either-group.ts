@@ -1,6 +1,6 @@
 // Follows Calico's objects in whichever API group has their CRD: v3, or else v1. CRDs may come and go at any time.
 import type { KubeObject } from "../../api/object.ts";
-import { nameIn, unpackMetadata, V1_GROUP, V3_GROUP } from "../../api/rules/calico-groups.ts";
+import { CALICO_V1_GROUP, CALICO_V3_GROUP, nameInCalicoGroup, unpackMetadata } from "../../api/rules/calico-groups.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, keyOf } from "../../client/resources.ts";
 import { followServed } from "./served-kinds.ts";
@@ -12,7 +12,9 @@ export interface ObjectHandler {
 
 /** The collections that may hold a kind, in order of preference. */
 export const collectionsOf = <T>(kind: Collection<T>): Collection<T>[] =>
-  kind.group === V3_GROUP ? [kind, { ...kind, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, kind.resource) }] : [kind];
+  kind.group === CALICO_V3_GROUP
+    ? [kind, { ...kind, group: CALICO_V1_GROUP, version: "v1", resource: nameInCalicoGroup(CALICO_V1_GROUP, kind.resource) }]
+    : [kind];
 
 /** Restores the labels that upstream's clients pack into an annotation of v1 objects. */
 export const unpacked = <T extends KubeObject>(object: T): T => {

@@ -1,7 +1,7 @@
 // Manages a node's VXLAN, IPIP and WireGuard devices, their routes, and outgoing NAT. It creates nothing for pools that
 // use none of them.
 
-import { type Address, type Family, formatAddress, formatNetwork, type Network, parseNetwork, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, type Family, formatAddress, formatNetwork, type Network, parseNetwork } from "../../api/rules/ip.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -60,7 +60,7 @@ const annotationsOf = {
 } as const;
 
 const isUnder = (network: Network, pool: Network) => pool.family === network.family && pool.prefix <= network.prefix;
-const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: widthOf(family) });
+const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: addressBits(family) });
 
 /** Returns each node's blocks and borrowed addresses. */
 export function nodeNetworksOf(blocks: readonly IpamBlock[]): NodeNetwork[] {

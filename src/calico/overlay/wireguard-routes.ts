@@ -1,5 +1,5 @@
 // Computes the routing table that sends traffic between nodes through WireGuard. It is consulted before the main table.
-import { type Address, formatAddress, formatNetwork, type Network, overlaps, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, formatAddress, formatNetwork, type Network, overlaps } from "../../api/rules/ip.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { KEY } from "../../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../../network/wireguard/messages.ts";
@@ -57,7 +57,7 @@ export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepaliv
   }
   // The encrypted packets are addressed to the hosts, so those addresses must bypass the device.
   for (const { address } of hosts) {
-    const network = { family: address.family, base: address.value, prefix: widthOf(address.family) };
+    const network = { family: address.family, base: address.value, prefix: addressBits(address.family) };
     if (pools.some((pool) => overlaps(pool, network))) table.set(formatNetwork(network), "throw");
   }
   return plan;

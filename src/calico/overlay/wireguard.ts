@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { type Address, type Family, formatAddress, type Network, overlaps, parseAddress, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, type Family, formatAddress, type Network, overlaps, parseAddress } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { runCommands } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
@@ -56,7 +56,7 @@ const upstreamNames = {
   },
 } as const;
 
-const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: widthOf(family) });
+const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: addressBits(family) });
 
 /** Bytes of the IP, UDP and WireGuard headers. */
 const overhead = { IPv4: 60, IPv6: 80 } as const;

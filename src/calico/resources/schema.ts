@@ -1,5 +1,5 @@
 // Helpers for writing Calico's CRD schemas.
-import { ALSO_SERVED, CRD_V1, IGNORED_FIELD } from "../../api/rules/calico-groups.ts";
+import { ALSO_SERVED_AS_ANNOTATION, CRD_V1, IGNORED_FIELD_DESCRIPTION } from "../../api/rules/calico-groups.ts";
 
 export type Schema = Record<string, unknown>;
 
@@ -37,7 +37,7 @@ export const conditions: Schema = list(
 
 /** Fields that only tune upstream's programs. kubun's API server accepts them with a warning. */
 export const ignored = (schema: Schema, ...names: readonly string[]): Record<string, Schema> =>
-  Object.fromEntries(names.map((name) => [name, { ...schema, description: IGNORED_FIELD }]));
+  Object.fromEntries(names.map((name) => [name, { ...schema, description: IGNORED_FIELD_DESCRIPTION }]));
 
 type Value = string | boolean;
 const supportedValues = new WeakMap<object, readonly Value[]>();
@@ -61,7 +61,7 @@ export function unsupported(feature: string, schema: Schema, ...values: readonly
   return field;
 }
 
-export const isIgnored = (schema: { description?: unknown }): boolean => schema.description === IGNORED_FIELD;
+export const isIgnored = (schema: { description?: unknown }): boolean => schema.description === IGNORED_FIELD_DESCRIPTION;
 
 /** Whether kubun's CRDs reject this value of a field. */
 export const isUnsupported = (schema: object, value: unknown): boolean =>
@@ -73,7 +73,7 @@ export const isInert = (schema: object): boolean => isIgnored(schema) || support
 const GROUP = "projectcalico.org";
 
 /** CRD annotations that make kubun's API server also serve the kind under crd.projectcalico.org/v1. */
-export const inBothGroups: Readonly<Record<string, string>> = { [ALSO_SERVED]: CRD_V1 };
+export const inBothGroups: Readonly<Record<string, string>> = { [ALSO_SERVED_AS_ANNOTATION]: CRD_V1 };
 
 export interface Column {
   name: string;

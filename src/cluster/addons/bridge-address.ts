@@ -1,5 +1,5 @@
 // Finds the address at which pods reach the add-ons (DNS and gateway) on a joined control plane machine.
-import { addressIn } from "../../api/rules/ip.ts";
+import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { nodeName } from "../model/node-layout.ts";
@@ -9,5 +9,5 @@ import type { PlaneContext } from "./addon.ts";
 export async function bridgeAddress({ api, cluster }: PlaneContext): Promise<string | undefined> {
   if (cluster.network?.name === "none" || (await podNetwork(cluster)).hasOwnIpam) return undefined;
   const podCidr = (await resource(api, nodes).get(nodeName(cluster, 0))).spec?.podCIDR;
-  return podCidr ? addressIn(podCidr, 1) : undefined;
+  return podCidr ? nthAddressInCidr(podCidr, 1) : undefined;
 }

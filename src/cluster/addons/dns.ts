@@ -1,6 +1,6 @@
 // The cluster's DNS server, and the Service kube-dns in front of it.
 
-import { addressIn } from "../../api/rules/ip.ts";
+import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { DnsProcess } from "../dns/process.ts";
@@ -56,7 +56,8 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
   await progress.run(DNS, async () => {
     await dns.start();
     const port = Number(new URL(dns.address).port);
-    if (roleOf(cluster) === "first") await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
+    if (roleOf(cluster) === "first")
+      await setup("dns-service", () => publishDns(api, nthAddressInCidr(cluster.serviceCidr, 10), { host, port }));
     await plane.machine?.serveDns({ host, port });
   });
 }

@@ -3,7 +3,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import type { KubeObject } from "../../api/object.ts";
-import { applyManifests, objectsOf } from "../../client/manifests.ts";
+import { applyManifests, parseManifests } from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -128,7 +128,7 @@ export class Manifests implements Component {
       version = `${stats.ino} ${stats.size} ${stats.ctimeNs}`;
       const known = this.#files.get(path);
       if (known?.version === version) return known;
-      const objects = stats.isFile() ? await objectsOf(decodeText(await readFile(path))) : [];
+      const objects = stats.isFile() ? await parseManifests(decodeText(await readFile(path))) : [];
       log.info("Applying a manifest", { file: path, objects: objects.length });
       return { version, pending: new Map(objects.map((object) => [object, undefined])) };
     } catch (error) {

@@ -13,7 +13,7 @@ export async function startSimulation({ cluster, plane, api, progress, adopt, se
       transport: api,
       clock: plane.clock,
       simulatedNodes: cluster.simulatedNodes,
-      definesStages: true,
+      installCrds: true,
       nodeTaints: cluster.runtime === "none" ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
     });
     await simulation.start().catch(async (error: unknown) => {

@@ -7,7 +7,7 @@ import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
-import { type Component, running } from "../../platform/component.ts";
+import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { type AddonObject, createIfMissing, find, kubeSystem, once, undoOnce } from "./objects.ts";
 
@@ -37,7 +37,7 @@ export function keepRoleLabel(api: ApiTransport, name: string): Component {
   };
   informer.on({ add: label, update: (_, node) => label(node) });
   informer.start();
-  return running("role-label", () => informer.stop());
+  return backgroundComponent("role-label", () => informer.stop());
 }
 
 export function unlabelControlPlane(api: ApiTransport): Promise<unknown> {

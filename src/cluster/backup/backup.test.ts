@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { protobufForm } from "../../apiserver/stored-form.ts";
+import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { mkfifo } from "../../platform/ffi.ts";
 import { REVISION_BUMP } from "../../store/backup/create.ts";
@@ -235,7 +235,7 @@ describe("renumbering", () => {
       object("servicecidrs/kubernetes", { cidrs: ["10.96.0.0/12", "fd00:96::/112"] }),
       object("services/specs/default/dns", { ips: ["10.96.0.10", "fd00:96::a", "192.0.2.1"] }),
       object("services/specs/default/last", { ip: "10.96.255.254" }),
-      object("services/specs/default/far", protobufForm.encode(service)!),
+      object("services/specs/default/far", protobufSerializer.encode(service)!),
       object("ipaddresses/10.100.0.7", { name: "10.100.0.7" }),
       object("minions/a", { podCIDR: "10.244.1.0/24" }),
       object("networkpolicies/default/p", { cidrs: ["10.0.0.0/8", "10.244.1.5/32"] }),

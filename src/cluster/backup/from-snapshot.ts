@@ -8,7 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork, networkOf, parseAddress } from "../../api/rules/ip.ts";
 import { minorOf, nearestVersion } from "../../api/version.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
-import { protobufForm } from "../../apiserver/stored-form.ts";
+import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import { currentVersions } from "../../store/backup/create.ts";
 import { openSnapshot } from "../../store/backup/file.ts";
 import { loadBackend } from "../../store/backup/load.ts";
@@ -24,10 +24,10 @@ export const isSnapshot = (start: Uint8Array): boolean => start.length >= 20 && 
 
 /** Reconstructs a missing cluster.json from the cluster's objects. */
 function inferCluster(state: StateMachine): ClusterFile {
-  const codec = new Codec(protobufForm, "application/json");
+  const codec = new Codec(protobufSerializer, "application/json");
   const listByPrefix = <T>(prefix: string): T[] =>
     currentVersions(state)
-      .filter(({ text }) => text.startsWith(`/registry/${prefix}`))
+      .filter(({ keyString }) => keyString.startsWith(`/registry/${prefix}`))
       .map((version) => codec.decode(version) as T);
   const allNodes = listByPrefix<core.Node>("minions/");
   // By the version skew policy, the cluster's version is at least that of its newest kubelet.

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { prefixEnd } from "../../apiserver/storage/prefix.ts";
 import { type KeyValue, StoreError } from "../../client/etcd.ts";
 import { etcdTls } from "../../client/external-etcd.ts";
-import { currentVersions, stateOf } from "../../store/backup/create.ts";
+import { buildStateMachine, currentVersions } from "../../store/backup/create.ts";
 import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
-import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
+import { isIntact, mostRecent, type SalvageResult, salvage } from "../../store/repair/salvage.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
 import { DirectoryLocked, lockForReading } from "../../store/wal/lock.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -48,7 +48,7 @@ export async function* readPages(store: StoreReader, prefix: string): AsyncGener
 export function* objectsOf(state: StateMachine, prefix: string): Generator<Objects> {
   const { revision } = state.mvcc;
   let [objects, bytes]: [StoredObject[], number] = [[], 0];
-  for (const version of currentVersions(state).filter(({ text }) => text.startsWith(prefix))) {
+  for (const version of currentVersions(state).filter(({ keyString }) => keyString.startsWith(prefix))) {
     objects.push(toStoredObject(version));
     bytes += version.valueLength;
     if (bytes < PAGE_BYTES) continue;
@@ -63,14 +63,14 @@ export function stateOfObjects(objects: readonly StoredObject[], revision: numbe
   const versions = objects.map(
     (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? 1n : NO_LEASE, 0),
   );
-  return stateOf(versions, revision);
+  return buildStateMachine(versions, revision);
 }
 
 async function readFiles(dir: { path: string }, note: (line: string) => void): Promise<StateMachine> {
   const dirs = memberDirs(dir).filter((member) => existsSync(join(member, "wal")));
   if (dirs.length === 0) throw new Error(`${dir.path} has no etcd data; use a machine that runs a control plane, after its first start`);
   using _locks = lockMembers(dirs, lockForReading);
-  const members: Salvaged[] = [];
+  const members: SalvageResult[] = [];
   for (const member of dirs) members.push(await salvage(member));
   const intact = members.filter(isIntact);
   const best = mostRecent(intact);

@@ -2,7 +2,7 @@
 // through open file descriptors, and symlinks inside a volume are never followed.
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
-import { pathOfOpen } from "../../platform/files.ts";
+import { pathOfFd } from "../../platform/files.ts";
 import { readAt } from "../../store/wal/files.ts";
 import { type Data, type Entry, type EntryContent, isInVolumeOrLayer } from "./state.ts";
 
@@ -95,7 +95,7 @@ export class TreeReader {
       if (content.kind === "file" && stats.nlink > 1n) this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
       if (content.kind === "file" && !this.#shortcuts?.reflink(fd!)) yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
-      const dir = pathOfOpen(fd!, hostPath);
+      const dir = pathOfFd(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
         const [from, to] = [joinPath(dir, name), joinPath(path, name)];
         if (this.#includes(to.toString("latin1")) && !this.#shortcuts?.link(from, to)) yield* this.read(from, to);

@@ -2,15 +2,15 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import {
   type Address,
+  addressCount,
   contains,
   formatAddress,
   formatNetwork,
   type Network,
   parseAddress,
   parseNetwork,
-  sizeOf,
 } from "../../api/rules/ip.ts";
-import { protobufForm } from "../../apiserver/stored-form.ts";
+import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import type { StoredObject } from "./state.ts";
 
 /** A change from one CIDR to another of the same IP family. */
@@ -43,7 +43,7 @@ class Mapping {
   }
 
   map({ family, value }: Address, isNetwork: boolean): Address {
-    const [offset, size] = [value - this.from.base, sizeOf(this.to)];
+    const [offset, size] = [value - this.from.base, addressCount(this.to)];
     if (offset < size - 1n) return { family, value: this.to.base + offset };
     if (isNetwork || this.#taken.size > size / 2n)
       throw new CannotRenumber(`${formatNetwork(this.to)} is too small for the addresses in ${formatNetwork(this.from)}`);
@@ -64,7 +64,7 @@ export function jsonOf(name: string, value: Uint8Array): string {
   const start = bytes.toString("latin1", 0, 8);
   if (start === "k8s:enc:") throw new CannotRenumber(`${name} is encrypted`);
   // The result can be stored as JSON: the API server decodes it regardless of --storage-media-type.
-  return start.startsWith("k8s\0") ? JSON.stringify(protobufForm.decode(value)) : bytes.toString();
+  return start.startsWith("k8s\0") ? JSON.stringify(protobufSerializer.decode(value)) : bytes.toString();
 }
 
 /**

@@ -3,9 +3,9 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { clearDataDir, keepOriginal, rebuild } from "../../store/repair/rebuild.ts";
+import { backUpOriginalFiles, clearDataDir, rebuild } from "../../store/repair/rebuild.ts";
 import { describeLosses } from "../../store/repair/report.ts";
-import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
+import { isIntact, mostRecent, type SalvageResult, salvage } from "../../store/repair/salvage.ts";
 import { planeDir } from "../control-plane/high-availability.ts";
 import { isGrowing, markGrowing } from "../control-plane/store-growth.ts";
 import { DataDir } from "../model/data-dir.ts";
@@ -34,9 +34,9 @@ function clusterAt(path: string): DataDir | undefined {
 }
 
 /** Refuses to repair one of several members. A member that loses its acknowledged entries or its vote could make the others lose writes. */
-function checkSingleMember({ state, headLost }: Salvaged, dir: DataDir | undefined, path: string): void {
+function checkSingleMember({ state, metadataLost }: SalvageResult, dir: DataDir | undefined, path: string): void {
   const { size } = state.membership;
-  const mayHavePeers = headLost && (dir === undefined || existsSync(dir.file("membership.json")));
+  const mayHavePeers = metadataLost && (dir === undefined || existsSync(dir.file("membership.json")));
   if (size <= 1 && !mayHavePeers) return;
   const replace = dir
     ? "remove this machine with 'kubun machines remove' on another, and join it again"
@@ -57,7 +57,7 @@ async function repairMember(
   if (isIntact(salvaged)) return undefined;
   if (salvaged.state.index === 0) throw new Error(`${path} has no readable etcd data, and was not changed: restore a backup`);
   if (!forceNewCluster) checkSingleMember(salvaged, dir, path);
-  const [losses, copy] = [describeLosses(salvaged), keepOriginal(path, walDir)];
+  const [losses, copy] = [describeLosses(salvaged), backUpOriginalFiles(path, walDir)];
   return { ...(await rebuild(path, salvaged, walDir)), losses, copies: [copy] };
 }
 
@@ -67,7 +67,7 @@ async function repairMember(
  */
 async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<Repaired | undefined> {
   using _locks = lockMembers(paths);
-  const members: Salvaged[] = [];
+  const members: SalvageResult[] = [];
   for (const path of paths) members.push(await salvage(path));
   const intact = members.filter(isIntact);
   // After an interrupted repair, intact members can have different etcd cluster IDs.
@@ -78,7 +78,7 @@ async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<R
   const best = mostRecent(hasMajority ? intact : members)!;
   if (best.state.index === 0) throw new Error(`${dir.path} has no readable etcd data, and was not changed: restore a backup`);
   const losses = hasMajority ? [] : ["most members are damaged, so the latest writes may be lost", ...describeLosses(best)];
-  const copies = paths.map((path) => keepOriginal(path));
+  const copies = paths.map((path) => backUpOriginalFiles(path));
   const { keys } = await rebuild(paths[0]!, best);
   markGrowing(dir, planeDir(0));
   for (const path of paths.slice(1)) clearDataDir(path);

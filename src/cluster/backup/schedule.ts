@@ -52,7 +52,7 @@ export class BackupSchedule implements Component {
   /** A failed backup does not make the cluster unready. `status` shows it as a warning. */
   notReady(): undefined {}
 
-  async rows(): Promise<ComponentStatus[]> {
+  async childStatuses(): Promise<ComponentStatus[]> {
     return [];
   }
 

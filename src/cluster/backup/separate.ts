@@ -1,7 +1,7 @@
 // Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may still run.
 import type * as core from "../../api/gen/core/v1.ts";
 import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
-import { MACHINE_ADDRESS, MACHINE_LABEL } from "../../api/rules/node-join.ts";
+import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { jsonOf } from "./renumber.ts";
 import { pathOf, type StoredObject } from "./state.ts";
@@ -45,7 +45,7 @@ export function retainSharedData(objects: readonly StoredObject[], prefix: strin
 }
 
 function withoutAddresses(node: core.Node): core.Node | undefined {
-  const { [MACHINE_ADDRESS]: address, ...annotations } = node.metadata.annotations ?? {};
+  const { [MACHINE_ADDRESS_ANNOTATION]: address, ...annotations } = node.metadata.annotations ?? {};
   if (address === undefined) return undefined;
   const { [MACHINE_LABEL]: _, ...labels } = node.metadata.labels ?? {};
   const unknown = {

@@ -3,10 +3,10 @@
 import { existsSync, mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { check, libc } from "../../platform/ffi.ts";
+import { checkSyscall, libc } from "../../platform/ffi.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { clusterOfOne, createStore } from "../../store/backup/create.ts";
+import { createStore, singleMemberCluster } from "../../store/backup/create.ts";
 import { planeDir } from "../control-plane/high-availability.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
 import { lockNetworkAllocation, type Neighbour } from "../machine/neighbours.ts";
@@ -100,7 +100,7 @@ async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
   using _lock = draft.cluster.runtime === "none" ? undefined : lockNetworkAllocation();
   const [cluster, moved] = moveNetworks(draft);
   const objects = (await draft.encrypt?.(moved)) ?? moved;
-  await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), clusterOfOne("kubun"));
+  await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), singleMemberCluster("kubun"));
   // The first control plane takes the store over, and adds the others as new members.
   if ((cluster.controlPlanes ?? 1) > 1) markGrowing(dir, planeDir(0));
   dir.write(cluster);
@@ -131,7 +131,7 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>)
   mkdirSync(dir.file(RESTORE_MARKER));
   try {
     const draft = await prepare();
-    if (draft.hasUnsyncedFiles) check(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
+    if (draft.hasUnsyncedFiles) checkSyscall(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
     const cluster = await complete(dir, draft);
     rmdirSync(dir.file(RESTORE_MARKER));
     return cluster;

@@ -1,6 +1,6 @@
 // Extracts a backup's file entries into a directory, and rejects entries that would escape the directory.
 import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
-import { cstring, libc, mkfifo, mknod, ptr, setTime, setXattr } from "../../platform/ffi.ts";
+import { cstring, libc, mkfifo, mknod, ptr, setFileTimes, setXattr } from "../../platform/ffi.ts";
 import { isNodeDir } from "../model/layout.ts";
 import { type Data, type Entry, isCopied, isInVolumeOrLayer } from "./state.ts";
 
@@ -113,6 +113,6 @@ export class TreeWriter implements Disposable {
         this.lostXattrs.add(name);
       }
     }
-    setTime(hostPath, BigInt(modified));
+    setFileTimes(hostPath, BigInt(modified));
   }
 }

@@ -1,6 +1,6 @@
 // Selects the cluster that a command acts on. The caller passes in the machine's clusters, so there is no I/O here.
 import { UsageError } from "../../api/options/usage-error.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { CurrentContext } from "../kubeconfig/user-config.ts";
 import { roleOf } from "../model/cluster-file.ts";
@@ -9,7 +9,7 @@ import type { KnownCluster } from "./catalog.ts";
 
 /** Returns the command-line flag that selects this cluster regardless of the working directory. */
 export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
-  name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellWord(path)}`;
+  name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellQuote(path)}`;
 
 const contextOf = ({ path, name, cluster }: KnownCluster): string => contextName(path, { ...cluster, name });
 

@@ -1,7 +1,7 @@
 // The certificates of a cluster's API servers.
 
 import { hostname } from "node:os";
-import { addressIn } from "../../api/rules/ip.ts";
+import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isCertificateHost, type LeafSpec, Pki } from "./pki.ts";
@@ -24,7 +24,7 @@ export function servingSpec(cluster: ClusterFile, addresses: readonly string[]):
       "localhost",
       ...[hostname()].filter(isCertificateHost),
       "127.0.0.1",
-      addressIn(cluster.serviceCidr, 1),
+      nthAddressInCidr(cluster.serviceCidr, 1),
       ...addresses,
       ...(cluster.tlsSans ?? []),
     ]),

@@ -8,10 +8,10 @@ import { promisify } from "node:util";
 import {
   type CertificateSpec,
   certificatesIn,
-  issue,
-  issuerIn,
+  findIssuer,
+  generateEcKeys,
+  issueCertificate,
   type KeyPair,
-  newKeys,
   privatePem,
   publicPem,
 } from "../../platform/crypto/certificate.ts";
@@ -36,7 +36,7 @@ export interface LeafSpec {
 
 const rsaOptions = { modulusLength: 2048 };
 
-type Keys = ReturnType<typeof newKeys>;
+type Keys = ReturnType<typeof generateEcKeys>;
 
 const PRIVATE = 0o600;
 
@@ -104,7 +104,7 @@ export class Pki {
     }
     if (existsSync(certFile))
       throw new Error(`${keyFile} is missing, but ${certFile} exists: restore the key, or delete the pki directory to create a new CA`);
-    const pair = issue(caSpec("kubernetes"));
+    const pair = issueCertificate(caSpec("kubernetes"));
     writeDurable(keyFile, pair.key, PRIVATE);
     writeDurable(certFile, pair.cert);
     return new Pki(dir, pair);
@@ -116,7 +116,7 @@ export class Pki {
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
     const stored = { cert: readText(certFile) ?? "", key: readText(keyFile) ?? "" };
     if (pairIn(stored.cert, stored.key)) return new Pki(dir, stored);
-    const pair = issue(caSpec(commonName));
+    const pair = issueCertificate(caSpec(commonName));
     writeAtomic(keyFile, pair.key, PRIVATE);
     writeAtomic(certFile, pair.cert);
     return new Pki(dir, pair);
@@ -146,7 +146,7 @@ export class Pki {
       const stored = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
       if (this.#isReusable(stored, spec)) return this.#migrateKey(stored, keyFile);
     }
-    const pair = this.#sign(spec, keys ?? (spec.rsa ? generateKeyPairSync("rsa", rsaOptions) : newKeys()));
+    const pair = this.#sign(spec, keys ?? (spec.rsa ? generateKeyPairSync("rsa", rsaOptions) : generateEcKeys()));
     mkdirSync(join(certFile, ".."), { recursive: true, mode: 0o700 });
     writeAtomic(keyFile, pair.key, PRIVATE);
     writeAtomic(certFile, pair.cert);
@@ -170,7 +170,7 @@ export class Pki {
     if (!isPair(pair)) return false;
     const cert = new X509Certificate(pair.cert);
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
-    if (!issuerIn(this.ca.cert, pair.cert)) return false;
+    if (!findIssuer(this.ca.cert, pair.cert)) return false;
     const names = new Set((cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")));
     // Earlier releases included host names that are not valid in a certificate.
     if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
@@ -182,7 +182,7 @@ export class Pki {
     // Start at the CA's notBefore, as kubeadm does. A certificate that was renewed while the clock was ahead stays valid once
     // the clock is corrected.
     const notBefore = new Date(new X509Certificate(this.ca.cert).validFrom);
-    const { cert, key } = issue({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
+    const { cert, key } = issueCertificate({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
     return { cert: hosts ? cert + this.crossSigned() : cert, key };
   }
 
@@ -190,7 +190,7 @@ export class Pki {
   serviceAccountKeys(): { privateKey: string; publicKey: string } {
     const [keyFile, pubFile] = [join(this.#dir, "sa.key"), join(this.#dir, "sa.pub")];
     if (!existsSync(keyFile) || !existsSync(pubFile)) {
-      const keys = newKeys();
+      const keys = generateEcKeys();
       writeDurable(keyFile, privatePem(keys.privateKey), PRIVATE);
       writeDurable(pubFile, publicPem(keys.publicKey));
     }

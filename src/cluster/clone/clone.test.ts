@@ -3,11 +3,11 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
+import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { HistoryRecorder } from "../../apiserver/history/recorder.ts";
 import { AUTHOR_KEY, authorOp } from "../../apiserver/storage/author.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
-import { protobufForm } from "../../apiserver/stored-form.ts";
+import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import { Store } from "../../store/mod.ts";
 import { encryptionOf } from "../backup/encryption.ts";
 import { readState } from "../backup/read-state.ts";
@@ -45,7 +45,11 @@ type Write = (path: string, object?: object) => Promise<unknown>;
 async function run(dir: DataDir, cluster: ClusterFile, work: (write: Write) => Promise<unknown>, records = true): Promise<void> {
   const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
   await store.start();
-  const [client, encryption, codec] = [store.client(), await encryptionOf(cluster, dir.path), new Codec(protobufForm, "application/json")];
+  const [client, encryption, codec] = [
+    store.client(),
+    await encryptionOf(cluster, dir.path),
+    new Codec(protobufSerializer, "application/json"),
+  ];
   const recorder = new HistoryRecorder({ store: client, dir: dir.file("history"), maxBytes: 2 ** 20, codec, encryption });
   if (records) await recorder.start((await client.status()).revision);
   await work((path, object) => {
@@ -235,7 +239,10 @@ describe.each([
     write(source, { "own.json": JSON.stringify({ apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources }) });
     const cluster = { ...settings, nodeName: "one", apiServerArgs: [`encryption-provider-config=${source.file("own.json")}`] };
     const volume = (policy: string, annotations = {}) => ({ metadata: { annotations }, spec: { persistentVolumeReclaimPolicy: policy } });
-    const node = { metadata: { annotations: { [MACHINE_ADDRESS]: "192.0.2.2" } }, status: { addresses: [{ address: "192.0.2.2" }] } };
+    const node = {
+      metadata: { annotations: { [MACHINE_ADDRESS_ANNOTATION]: "192.0.2.2" } },
+      status: { addresses: [{ address: "192.0.2.2" }] },
+    };
     const unchanged = {
       "persistentvolumes/own": volume("Delete", { "pv.kubernetes.io/provisioned-by": "kubun.dev/local" }),
       "minions/one": node,

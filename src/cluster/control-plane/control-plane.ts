@@ -8,7 +8,7 @@ import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { serveConsole } from "../../console/mod.ts";
-import type { ClusterFacts } from "../../console/protocol.ts";
+import type { ClusterInfo } from "../../console/protocol.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
@@ -90,7 +90,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
     ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, placement) } : {}),
   }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
   await group.startTogether(elected);
-  api.colocated.push(...elected);
+  api.colocatedComponents.push(...elected);
   for (const port of await monitoring.ports(spec, pki, placement, elected, transport)) {
     group.adopt(port);
     await port.start();
@@ -100,7 +100,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
 }
 
 /** Describes the cluster for the web console. A library cluster has no ID and no data directory. */
-const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterFacts => ({
+const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterInfo => ({
   name: name ?? id,
   ...(path && { ingressPorts: readIngressPorts(path) }),
 });
@@ -166,11 +166,11 @@ async function controllersOf(
       rootCaPem: pki.trusted ?? pki.ca.cert,
       tokenKeyPem: pki.serviceAccountKeys.privateKey,
       signingCaOf: () => pki.ca,
-      admitsNodes: true,
+      approvesNodeJoins: true,
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
-      loadBalancerClaims:
+      externalLoadBalancers:
         spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), placement.clock) : undefined,
       components: monitoredComponents(spec, placement),
       ...featuresOf(spec),

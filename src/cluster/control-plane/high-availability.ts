@@ -72,7 +72,7 @@ class ControlPlanes implements Component {
   }
 
   /** The component statuses that the processes report. */
-  async rows(): Promise<ComponentStatus[]> {
+  async childStatuses(): Promise<ComponentStatus[]> {
     return (await Promise.all([this.#balancer.group.components(), this.#group.components()])).flat();
   }
 }

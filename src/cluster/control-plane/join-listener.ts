@@ -3,7 +3,7 @@
 // deleted, the listener stays open until the cluster restarts.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
+import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -69,7 +69,7 @@ export class JoinListener {
     }
     const published = readClusterInfo(this.#informer.lister.list()[0])?.server;
     // Also listen on the address that the Node publishes to other machines, which may differ from the default route's address.
-    const toPeers = this.#node.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS]?.split(",")[0];
+    const toPeers = this.#node.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0];
     for (const host of [this.#address(), published && URL.canParse(published) && hostOf(published), toPeers])
       if (host && !this.#listening.has(host) && isOwnAddress(host)) await this.#listenOn(host);
   }

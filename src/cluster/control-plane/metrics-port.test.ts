@@ -42,7 +42,7 @@ test("the scheduler's port serves native histograms from 1.37", async () => {
   const current = s.pki.leaf({ name: "metrics", commonName: "metrics", hosts: ["127.0.0.1"] });
   const serving = { current, onRenewed() {} } as unknown as MetricsPortOptions["serving"];
   const { metrics } = new Scheduler({ transport, kubernetesVersion: "1.37" });
-  metrics.preempted(2);
+  metrics.observePreemption(2);
   const component = { notReady: () => undefined, metrics: () => metrics.text(), nativeHistograms: () => metrics.native };
   const port = freePort();
   const served = new MetricsPort({ name: "a", component, hosts: ["127.0.0.1"], port, serving, clientCa: s.ca, transport });

@@ -1,13 +1,13 @@
 // The HTTPS port of the scheduler or the controller manager. By default, the health
 // endpoints need no authentication. For all other paths, authentication and authorization are delegated to the API server.
 
-import { type ComponentInfo, zPaths, zResponse } from "../../api/features/z-pages.ts";
+import { type ComponentInfo, enabledZPagePaths, zPageResponse } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
-import { healthEndpoints, type Monitored } from "../../platform/health-endpoints.ts";
+import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
@@ -19,7 +19,7 @@ import { type PortSettings, portOptions, readClientCa } from "../model/port-sett
 
 export interface MetricsPortOptions {
   name: string;
-  component: Monitored;
+  component: MonitoredComponent;
   /** For /statusz and /flagz. */
   described?(): ComponentInfo;
   hosts: readonly string[];
@@ -86,7 +86,7 @@ export class MetricsPort implements Component {
   }
 
   /** The port has no row in `status`, because its component has one. */
-  async rows(): Promise<[]> {
+  async childStatuses(): Promise<[]> {
     return [];
   }
 
@@ -120,14 +120,14 @@ export class MetricsPort implements Component {
   async #answer(fields: readonly string[], peer: Peer): Promise<Response> {
     const path = headerValue(fields, ":path")?.split("?")[0] ?? "/";
     const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) => matchesPath(pattern, path));
-    const refusal = !isAlwaysAllowed && (await this.#auth.refusal(path, headerValue(fields, "authorization"), peer));
+    const refusal = !isAlwaysAllowed && (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
     if (refusal) return refusal;
     const { metrics, nativeHistograms } = this.#options.component;
     if (path === "/metrics" && metrics)
       return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, headerValue(fields, "accept"));
     const described = this.#options.described?.();
-    return described && zPaths(described.gates).includes(path)
-      ? zResponse(described, path, headerValue(fields, "accept"))
+    return described && enabledZPagePaths(described.gates).includes(path)
+      ? zPageResponse(described, path, headerValue(fields, "accept"))
       : this.#endpoints(path);
   }
 }

@@ -30,7 +30,7 @@ export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
 
 /** This replica's running etcd member. `grown` settles when the missing members have been added. */
 interface OpenMember {
-  store: Component & { client(): StoreClient; readonly member?: { onBroken(error: Error): void } };
+  store: Component & { client(): StoreClient; readonly member?: { onFatalError(error: Error): void } };
   grown?: Promise<void>;
 }
 
@@ -64,7 +64,7 @@ async function openMember(
     new Store({
       name,
       dataDir,
-      unattended: true,
+      autoMaintenance: true,
       listen: listenAddresses(CLIENT_PORT),
       tls: tls(),
       advertiseClientUrls: [`https://${host}:${CLIENT_PORT}`],
@@ -102,7 +102,7 @@ async function rowsOf(name: string, components: readonly Component[], store: Sto
     delay(PROBE_TIMEOUT).then(() => "no response from a quorum of etcd"),
   ]);
   const rows = componentRows(
-    components.filter((component) => !component.rows),
+    components.filter((component) => !component.childStatuses),
     name,
   );
   if (problem === undefined) return rows;
@@ -128,7 +128,7 @@ export async function startPlane(
     grown?.catch(() => {});
     const client = store.client();
     const broken = new Promise<Error>((resolve) => {
-      if (store.member) store.member.onBroken = resolve;
+      if (store.member) store.member.onFatalError = resolve;
     });
     group.adopt(serveStore(planeRunDir(cluster, plane.index), client));
     const running = {
@@ -137,7 +137,7 @@ export async function startPlane(
       rows: () =>
         rowsOf(
           name,
-          group.members.filter((c) => !c.rows),
+          group.members.filter((c) => !c.childStatuses),
           client,
         ),
     };

@@ -53,7 +53,7 @@ async function openStore(cluster: ClusterFile, memberOptions: StoreMemberOptions
     return { component: member, member };
   }
   const { Store } = await import("../../store/mod.ts");
-  const standalone = new Store({ dataDir: memberOptions.dir.file("etcd"), name: "kubun", unattended: true });
+  const standalone = new Store({ dataDir: memberOptions.dir.file("etcd"), name: "kubun", autoMaintenance: true });
   return { component: standalone, standalone };
 }
 
@@ -143,7 +143,7 @@ export async function startControlPlane(
       clock: test?.clock,
       transport,
       machine,
-      listenAlso: (host) => api.listenAlso(host),
+      listenAlso: (host) => api.addListenAddress(host),
     };
   });
 }

@@ -59,8 +59,8 @@ export class OnDemandGateway implements Component {
     return this.#process?.notReady();
   }
 
-  async rows(): Promise<ComponentStatus[]> {
-    if (this.#process) return (await this.#process.rows()).map((row) => ({ ...row, name: this.name }));
+  async childStatuses(): Promise<ComponentStatus[]> {
+    if (this.#process) return (await this.#process.childStatuses()).map((row) => ({ ...row, name: this.name }));
     await this.#choosePorts().catch((error) => log.info("Failed to check the ports for Ingresses", { err: error }, 2));
     return componentRows([this], "");
   }

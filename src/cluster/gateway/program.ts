@@ -20,7 +20,7 @@ class GatewayWithMetrics extends Gateway {
   #server: HttpServer | undefined;
 
   constructor({ api, ...options }: GatewayProgramSettings) {
-    super({ ...options, leaderElect: true, transport: transportOf(api, { omitsManagers: false }) });
+    super({ ...options, leaderElect: true, transport: transportOf(api, { stripManagedFields: false }) });
     this.#host = options.advertiseAddress;
   }
 

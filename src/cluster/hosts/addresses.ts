@@ -1,6 +1,6 @@
 // Allocates the network and addresses of the additional nodes' namespaces.
 
-import { addressIn, formatNetwork, type Network, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { formatNetwork, type Network, nthAddressInCidr, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
@@ -17,7 +17,7 @@ export interface HostNetwork {
 
 export function hostNetwork(cidr: string, cidrV6?: string): HostNetwork {
   const v6 = cidrV6 === undefined ? {} : { v6: hostNetwork(cidrV6) };
-  return { cidr, gateway: addressIn(cidr, 1), address: (index) => addressIn(cidr, index + 1), ...v6 };
+  return { cidr, gateway: nthAddressInCidr(cidr, 1), address: (index) => nthAddressInCidr(cidr, index + 1), ...v6 };
 }
 
 /** The ranges for host networks: the shared address space (RFC 6598), which VPNs also use, and then the benchmarking range (RFC 2544). */

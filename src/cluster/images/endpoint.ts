@@ -1,7 +1,7 @@
 // A node's handlers for `kubun image` on another machine. remote.ts is the client.
 import { appendFile, mkdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { namesIn } from "../../platform/files.ts";
+import { readdirOrEmpty } from "../../platform/files.ts";
 import { remoteTarget } from "../../runtime/targets/runtime.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
 
@@ -16,7 +16,7 @@ export interface ImageCalls extends Omit<NodeImages, "import" | typeof Symbol.as
 const MAX_UPLOAD_AGE = 3_600_000;
 
 async function removeAbandoned(dir: string): Promise<void> {
-  for (const name of await namesIn(dir)) {
+  for (const name of await readdirOrEmpty(dir)) {
     const found = await stat(join(dir, name)).catch(() => undefined);
     if (found && found.mtimeMs < Date.now() - MAX_UPLOAD_AGE) await rm(join(dir, name), { force: true });
   }

@@ -6,7 +6,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreMissing, readmitNode } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound, readmitNode } from "../../controllers/nodejoin/removal.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { adminSpec } from "../certificates/api-server.ts";
@@ -98,7 +98,7 @@ async function prepare(dir: DataDir, { server, token, found }: Invitation, choic
 /** Builds the membership record without changing anything. Throws a UsageError if the node's name is taken. */
 async function buildMembership(api: ApiTransport, server: string, name: string, mayReplaceNode: boolean): Promise<Membership> {
   const records = await readRecords(api);
-  if (records.has(name) || (!mayReplaceNode && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
+  if (records.has(name) || (!mayReplaceNode && (await resource(api, nodes).get(name).catch(ignoreNotFound)))) {
     throw new SpecError(
       `the cluster already has a node named ${name}: choose another name with {nodes.name}, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
     );

@@ -3,7 +3,7 @@
 
 import type * as authentication from "../../api/gen/authentication/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { boundNode, JOIN_GROUP } from "../../api/rules/node-join.ts";
+import { boundNodeName, JOIN_GROUP } from "../../api/rules/node-join.ts";
 import { StatusError } from "../../api/status.ts";
 import { minorOf, nearestVersion } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
@@ -112,7 +112,7 @@ export async function discover(server: string, token: JoinToken): Promise<Discov
   if (skew) throw new UsageError(skew);
   const transport = new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME, token: bearerOf(token) }, { timeout: TIMEOUT });
   const groups = await groupsOf(transport, server, token, serverTime);
-  return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchNodeSettings(transport) };
+  return { ca, transport, groups, nodeName: boundNodeName(groups), settings: await fetchNodeSettings(transport) };
 }
 
 /** Returns the server's generation. Throws a UsageError if the server has a different CA, or a generation below `ownGeneration`. */

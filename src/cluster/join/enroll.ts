@@ -6,7 +6,7 @@ import { type Family, familyOf, overlaps, parseNetwork } from "../../api/rules/i
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { isAlreadyExists, StatusError } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
 import { chooseAddress, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -101,7 +101,7 @@ export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: Join
   const isRemoved = await withOfflineFallback(
     resource(identity.kubelet, nodes)
       .get(identity.nodeName)
-      .catch(ignoreMissing)
+      .catch(ignoreNotFound)
       .then((node) => node === undefined),
     false,
   ).catch((error: unknown) => {

@@ -12,7 +12,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
 import { CertificateStore, lifetimePoint, runRotation } from "../../kubelet/certificates/rotation.ts";
 import type { Component } from "../../platform/component.ts";
-import { certificatesIn, issuerIn, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { certificatesIn, findIssuer, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
@@ -47,7 +47,7 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
     const key = this.load()?.key ?? "";
     const [cert] = certificatesIn(key);
     const address = request.hosts?.[1];
-    if (cert && issuerIn(ca, cert)) this.#use({ cert, key });
+    if (cert && findIssuer(ca, cert)) this.#use({ cert, key });
     this.#isForOtherAddress = cert !== undefined && address !== undefined && !new X509Certificate(cert).checkIP(address);
   }
 

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
-import { LEAVING, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
+import { LEAVING_ANNOTATION, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
 import { ServerPool } from "../../client/failover.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { nodes, persistentVolumeClaims, persistentVolumes, pods, resource, secrets, services } from "../../client/resources.ts";
@@ -70,7 +70,7 @@ beforeAll(async () => {
   const manager = new ControllerManager({
     transport: s.api.transport({ name: "system:kube-controller-manager", groups: ["system:authenticated"] }),
     controllers: ["csrsigning", "nodeipam", "kubun-node-join-controller"],
-    ...{ signingCaOf: () => s.pki.ca, admitsNodes: true, clusterCidr: settings.podCidr },
+    ...{ signingCaOf: () => s.pki.ca, approvesNodeJoins: true, clusterCidr: settings.podCidr },
   });
   undo.defer(() => manager.stop());
   await Promise.all([manager.start(), publishSettings(admin, settings, serving.cert), publishClusterInfo(admin, s.server, s.ca)]);
@@ -171,7 +171,7 @@ test("nodes get distinct pod CIDRs, even beside a Node that was created by hand"
 test("a node that has left can't register again without a token", async () => {
   const identity = await bootstrap("guest", "192.0.2.17");
   await register(identity);
-  await resource(identity.kubelet, nodes).patch("guest", "merge", { metadata: { annotations: { [LEAVING]: "true" } } });
+  await resource(identity.kubelet, nodes).patch("guest", "merge", { metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } } });
   await until("the Node to be deleted", async () => (await outcome(resource(admin, nodes).get("guest"))).includes("not found"));
   expect(await outcome(register(identity))).toContain("has left the cluster");
   await identity.bootstrap();

@@ -1,6 +1,6 @@
-import { LEAVING } from "../../api/rules/node-join.ts";
+import { LEAVING_ANNOTATION } from "../../api/rules/node-join.ts";
 import { nodes, resource } from "../../client/resources.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { withOfflineFallback } from "../model/offline.ts";
@@ -13,7 +13,7 @@ const POLL_INTERVAL = 100;
 /** Whether the API server answers this node. */
 export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<boolean> {
   await using session = openSession(dir, cluster);
-  const answered = resource(session.identity.kubelet, nodes).get(session.identity.nodeName).catch(ignoreMissing);
+  const answered = resource(session.identity.kubelet, nodes).get(session.identity.nodeName).catch(ignoreNotFound);
   return await withOfflineFallback(
     answered.then(() => true).catch(() => false),
     false,
@@ -25,8 +25,8 @@ export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<voi
   await using session = openSession(dir, cluster);
   const { kubelet, nodeName } = session.identity;
   const nodesApi = resource(kubelet, nodes);
-  await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING]: "true" } } }).catch(ignoreMissing);
-  const isDeleted = async () => !(await nodesApi.get(nodeName).catch(ignoreMissing));
+  await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } } }).catch(ignoreNotFound);
+  const isDeleted = async () => !(await nodesApi.get(nodeName).catch(ignoreNotFound));
   if (await pollUntil(isDeleted, { interval: POLL_INTERVAL, timeout: REMOVAL_TIMEOUT })) return;
   throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
 }

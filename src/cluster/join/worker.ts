@@ -6,14 +6,14 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import { StatusError } from "../../api/status.ts";
-import { withLastKnown } from "../../client/last-known.ts";
+import { withOfflineCache } from "../../client/last-known.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { waitFor } from "../../client/wait-for.ts";
 import { watchAddresses } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
-import { startFetch } from "../../platform/runtime/start-fetch.ts";
+import { startFetchThread } from "../../platform/runtime/start-fetch.ts";
 import { pollUntil, retry, withTimeout } from "../../platform/time/wait.ts";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
 import { certificateProblems, diskProblems } from "../health/data-dir.ts";
@@ -147,7 +147,7 @@ async function checkNode(node: RunningNode, { agent, kubelet: api }: NodeIdentit
 
 /** Resolves when the node is Ready, or once it is clear that the API server is down: the node then connects later. */
 export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<RunningWorker> {
-  await startFetch();
+  await startFetchThread();
   let cluster = await recordStart(dir, stored, progress);
   const session = openSession(dir, cluster);
   const { identity } = session;
@@ -168,7 +168,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   const run = async (reporter: Progress): Promise<void> => {
     await prepareForPods(dir, cluster, await podNetwork(cluster), reporter);
     const host = await machineHost(dir, cluster, cluster.worker.address);
-    const agent = withLastKnown(identity.agent, { dir: join(host.dir, "last-known"), isDown: () => monitor.isDown });
+    const agent = withOfflineCache(identity.agent, { dir: join(host.dir, "last-known"), isApiServerDown: () => monitor.isDown });
     node = await startNode({ ...identity, agent }, host, nodeSettingsOf(cluster), reporter, end.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL belongs to another machine.

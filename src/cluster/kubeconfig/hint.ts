@@ -1,7 +1,7 @@
 // The shell line that `up` prints to point clients at the cluster.
 import { rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 
 /**
  * The line that sets KUBECONFIG. Clients split the variable at colons, so for a
@@ -14,5 +14,5 @@ export function kubeconfigHint(file: string, runDir: string): string {
     rmSync(path, { force: true });
     symlinkSync(file, path);
   }
-  return `\nexport KUBECONFIG=${shellWord(path)}\n`;
+  return `\nexport KUBECONFIG=${shellQuote(path)}\n`;
 }

@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
-import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { lacks } from "../../testing/needs.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
@@ -45,10 +45,10 @@ let one: ClusterAccess;
 let two: ClusterAccess;
 beforeAll(async () => {
   const access = async (name: string, by: KeyPair): Promise<ClusterAccess> => {
-    const { cert, key } = issue(admin, by);
+    const { cert, key } = issueCertificate(admin, by);
     return { name, server: `https://127.0.0.1:6443`, caPem: by.cert, certPem: cert, keyPem: key };
   };
-  const authority = () => issue({ commonName: "kubernetes", isCa: true, ...times });
+  const authority = () => issueCertificate({ commonName: "kubernetes", isCa: true, ...times });
   ca = await authority();
   one = await access("kubun-one-0000", ca);
   two = await access("kubun-two-0000", await authority());
@@ -142,7 +142,7 @@ test("an earlier version's file gets the new name, and the old name keeps workin
     .replace("- name: kubun\n  user:", "- name: kubernetes-admin\n  user:")
     .replace("current-context: kubun", "current-context: kubernetes-admin@kubun");
   const file = fresh(old);
-  const renewed = issue(admin, ca);
+  const renewed = issueCertificate(admin, ca);
   const now = { ...one, server: "https://127.0.0.1:7443", certPem: renewed.cert, keyPem: renewed.key };
   await writeKubeconfig(file, now);
   for (const context of [undefined, one.name, "kubernetes-admin@kubun"])
@@ -218,7 +218,7 @@ test("renewal replaces the certificate and its key, and keeps all else and the m
   writeFileSync(file, `# mine\n${readFileSync(file, "utf8")}`);
   chmodSync(file, 0o644);
   const text = readFileSync(file, "utf8");
-  const { cert, key } = issue(admin, ca);
+  const { cert, key } = issueCertificate(admin, ca);
   const renewed = { caPem: one.caPem, certPem: cert, keyPem: key };
   await renewKubeconfig(file, renewed);
   expect(readFileSync(file, "utf8")).toBe(text.replace(btoa(one.certPem), btoa(cert)).replace(btoa(one.keyPem), btoa(key)));

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { interpretUntilReady } from "../../platform/runtime/jit.ts";
+import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
 import type { MainProcess, Preloaded } from "../main-process.ts";
 import { detach, receivePlan, redirectErrorsToLog, runAsDetachedChild, runInForeground } from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -54,7 +54,7 @@ export async function runDetached(
   isPreloaded = false,
 ): Promise<number> {
   if (isPreloaded) {
-    interpretUntilReady();
+    deferJitUntilReady();
     // A failed import is reported later, where the code is used.
     await Promise.allSettled([
       import("../start.ts"),

@@ -1,6 +1,6 @@
 // The pod bridge, which also gives the node a stable address.
 
-import { addressIn, familyOf, formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
+import { familyOf, formatNetwork, nthAddressInCidr, parseNetwork } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { routeCommand, type Wiring, wiringChanges } from "../../network/kernel/links.ts";
@@ -30,7 +30,7 @@ export interface BridgedNode {
 
 /** The address has no prefix length if the user's CNI plugin routes the pod CIDR to its own link. */
 const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
-  network?.name === "none" ? addressIn(podCidr, 1) : `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
+  network?.name === "none" ? nthAddressInCidr(podCidr, 1) : `${nthAddressInCidr(podCidr, 1)}/${podCidr.split("/")[1]}`;
 
 /** Returns the desired pod bridge, with fallback routes that keep Service IPs routable on a machine without a default route. */
 export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { address, podCidrs }: BridgedNode): Wiring {

@@ -1,7 +1,7 @@
 // Finds the IP ranges already in use on this machine: addresses, routes of every table, DNS servers, proxies and other clusters.
 
 import { existsSync, readFileSync } from "node:fs";
-import { familyOf, formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, familyOf, formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isLinux } from "../../platform/system.ts";
@@ -38,11 +38,11 @@ const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
 export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
   return routes.flatMap(({ dst, dev, type = "unicast" }) => {
     if (dst === "default" || dev === undefined || !["unicast", "local"].includes(type)) return [];
-    const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${widthOf(familyOf(dst))}`);
+    const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${addressBits(familyOf(dst))}`);
     if (cidr.prefix < MIN_PREFIX_LENGTH) return [];
     const cluster = CLUSTER_LINK.exec(dev)?.[1];
     if (cluster) return [{ cidr, link: dev, by: `a network of the kubun cluster ${cluster}`, cluster }];
-    const isAddress = type === "local" && cidr.prefix === widthOf(cidr.family);
+    const isAddress = type === "local" && cidr.prefix === addressBits(cidr.family);
     return [{ cidr, link: dev, by: isAddress ? `an address of ${dev}` : `a network that ${dev} of this machine leads to` }];
   });
 }

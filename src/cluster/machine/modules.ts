@@ -1,6 +1,6 @@
 // Loads kernel modules that the kernel does not load automatically, such as br_netfilter.
 import { closeSync } from "node:fs";
-import { check, libc, ptr } from "../../platform/ffi.ts";
+import { checkSyscall, libc, ptr } from "../../platform/ffi.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 
@@ -15,7 +15,7 @@ const SIOCGIFINDEX = 0x8933n;
  */
 export function loadModule(name: string): void {
   if (which("modprobe") && runSync(["modprobe", name]).code === 0) return;
-  const socket = check(libc().socket(AF_INET, SOCK_DGRAM, 0), "socket");
+  const socket = checkSyscall(libc().socket(AF_INET, SOCK_DGRAM, 0), "socket");
   const request = Buffer.alloc(40);
   request.write(name, 0, 15);
   libc().ioctl(socket, SIOCGIFINDEX, ptr(request));

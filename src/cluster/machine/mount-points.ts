@@ -5,7 +5,7 @@ import { appendFileSync, chmodSync, existsSync, mkdirSync, rmSync } from "node:f
 import { dirname, join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { removeEmpty } from "../../platform/remove-tree.ts";
+import { removeDirIfEmpty } from "../../platform/remove-tree.ts";
 import { SHARED_DIR } from "./changes.ts";
 
 /** One path per line. Nodes in several processes append to it at the same time. */
@@ -37,6 +37,6 @@ export function ensureMountPoint(path: string): boolean {
 /** Removes the mount points that were created, except those that are no longer empty. */
 export function removeMountPoints(): void {
   const deepestFirst = (readText(createdFile) ?? "").split("\n").sort((a, b) => b.length - a.length);
-  for (const path of deepestFirst) if (existsSync(path)) removeEmpty(path);
+  for (const path of deepestFirst) if (existsSync(path)) removeDirIfEmpty(path);
   rmSync(createdFile, { force: true });
 }

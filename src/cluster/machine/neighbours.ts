@@ -2,7 +2,7 @@
 // only partly started.
 import { chmodSync, closeSync, existsSync, fstatSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { check, libc } from "../../platform/ffi.ts";
+import { checkSyscall, libc } from "../../platform/ffi.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -84,7 +84,7 @@ function lock(dir: string): number {
     mkdirSync(dir, { recursive: true });
     // Lock a private file rather than the directory: any user who can open something can lock it, and block every `up`.
     const fd = openSync(file, "a", 0o600);
-    check(libc().flock(fd, LOCK_EX), "flock");
+    checkSyscall(libc().flock(fd, LOCK_EX), "flock");
     if (statSync(file, { throwIfNoEntry: false })?.ino === fstatSync(fd).ino) return fd;
     closeSync(fd);
   }

@@ -6,7 +6,7 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isRoot } from "../model/owner.ts";
@@ -70,7 +70,7 @@ export async function stopAtShutdown(cluster: Cluster, dataDir: string): Promise
     "After=network.target remote-fs.target containerd.service kubun.service",
   ];
   try {
-    writeAtomic(shutdownScript(cluster), `${IN_SHUTDOWN_UNIT}=1 exec ${down.map(shellWord).join(" ")}\n`, 0o600);
+    writeAtomic(shutdownScript(cluster), `${IN_SHUTDOWN_UNIT}=1 exec ${down.map(shellQuote).join(" ")}\n`, 0o600);
     const create = [
       "systemd-run",
       "--quiet",

@@ -1,13 +1,13 @@
 // Parses and checks the CIDRs that users give to `up`.
 
-import { formatNetwork, type Network, networkOf, overlaps, parseAddress, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, formatNetwork, type Network, networkOf, overlaps, parseAddress } from "../../api/rules/ip.ts";
 import { SpecError } from "./spec-error.ts";
 
 /** Parses "10.244.0.0/16" or "fd00:10:244::/56". Throws a RangeError if it is invalid or has host bits set. */
 export function parseCidr(text: string): Network {
   const [ip = "", prefix = "", rest] = text.split("/");
   const address = parseAddress(ip);
-  if (!address || rest !== undefined || !/^\d+$/.test(prefix) || Number(prefix) > widthOf(address.family))
+  if (!address || rest !== undefined || !/^\d+$/.test(prefix) || Number(prefix) > addressBits(address.family))
     throw new RangeError('must be a network such as "10.244.0.0/16"');
   const network = networkOf(address, Number(prefix));
   const suggestion = formatNetwork(network);

@@ -19,7 +19,7 @@ import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
-import { identify } from "../../platform/process.ts";
+import { identifyProcess } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { isLinux } from "../../platform/system.ts";
@@ -57,7 +57,7 @@ function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
 }
 
 /** A process's start time in clock ticks after boot. Undefined once the process has exited and closed its files. */
-export const processStartTime = (pid: number): string | undefined => identify(pid)?.start;
+export const processStartTime = (pid: number): string | undefined => identifyProcess(pid)?.start;
 
 export class DataDir {
   /** Symlinks are resolved, because the cluster's mounts and processes are matched by this path. */

@@ -1,7 +1,7 @@
 // A dual-stack cluster's IPv6 CIDRs, which follow the IPv4 ones in `--pod-cidr` and `--service-cidr`.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { addressIn, familyOf, formatNetwork, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { familyOf, formatNetwork, nthAddressInCidr, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { checkPair, parseCidr } from "./cidr.ts";
 import { SpecError } from "./spec-error.ts";
 
@@ -64,7 +64,7 @@ export function checkNodesV6({ podCidr }: NetworksV6, nodes: number): void {
 /** The n-th node's subnet of the IPv6 pod CIDR, and its own address in it. */
 export function nodeV6(podCidr: string, index: number): { podCidr: string; address: string } {
   const subnet = formatNetwork(nthSubnet(parseNetwork(podCidr), 64, index));
-  return { podCidr: subnet, address: addressIn(subnet, 1) };
+  return { podCidr: subnet, address: nthAddressInCidr(subnet, 1) };
 }
 
 /** The hosts' IPv6 network, which is the last subnet of the pod CIDR. Undefined if the pod CIDR is a single /64. */

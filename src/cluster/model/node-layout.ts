@@ -1,8 +1,8 @@
 // The names, CIDRs and directories of a cluster's nodes.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { addressIn, formatNetwork, nthSubnet, parseNetwork } from "../../api/rules/ip.ts";
-import { MAX_NODE_NAME, nodeNameOf, shortened } from "../../api/rules/node-name.ts";
+import { formatNetwork, nthAddressInCidr, nthSubnet, parseNetwork } from "../../api/rules/ip.ts";
+import { MAX_NODE_NAME, nodeNameOf, truncateWithHash } from "../../api/rules/node-name.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { joinedAddress } from "./cluster-file.ts";
 import { nodeV6 } from "./dual-stack.ts";
@@ -19,7 +19,7 @@ interface Directory {
 /** A node's name. It survives a change of the hostname, because pods refer to their node by name. */
 export function nodeName({ nodeName: first = nodeNameOf(), perNode }: Pick<ClusterFile, "nodeName" | "perNode">, index: number): string {
   const suffix = index === 0 ? "" : `-${index + 1}`;
-  return perNode?.[index]?.name ?? shortened(first, MAX_NODE_NAME - suffix.length) + suffix;
+  return perNode?.[index]?.name ?? truncateWithHash(first, MAX_NODE_NAME - suffix.length) + suffix;
 }
 
 export const nodeNames = (spec: Pick<ClusterFile, "nodeName" | "perNode" | "nodes">): string[] =>
@@ -41,7 +41,7 @@ export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "
 ];
 
 /** The first node's address, which is the machine's address on the pod bridge. */
-export const firstNodeIp = (clusterPodCidr: string): string => addressIn(podCidrOf(clusterPodCidr, 0), 1);
+export const firstNodeIp = (clusterPodCidr: string): string => nthAddressInCidr(podCidrOf(clusterPodCidr, 0), 1);
 
 /** The first node's InternalIP. */
 export const firstNodeAddress = (cluster: ClusterFile): string => joinedAddress(cluster) ?? cluster.nodeIp ?? firstNodeIp(cluster.podCidr);

@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { isAbsolute, resolve } from "node:path";
-import { conform, type Shape } from "../../api/config/shape.ts";
+import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { bool } from "../../api/options/option.ts";
 import { checkLabelPair, nodeFlags } from "./node-spec.ts";
 import { machineSetting, type Setting } from "./setting.ts";
@@ -81,7 +81,7 @@ function objectList<T>(
     hidden: true,
     fallback: [],
     schema: { type: "array", items: { type: "object", additionalProperties: false, required, properties: mapShapes(schemaOf) } },
-    parse: (text) => conform<Record<string, unknown>[]>(JSON.parse(text), [mapShapes((shape) => shape)], "reject").map(checkItem),
+    parse: (text) => validateShape<Record<string, unknown>[]>(JSON.parse(text), [mapShapes((shape) => shape)], "reject").map(checkItem),
   };
 }
 
@@ -143,7 +143,8 @@ export const perNodeSettings = {
     hidden: true,
     fallback: undefined,
     schema: schemaOf(["string"]),
-    parse: (text) => conform<string[]>(JSON.parse(text), ["string"], "reject").map(mustBe("DNS names", (name) => /^[\w.-]+$/.test(name))),
+    parse: (text) =>
+      validateShape<string[]>(JSON.parse(text), ["string"], "reject").map(mustBe("DNS names", (name) => /^[\w.-]+$/.test(name))),
   }),
   portMappings: machineSetting("nodes.portMappings", "restart", {
     ...objectList<PortMapping>("ports of this machine that lead to ports of isolated nodes", {

@@ -7,7 +7,7 @@ import { launcher, selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { isDeno } from "../../platform/runtime/name.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { roleOf } from "./cluster-file.ts";
 import { VERSION_VARIABLE } from "./default-version.ts";
@@ -69,7 +69,7 @@ export function commandLine(args: readonly string[], withSudo: boolean): string 
     ...(["up", "run", "install"].includes(args[0] ?? "") ? [VERSION_VARIABLE] : []),
   ].filter((name) => process.env[name]);
   const sudo = withSudo ? ["sudo", ...variables.map((name) => `--preserve-env=${name}`)] : [];
-  return [...sudo, ...program(withSudo), ...args].map(shellWord).join(" ");
+  return [...sudo, ...program(withSudo), ...args].map(shellQuote).join(" ");
 }
 
 function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
@@ -88,7 +88,7 @@ function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
  */
 export function remedy(command: string | readonly string[], subject: Subject | undefined = current): string {
   const words = typeof command === "string" ? command.split(" ") : command;
-  const text = words.map(shellWord).join(" ");
+  const text = words.map(shellQuote).join(" ");
   if (!subject) return `'kubun ${text}'`;
   const selector = DATA_DIR_COMMANDS.test(text) ? ["--data-dir", subject.path] : selectorOf(subject);
   // For `kubun kubectl`, the selector goes first, because everything from kubectl's first argument on is passed to kubectl.

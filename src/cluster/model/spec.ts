@@ -1,7 +1,7 @@
 // What describes a cluster, as opposed to how one process runs it. Flags, --config and the
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
 
-import { controlPlaneGates, kubernetesVersion } from "../../api/features/option.ts";
+import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
 import { bool, choice, integer, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
@@ -66,7 +66,7 @@ export const specSettings = {
     show: () => "",
   }),
   featureGates: clusterSetting("featureGates", "restart", {
-    ...controlPlaneGates,
+    ...controlPlaneGatesOption,
     help: "feature gates for all components, as NAME=true|false pairs (an existing cluster keeps its gates by default)",
     show: () => "",
     schema: { type: "object", additionalProperties: { type: "boolean" } },

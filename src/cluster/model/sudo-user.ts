@@ -1,6 +1,6 @@
 // Runs a program as the user who ran sudo.
 import { existsSync } from "node:fs";
-import { parentOf, procFile } from "../../platform/process-table.ts";
+import { parentPidOf, procFile } from "../../platform/process-table.ts";
 import { invokingHome, type Owner } from "./user.ts";
 
 /** Returns the command prefix that switches to the user. */
@@ -15,8 +15,8 @@ export function loginVariables({ uid }: Owner): NodeJS.ProcessEnv {
 
 /** Reads the user's original environment from the ancestor sudo process. sudo filters only the environment of the command it runs. */
 function environmentOfSudo(): NodeJS.ProcessEnv {
-  let pid = parentOf(process.pid);
-  while (pid && !/^sudo\b/.test(procFile(pid, "comm") ?? "")) pid = parentOf(pid);
+  let pid = parentPidOf(process.pid);
+  while (pid && !/^sudo\b/.test(procFile(pid, "comm") ?? "")) pid = parentPidOf(pid);
   try {
     const entries = pid ? (procFile(pid, "environ")?.split("\0") ?? []) : [];
     return Object.fromEntries(entries.filter((entry) => entry.includes("=")).map((entry) => entry.split(/=(.*)/s, 2)));

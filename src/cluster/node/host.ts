@@ -3,7 +3,7 @@
 import { openSync, writeFileSync } from "node:fs";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
-import { renameHost } from "../../platform/linux/netns.ts";
+import { unshareHostname } from "../../platform/linux/netns.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { procFile, setSysctl } from "../machine/sysctls.ts";
@@ -88,7 +88,7 @@ export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number,
     setSysctl: (key, value) => writeFileSync(procFile(key), value),
     async prepare({ name }) {
       // Host-network pods have the host's name, by which their clients distinguish nodes.
-      renameHost(name);
+      unshareHostname(name);
       return [];
     },
   };

@@ -1,7 +1,7 @@
 // Computes what a node adds to its Node object, besides what the kubelet writes.
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { MACHINE_ADDRESS, MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
+import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { ATTACH_DETACH } from "./registration.ts";
 
@@ -29,7 +29,7 @@ export const userMetadataOf = ({ metadata }: core.Node, flagLabels: Entries = {}
 });
 
 export interface MachineFacts {
-  /** The value of MACHINE_ADDRESS. Undefined if the cluster has no other machine. */
+  /** The value of MACHINE_ADDRESS_ANNOTATION. Undefined if the cluster has no other machine. */
   addresses: string | undefined;
   /** Why pods are cut off. Only a confirmed outage keeps new pods away. */
   outage: { message: string; isCertain: boolean } | undefined;
@@ -75,7 +75,7 @@ export function nodePatch(
     [ATTACH_DETACH]: "true",
     ...toRestore?.annotations,
     ...currentAnnotations,
-    ...(machine && { [MACHINE_ADDRESS]: machine.addresses }),
+    ...(machine && { [MACHINE_ADDRESS_ANNOTATION]: machine.addresses }),
   });
   const network = machine && networkCondition(node, machine, now);
   return (labels ?? annotations ?? network) && { metadata: { labels, annotations }, status: network && { conditions: [network] } };

@@ -2,14 +2,14 @@
 
 import { join } from "node:path";
 import { featuresOf } from "../../api/features/gates.ts";
-import { addressIn } from "../../api/rules/ip.ts";
+import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
 import type { Uplink } from "../../network/pod-network.ts";
 import { PortClaims } from "../../network/port-claims.ts";
-import { type Component, running } from "../../platform/component.ts";
+import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
@@ -166,7 +166,7 @@ async function startComponents(
     transport: credentials.kubelet,
     nodeName,
     // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
-    nodeIP: podCidrV6 && isBuiltInNetwork && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
+    nodeIP: podCidrV6 && isBuiltInNetwork && !network.daemon ? `${host.address},${nthAddressInCidr(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
     isPodCidrFree: isMovable ? () => isPodCidrFree(agent, podCidrs) : undefined,
     registerWithTaints: [...(settings.taints ?? [])],
@@ -180,7 +180,7 @@ async function startComponents(
       fallbackToFreePort: true,
       listening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
     },
-    clusterDNS: [addressIn(cluster.serviceCidr, 10)],
+    clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
     clusterDomain: cluster.clusterDomain,
     ...featuresOf(cluster),
     cgroupRoot: host.cgroupRoot,
@@ -240,7 +240,7 @@ async function startComponents(
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
-    if (runtime.attachments) background.adopt(running("pod attachments", reconcileAttachments(host.id, runtime.attachments)));
+    if (runtime.attachments) background.adopt(backgroundComponent("pod attachments", reconcileAttachments(host.id, runtime.attachments)));
     // Give the cluster's owner access to the CRI socket, for `kubun image`.
     share(realPath(host.runDir), host.owner, Access.search);
     share(realPath(runtime.endpoint), host.owner, Access.connect);

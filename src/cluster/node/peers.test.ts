@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
+import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { exactChangeOf } from "../../network/firewall/chains.ts";
 import { callsOf, parseChains } from "../../network/firewall/legacy.ts";
 import { overUdp } from "../../network/pod-network.ts";
@@ -17,7 +17,7 @@ const self = { name: "self", podCidrs: ["10.244.9.0/24"] };
 
 const node = (name: string, second: number, address: string, podCIDR: string): core.Node =>
   ({
-    metadata: { name, creationTimestamp: `2026-01-01T00:00:0${second}Z`, annotations: { [MACHINE_ADDRESS]: address } },
+    metadata: { name, creationTimestamp: `2026-01-01T00:00:0${second}Z`, annotations: { [MACHINE_ADDRESS_ANNOTATION]: address } },
     spec: { podCIDR },
   }) as unknown as core.Node;
 

@@ -1,8 +1,8 @@
 // Derives the cluster's other machines from their Nodes, and the firewall openings that they need.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { addressIn, formatAddress, formatNetwork, type Network, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
+import { formatAddress, formatNetwork, type Network, nthAddressInCidr, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { incoming } from "../../network/firewall/chains.ts";
 import type { BetweenMachines, PeerMachine } from "../../network/pod-network.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
@@ -20,7 +20,7 @@ const byAge = ({ metadata: a }: core.Node, { metadata: b }: core.Node): number =
 
 /** Parses a node's address annotation. The node writes it itself, so invalid entries are ignored. */
 function addressesOf({ metadata }: core.Node): Partial<Record<"IPv4" | "IPv6", string>> {
-  const addresses = (metadata.annotations?.[MACHINE_ADDRESS] ?? "").split(",").flatMap((text) => parseAddress(text) ?? []);
+  const addresses = (metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION] ?? "").split(",").flatMap((text) => parseAddress(text) ?? []);
   return Object.fromEntries(addresses.map((address) => [address.family, formatAddress(address)]));
 }
 
@@ -44,7 +44,7 @@ export function peersOf(
     taken.push(...validCidrs);
     const podCidrs = validCidrs.map(formatNetwork);
     const { addresses = [], daemonEndpoints } = node.status ?? {};
-    const [host, port] = [podCidrs[0] && addressIn(podCidrs[0], 1), daemonEndpoints?.kubeletEndpoint?.Port];
+    const [host, port] = [podCidrs[0] && nthAddressInCidr(podCidrs[0], 1), daemonEndpoints?.kubeletEndpoint?.Port];
     const listensInPodNetwork = host && port && isReady(node) && addresses.some((a) => a.address === host);
     // Nodes in network namespaces are reached by routing the whole pod CIDR to the first machine. Other machines have more specific routes.
     const behind = name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr ? [cluster.hostCidr, ...ranges] : [];

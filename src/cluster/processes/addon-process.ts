@@ -56,7 +56,7 @@ export class AddonProcess implements Component {
     return this.#group.notReady();
   }
 
-  rows(): Promise<ComponentStatus[]> {
+  childStatuses(): Promise<ComponentStatus[]> {
     return this.#group.components();
   }
 

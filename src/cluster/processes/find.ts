@@ -1,6 +1,6 @@
 import { logger } from "../../platform/log.ts";
-import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
-import { allPids, argumentsOf } from "../../platform/process-table.ts";
+import { identifyProcess, isProcessAlive, type ProcessId, signalProcess } from "../../platform/process.ts";
+import { allPids, commandLineOf } from "../../platform/process-table.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 
 const log = logger("kubun");
@@ -11,15 +11,15 @@ const KILL_TIMEOUT = 30_000;
 /** Finds every process for whose arguments `match` returns a value. */
 export function findProcesses<T extends object>(match: (args: readonly string[]) => T | undefined): (T & { process: ProcessId })[] {
   return allPids().flatMap((pid) => {
-    const args = argumentsOf(pid);
+    const args = commandLineOf(pid);
     const found = args && match(args);
-    const process = found && identify(pid);
+    const process = found && identifyProcess(pid);
     return found && process ? [{ ...found, process }] : [];
   });
 }
 
 async function exited(list: readonly ProcessId[], timeout: number): Promise<void> {
-  await pollUntil(() => !list.some(alive), { interval: 10, timeout });
+  await pollUntil(() => !list.some(isProcessAlive), { interval: 10, timeout });
 }
 
 /**
@@ -29,12 +29,13 @@ async function exited(list: readonly ProcessId[], timeout: number): Promise<void
  */
 export async function terminateProcesses(list: readonly ProcessId[], grace: number): Promise<void> {
   for (const process of list) {
-    signal(process, "SIGTERM");
+    signalProcess(process, "SIGTERM");
     // A process suspended by SIGSTOP cannot handle SIGTERM until it is resumed.
-    signal(process, "SIGCONT");
+    signalProcess(process, "SIGCONT");
   }
   await exited(list, grace);
-  for (const process of list) signal(process, "SIGKILL");
+  for (const process of list) signalProcess(process, "SIGKILL");
   await exited(list, KILL_TIMEOUT);
-  for (const { pid } of list.filter(alive)) log.error("A process is blocked in the kernel and can't be killed", undefined, { pid });
+  for (const { pid } of list.filter(isProcessAlive))
+    log.error("A process is blocked in the kernel and can't be killed", undefined, { pid });
 }

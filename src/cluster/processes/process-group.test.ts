@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { identify } from "../../platform/process.ts";
+import { identifyProcess } from "../../platform/process.ts";
 import { VERSION } from "../../platform/version.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { ProcessGroup, terminateGroup } from "./process-group.ts";
@@ -148,7 +148,7 @@ test("a leftover process is adopted only if it runs the current code", async () 
     pid = Number(readFileSync(join(data, "pid"), "utf8"));
     expect(await group("old").adopt(0)).toBe(true);
     expect(await group("new").adopt(0)).toBe(false);
-    expect(identify(pid)).toBeUndefined();
+    expect(identifyProcess(pid)).toBeUndefined();
   } finally {
     await left.stop();
     control.stop();

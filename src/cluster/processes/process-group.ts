@@ -6,8 +6,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { alive, identify, type ProcessId } from "../../platform/process.ts";
-import { codeOnDisk } from "../../platform/program-files.ts";
+import { identifyProcess, isProcessAlive, type ProcessId } from "../../platform/process.ts";
+import { programFingerprint } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { caFingerprint } from "../certificates/pki.ts";
@@ -62,7 +62,7 @@ export interface ProcessGroupOptions {
   settings(index: number): Settings;
   /** Called before each start and restart. */
   prepare(index: number): void;
-  /** Identifies the code that a new process would run. Defaults to `codeOnDisk`. */
+  /** Identifies the code that a new process would run. Defaults to `programFingerprint`. */
   code?(): string;
 }
 
@@ -120,7 +120,7 @@ export class ProcessGroup {
 
   /** The current settings of a process, with fingerprints of its code and CA. */
   #settings(index: number): { file: string; text: string } {
-    const { dir, settings, code = codeOnDisk } = this.#options;
+    const { dir, settings, code = programFingerprint } = this.#options;
     const { file, content } = settings(index);
     return { file, text: JSON.stringify({ ...content, code: code(), keys: caFingerprint(dir.file("pki")) }) };
   }
@@ -214,7 +214,7 @@ export class ProcessGroup {
     const file = dir.file(logFile(index));
     const process = launch({ dir, command, index, verbosity, inside: inside(index), logFile: logFile(index) });
     const child: Child = {
-      process: process.pid === undefined ? undefined : identify(process.pid),
+      process: process.pid === undefined ? undefined : identifyProcess(process.pid),
       since: performance.now(),
       serving: this.#pendingReadiness.get(index) ?? Promise.withResolvers(),
     };
@@ -282,7 +282,7 @@ export class ProcessGroup {
 /** Assumes that the process runs if its state cannot be read, as when file descriptors run out. */
 function isRunning(process: ProcessId): boolean {
   try {
-    return alive(process);
+    return isProcessAlive(process);
   } catch (error) {
     log.info("Failed to read the state of a process", { pid: process.pid, err: error }, 2);
     return true;

@@ -76,7 +76,7 @@ export function componentRows(components: readonly Component[], node: string): C
 export async function collectRows(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
   await Promise.all(components.map((c) => c.refresh?.()));
   const own = componentRows(components, node);
-  return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
+  return (await Promise.all(components.map((c, i) => c.childStatuses?.() ?? own[i]!))).flat();
 }
 
 /** `reconnect` triggers all pending retries `count` times, `interval` ms apart, because a watch may fail again before it relists. */

@@ -50,7 +50,7 @@ export function serveStore(runDir: string, store: StoreReader): Component {
     name: "store socket",
     start: async () => {},
     notReady: () => undefined,
-    rows: async () => [],
+    childStatuses: async () => [],
     async stop() {
       void server.stop();
       rmSync(unix, { force: true });

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { alive, identify } from "../../platform/process.ts";
+import { identifyProcess, isProcessAlive } from "../../platform/process.ts";
 import { until } from "../../testing/until.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -14,7 +14,7 @@ import { isRestarting, restartProblems, restartsOf, terminateMainProcess } from 
 /** A main process that fails to start for as long as the file `broken` exists. */
 const program = `
 import { existsSync, openSync, renameSync, writeFileSync } from "node:fs";
-import { identify } from ${JSON.stringify(join(import.meta.dirname, "../../platform/process.ts"))};
+import { identifyProcess } from ${JSON.stringify(join(import.meta.dirname, "../../platform/process.ts"))};
 import { supervise } from ${JSON.stringify(join(import.meta.dirname, "supervisor.ts"))};
 const runDir = import.meta.dirname;
 const file = (name) => runDir + "/" + name;
@@ -22,7 +22,7 @@ if (existsSync(file("broken"))) process.exit(1);
 const dir = { file, openLog: (name) => openSync(file(name), "a") };
 const supervised = supervise({ dir, runDir, command: [process.execPath, import.meta.filename] });
 process.on("SIGTERM", () => { supervised[Symbol.dispose](); process.exit(0); });
-writeFileSync(file("next"), JSON.stringify({ runDir, pid: process.pid, startTime: identify(process.pid).start }));
+writeFileSync(file("next"), JSON.stringify({ runDir, pid: process.pid, startTime: identifyProcess(process.pid).start }));
 renameSync(file("next"), file("cluster.json"));
 setInterval(() => {}, 1000);
 `;
@@ -85,10 +85,10 @@ test("SIGTERM stops the main process without a restart", async () => {
 
 test.each(["SIGKILL", "SIGSTOP"] as const)("nothing is left of a cluster that is stopped right after %s", async (signal) => {
   const { pid, end, processes } = await detached();
-  const main = identify(pid)!;
+  const main = identifyProcess(pid)!;
   process.kill(pid, signal);
   await end();
-  expect(alive(main)).toBe(false);
+  expect(isProcessAlive(main)).toBe(false);
   await until("no process", () => processes().length === 0);
 });
 

@@ -5,8 +5,8 @@ import { closeSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { identify, type ProcessId, signal } from "../../platform/process.ts";
-import { parentOf } from "../../platform/process-table.ts";
+import { identifyProcess, type ProcessId, signalProcess } from "../../platform/process.ts";
+import { parentPidOf } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
@@ -59,7 +59,7 @@ export function isRestarting(cluster: ClusterFile): boolean {
   if (cluster.pid === undefined) return false;
   const supervisors = supervisorsOf(cluster);
   if (!isRunning(cluster)) return supervisors.length > 0;
-  const parent = parentOf(cluster.pid);
+  const parent = parentPidOf(cluster.pid);
   return supervisors.some(({ pid }) => pid === parent);
 }
 
@@ -101,7 +101,7 @@ export function supervise(options: SuperviseOptions): Supervised {
   // The supervisor that started this process is its parent, and still waits for it.
   const oldSupervisors = restarts > 0 ? supervisorsOf(options) : [];
   start(0);
-  for (const supervisor of oldSupervisors) signal(supervisor, "SIGKILL");
+  for (const supervisor of oldSupervisors) signalProcess(supervisor, "SIGKILL");
   if (restarts > 0) log.warn("The main process was restarted by its supervisor", { restarts });
   const resetRestartCount = () => rmSync(restartsFile(options), { force: true });
   const stableTimer = setTimeout(resetRestartCount, STABLE_AFTER).unref();
@@ -147,7 +147,7 @@ export async function terminateMainProcess(dir: DataDir, cluster: Cluster): Prom
   for (let again = true; again; ) {
     again = await killSupervisors(cluster);
     const current = dir.read();
-    const main = isRunning(current) && current.pid !== process.pid ? identify(current.pid) : undefined;
+    const main = isRunning(current) && current.pid !== process.pid ? identifyProcess(current.pid) : undefined;
     if (main) await terminateProcesses([main], GRACE);
     again ||= supervisorsOf(cluster).length > 0;
   }

@@ -1,7 +1,7 @@
 // What `up` shows while it starts: a live list on a terminal, plain lines
 // elsewhere.
 
-import { singleLine, withControls } from "../../platform/output.ts";
+import { singleLine, unescapedOutput } from "../../platform/output.ts";
 import { Progress, type StepEvent } from "./progress.ts";
 
 const marks: Record<StepEvent["state"], string> = { starting: "…", waiting: "…", ready: "✓", failed: "✗" };
@@ -24,7 +24,7 @@ export class Checklist extends Progress {
   step(event: StepEvent): void {
     if (event.state === "waiting" && this.#out.isTTY) {
       // Notes are printed above the list, whose lines are cut to the terminal's width.
-      if (this.#drawnLines > 0) this.#out.write(withControls(`\x1b[${this.#drawnLines}A\x1b[J`));
+      if (this.#drawnLines > 0) this.#out.write(unescapedOutput(`\x1b[${this.#drawnLines}A\x1b[J`));
       this.#out.write(`${event.name}: ${event.note}\n`);
       this.#drawnLines = 0;
       return this.#draw();
@@ -51,7 +51,7 @@ export class Checklist extends Progress {
     const width = this.#out.columns || 80;
     const lines = [...this.#rows.values()].map((r) => `\x1b[2K${singleLine(line(r).split("\n")[0]!).slice(0, width - 1)}\n`);
     this.#drawnLines = lines.length;
-    this.#out.write(withControls(cursorUp + lines.join("")));
+    this.#out.write(unescapedOutput(cursorUp + lines.join("")));
   }
 }
 

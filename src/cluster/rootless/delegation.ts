@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { cgroupDir, cgroupDirs, cgroups, createCgroup, killCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
 import { enableControllers } from "../../platform/linux/cgroup-limits.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { delegateCgroupRoot } from "../machine/cgroup-root.ts";
 import { isRoot } from "../model/user.ts";
 
@@ -56,7 +56,7 @@ function launchScript(script: string, scope?: readonly string[]): Launch {
   return { argv: scope ? ["systemd-run", "--user", "--scope", "--quiet", "--collect", ...scope, ...shell] : shell, env };
 }
 
-export const execLine = (argv: readonly string[]): string => `exec ${argv.map(shellWord).join(" ")}`;
+export const execLine = (argv: readonly string[]): string => `exec ${argv.map(shellQuote).join(" ")}`;
 
 /** Starts the first process of a cluster. */
 export function launchFirst(clusterId: string, argv: readonly string[]): Launch {
@@ -71,7 +71,7 @@ export function launchFirst(clusterId: string, argv: readonly string[]): Launch 
  * so systemd-run first moves the process out of the login session's cgroup.
  */
 export function launchIn(group: string, child: string, script: string): Launch {
-  const moves = cgroupDirs(join(group, child)).map((dir) => `echo 0 >${shellWord(join(dir, "cgroup.procs"))}`);
+  const moves = cgroupDirs(join(group, child)).map((dir) => `echo 0 >${shellQuote(join(dir, "cgroup.procs"))}`);
   return launchScript([...moves, script].join("\n"), isScope(group) ? [] : undefined);
 }
 

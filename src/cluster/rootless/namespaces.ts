@@ -6,11 +6,11 @@ import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
-import { alive, identify, run } from "../../platform/process.ts";
+import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { restoreMachine } from "../machine/machine.ts";
 import { removeShutdownUnit } from "../machine/systemd.ts";
@@ -69,10 +69,10 @@ function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): stri
   // The new /run is staged at the cgroup mount point, which is mounted over afterwards anyway.
   const stage = CGROUP_ROOT;
   const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : "/run/resolv.conf";
-  const ownResolvConf = shellWord(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
+  const ownResolvConf = shellQuote(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
   const bindCommand = (path: string, at = path): string => {
-    const staged = shellWord(stage + at.slice("/run".length));
-    return `mkdir -p ${staged}; mount -n --rbind ${shellWord(path)} ${staged}`;
+    const staged = shellQuote(stage + at.slice("/run".length));
+    return `mkdir -p ${staged}; mount -n --rbind ${shellQuote(path)} ${staged}`;
   };
   return [
     "umask 022",
@@ -81,7 +81,7 @@ function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): stri
     ...(isolateNodes ? [bindCommand("/run", MACHINE_RUN)] : []),
     `mount -n --move ${stage} /run`,
     `mkdir -p "$(dirname ${ownResolvConf})"`,
-    `printf %s ${shellWord(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownResolvConf}`,
+    `printf %s ${shellQuote(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownResolvConf}`,
     ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownResolvConf} /etc/resolv.conf`]),
     "mount -t sysfs sysfs /sys",
     ...cgroupMounts(),
@@ -99,7 +99,7 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
     holder !== undefined &&
     cgroup !== undefined &&
     isGroupOf(cluster.id, cgroup) &&
-    alive(holder) &&
+    isProcessAlive(holder) &&
     cgroupPids(cgroup).includes(holder.pid)
   );
 }
@@ -113,7 +113,7 @@ const namespaceFields = (namespaces: ClusterNamespaces): Partial<ClusterFile> =>
 /** Starts the network helper and the port forwarder, which connect the namespaces to the machine. Each is started again if it exits. */
 async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pid: number): Promise<void> {
   const helper = findUplinkHelper()!;
-  const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellWord).join(" ")} || true; sleep 1; done &`;
+  const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
   const script = [restartLoop(uplinkCommand(helper, pid)), restartLoop(selfCommand("forward-ports", `--run-dir=${runDir}`))].join("\n");
   const { argv, env } = launchIn(cgroup, HOST_GROUP, script);
   const log = dir.openLog(LOG);
@@ -146,7 +146,7 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
   try {
     await holder.nextLine();
     const cgroup = groupOf(cluster.id, holder.pid);
-    dir.write({ ...cluster, ...namespaceFields({ cgroup, holder: identify(holder.pid) }) });
+    dir.write({ ...cluster, ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid) }) });
     if (isRoot()) delegateGroup(cgroup);
     moveToChildCgroup(cgroup, NODE_GROUP, holder.pid);
     await holder.release();

@@ -8,7 +8,7 @@ import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { StatusError } from "../../api/status.ts";
 import { configMaps, nodes, pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { pollUntil, retry } from "../../platform/time/wait.ts";
 import { Pki } from "../certificates/pki.ts";
@@ -183,7 +183,7 @@ export class Rotation {
     await this.#call(async (api) => {
       const patch = { metadata: { annotations: { [REPORT_ANNOTATION]: null } } };
       for (const { metadata } of await realNodes(api))
-        await api.patch({ ...nodes, name: metadata.name! }, "merge", patch).catch(ignoreMissing);
+        await api.patch({ ...nodes, name: metadata.name! }, "merge", patch).catch(ignoreNotFound);
     });
     const reports = Object.keys(data).filter((key) => key.startsWith(reportKey("")));
     await this.#write({ ...Object.fromEntries([ROTATION_KEY, ...reports].map((key) => [key, null])), ...more });

@@ -1,6 +1,13 @@
 // The new keys of a rotation, and what each stage writes to a data directory.
 import { randomBytes } from "node:crypto";
-import { certificatesIn, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/crypto/certificate.ts";
+import {
+  certificatesIn,
+  generateEcKeys,
+  issueCertificate,
+  type KeyPair,
+  privatePem,
+  publicPem,
+} from "../../platform/crypto/certificate.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
 import { CROSS_SIGNED_FILE, caSpec, type Pki } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -29,13 +36,13 @@ export interface ClusterKeys extends Record<(typeof files)[number][0], KeyPair> 
 export function generateKeys(current: Pki): ClusterKeys {
   // Each new CA gets a unique name, because some TLS libraries try only the first trusted CA whose subject matches the issuer.
   const suffix = randomBytes(4).toString("hex");
-  const [spec, caKeys, account] = [caSpec(`kubernetes-${suffix}`), newKeys(), newKeys()];
-  const chain = certificatesIn(issue(spec, current.ca, caKeys).cert + current.crossSigned());
+  const [spec, caKeys, account] = [caSpec(`kubernetes-${suffix}`), generateEcKeys(), generateEcKeys()];
+  const chain = certificatesIn(issueCertificate(spec, current.ca, caKeys).cert + current.crossSigned());
   return {
-    ca: issue(spec, undefined, caKeys),
+    ca: issueCertificate(spec, undefined, caKeys),
     crossSigned: `${chain.slice(0, MAX_CROSS_SIGNED).join("\n")}\n`,
-    etcd: issue(caSpec(`etcd-ca-${suffix}`)),
-    frontProxy: issue(caSpec(`front-proxy-ca-${suffix}`)),
+    etcd: issueCertificate(caSpec(`etcd-ca-${suffix}`)),
+    frontProxy: issueCertificate(caSpec(`front-proxy-ca-${suffix}`)),
     serviceAccount: { cert: publicPem(account.publicKey), key: privatePem(account.privateKey) },
     encryption: newEncryptionKey(),
   };

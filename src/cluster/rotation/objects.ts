@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { configMaps, resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { clusterInfo, publishClusterInfo, readClusterInfo } from "../tokens/published.ts";
 import { listTokens, revokeToken } from "../tokens/secrets.ts";
@@ -36,13 +36,13 @@ export async function resetLegacyTokens(api: ApiTransport): Promise<void> {
   for (const { metadata } of (await legacyTokens(api)).filter(({ immutable }) => !immutable))
     await resource(api, secrets, metadata.namespace)
       .patch(metadata.name!, "merge", { data: { token: null } })
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
 }
 
 /** Takes the old CAs out of the ConfigMaps in which no controller replaces them. */
 export async function publishCas(api: ApiTransport, { ca, frontProxy }: ClusterKeys): Promise<void> {
   const data = { "client-ca-file": ca.cert, "requestheader-client-ca-file": frontProxy.cert };
-  await resource(api, configMaps, "kube-system").patch("extension-apiserver-authentication", "merge", { data }).catch(ignoreMissing);
-  const info = readClusterInfo(await api.get({ ...configMaps, ...clusterInfo }).catch(ignoreMissing));
+  await resource(api, configMaps, "kube-system").patch("extension-apiserver-authentication", "merge", { data }).catch(ignoreNotFound);
+  const info = readClusterInfo(await api.get({ ...configMaps, ...clusterInfo }).catch(ignoreNotFound));
   if (info) await publishClusterInfo(api, info.server, ca.cert);
 }

@@ -5,7 +5,7 @@ import { ROTATION_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { issuerIn, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { findIssuer, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import { pollUntil, retry } from "../../platform/time/wait.ts";
 import type { Pki } from "../certificates/pki.ts";
@@ -61,13 +61,14 @@ export function workerRole(dir: DataDir, identity: WorkerIdentity): Role {
     api: identity.agent,
     trusted,
     // After an interrupted renewal, the certificates have different issuers. Report the oldest issuer.
-    issuer: issuerIn(trusted, ...certificates.map(({ current }) => current.cert)) ?? trusted,
+    issuer: findIssuer(trusted, ...certificates.map(({ current }) => current.cert)) ?? trusted,
     publish: (report) =>
       identity.kubelet.patch({ ...nodes, name }, "merge", { metadata: { annotations: { [REPORT_ANNOTATION]: JSON.stringify(report) } } }),
     async apply({ stage, ca }) {
       if (stage !== "switch") return writeWorkerCa(dir, stage, ca);
       await retry(() => identity.renewAll(), renewalRetries);
-      if (!certificates.every(({ current }) => issuerIn(ca, current.cert))) throw new Error("its new certificates are not from the new CA");
+      if (!certificates.every(({ current }) => findIssuer(ca, current.cert)))
+        throw new Error("its new certificates are not from the new CA");
     },
   };
 }

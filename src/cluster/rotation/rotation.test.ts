@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
-import { certificatesIn, issuerIn, publicPem } from "../../platform/crypto/certificate.ts";
+import { certificatesIn, findIssuer, publicPem } from "../../platform/crypto/certificate.ts";
 import * as files from "../../platform/files.ts";
 import { seed } from "../../testing/seed.ts";
 import { Pki } from "../certificates/pki.ts";
@@ -95,7 +95,7 @@ test("a server's chain leads to the CA from before two rotations", () => {
   start(dir);
   for (let i = 0; i < 2; i++) rotate([dir], Number.POSITIVE_INFINITY);
   const chain = certificatesIn(pkiOf(dir).leaf({ name: "server", commonName: "server", hosts: ["localhost"] }).cert);
-  expect(chain.map((cert, i) => issuerIn(chain[i + 1] ?? trusted, cert) !== undefined)).toEqual([true, true, true]);
+  expect(chain.map((cert, i) => findIssuer(chain[i + 1] ?? trusted, cert) !== undefined)).toEqual([true, true, true]);
 });
 
 test("only the recipient reads the new keys, and only orders signed by the CA are accepted", () => {

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText } from "../../platform/files.ts";
-import { identify, runSync } from "../../platform/process.ts";
+import { identifyProcess, runSync } from "../../platform/process.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import type { Service } from "./service.ts";
 import { openrcScript, systemdUnit } from "./units.ts";
@@ -95,7 +95,7 @@ const openrc: Init = {
   isRunning(unit) {
     // The service stays "started" while supervise-daemon restarts a program that keeps exiting.
     const [pid, restarts] = ["child_pid", "start_count"].map((name) => Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0));
-    return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identify(pid) !== undefined);
+    return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identifyProcess(pid) !== undefined);
   },
   describeFailure: (unit) => exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
   leftovers: (unit) => [`/var/log/${unit}.log`],

@@ -1,7 +1,7 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
 
 import { familyOf } from "../../api/rules/ip.ts";
-import { running } from "../../platform/component.ts";
+import { backgroundComponent } from "../../platform/component.ts";
 import { startControlPlanes } from "../control-plane/high-availability.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
 import { followAddress } from "../control-plane/machine-address.ts";
@@ -32,7 +32,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   let listener: JoinListener | undefined;
   const watchOptions = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
   // Watching addresses needs Linux and iproute2, which only a cluster with a node is sure to have.
-  if (nodeIp && !hasReplicas) start.group.adopt(running("address watcher", followAddress(start, watchOptions)));
+  if (nodeIp && !hasReplicas) start.group.adopt(backgroundComponent("address watcher", followAddress(start, watchOptions)));
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);

@@ -3,7 +3,7 @@
 import { bridgeName } from "../../network/bridge.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { keepWiring } from "../../network/watcher.ts";
-import { running } from "../../platform/component.ts";
+import { backgroundComponent } from "../../platform/component.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
@@ -53,7 +53,7 @@ export async function prepareMachine(start: Start): Promise<Machine> {
   const wiring = hosts && (await makeHosts(cluster, hosts, []));
   if (wiring)
     start.group.adopt(
-      running(
+      backgroundComponent(
         "host network",
         keepWiring(() => wiring),
       ),

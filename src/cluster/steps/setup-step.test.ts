@@ -22,14 +22,14 @@ test("a write that the API refuses is reported, and retried until it succeeds", 
   const step = new SetupStep("add-ons", work, progress, clock);
   await step.start();
   expect(step.notReady()).toContain("failed calling webhook");
-  expect(await step.rows()).toMatchObject([{ name: "add-ons", healthy: false }]);
+  expect(await step.childStatuses()).toMatchObject([{ name: "add-ons", healthy: false }]);
   expect(progress.events).toMatchObject([{ name: "add-ons", state: "failed" }]);
   await until("the step to succeed", () => {
     clock.advance(2000);
     return step.notReady() === undefined;
   });
-  expect(await step.rows()).toEqual([]);
-  expect([attempts, clock.next]).toEqual([3, undefined]);
+  expect(await step.childStatuses()).toEqual([]);
+  expect([attempts, clock.nextTimerDelay]).toEqual([3, undefined]);
 });
 
 test("other errors fail the start", async () => {

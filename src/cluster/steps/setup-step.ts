@@ -55,7 +55,7 @@ export class SetupStep implements Component {
   }
 
   /** A step that has succeeded has no row, since nothing of it keeps running. */
-  async rows(): Promise<ComponentStatus[]> {
+  async childStatuses(): Promise<ComponentStatus[]> {
     return this.#problem === undefined ? [] : componentRows([this], "");
   }
 

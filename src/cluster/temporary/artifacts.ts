@@ -12,7 +12,7 @@ import { defaultConfig } from "../../client/kubeconfig.ts";
 import { builtin, pods } from "../../client/resources.ts";
 import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 import { chownTree, makeDirectories, sudoUser } from "../model/owner.ts";
 import type { Started } from "./protocol.ts";
@@ -63,7 +63,7 @@ async function saveEvents(api: ApiTransport, file: string): Promise<void> {
     );
   });
   const sorted = rows.toSorted(([a], [b]) => a!.localeCompare(b!));
-  writeFileSync(file, `${columns([["TIME", "NAMESPACE", "TYPE", "REASON", "OBJECT", "MESSAGE"], ...sorted])}\n`);
+  writeFileSync(file, `${formatColumns([["TIME", "NAMESPACE", "TYPE", "REASON", "OBJECT", "MESSAGE"], ...sorted])}\n`);
 }
 
 async function savePodLogs(api: ApiTransport, dir: string, recordError: ErrorRecorder): Promise<void> {

@@ -2,7 +2,7 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { identify } from "../../platform/process.ts";
+import { identifyProcess } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import type { ClusterRequest, Outcome, Started, ToKeeper } from "./protocol.ts";
 
@@ -26,7 +26,7 @@ export class Keeper {
 
   /** Asks the keeper to terminate the command if this process is killed. */
   trackCommand(pid: number): void {
-    const command = identify(pid);
+    const command = identifyProcess(pid);
     if (command) this.#send({ command });
   }
 

@@ -2,7 +2,7 @@
 // which happens however `kubun run` exits.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { type ProcessId, run, signal } from "../../platform/process.ts";
+import { type ProcessId, run, signalProcess } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
@@ -21,7 +21,7 @@ function readInput(): { order: Promise<ClusterRequest | undefined>; outcome: Pro
   const [order, outcome] = [Promise.withResolvers<ClusterRequest | undefined>(), Promise.withResolvers<Outcome>()];
   let command: ProcessId | undefined;
   const abandon = () => {
-    if (command) signal(command, "SIGTERM");
+    if (command) signalProcess(command, "SIGTERM");
     order.resolve(undefined);
     outcome.resolve(command ? "failed" : "interrupted");
   };

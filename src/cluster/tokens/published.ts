@@ -8,7 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { API_NAMES_KEY, ROTATION_BEGUN_KEY, SETTINGS_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { builtin, type Collection, configMaps, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { type Problem, problem } from "../model/problems.ts";
@@ -32,7 +32,7 @@ async function apply(
   fields: object,
 ): Promise<void> {
   const objects = resource(api, collection, metadata.namespace);
-  const live = await objects.get(metadata.name).catch(ignoreMissing);
+  const live = await objects.get(metadata.name).catch(ignoreNotFound);
   if (!live) await objects.create({ metadata, ...fields });
   else if (!deepEqual(live, { ...live, ...fields })) await objects.patch(metadata.name, "merge", fields);
 }
@@ -46,7 +46,7 @@ const namesIn = (certificate: string): string =>
 /** Republishes the SANs of the API server's certificate, which nodes may not use. This releases the machine's former addresses. */
 export async function publishApiNames(api: ApiTransport, apiCertificate: string): Promise<void> {
   const data = { [API_NAMES_KEY]: namesIn(apiCertificate) };
-  await resource(api, configMaps, settingsConfigMap.namespace).patch(settingsConfigMap.name, "merge", { data }).catch(ignoreMissing);
+  await resource(api, configMaps, settingsConfigMap.namespace).patch(settingsConfigMap.name, "merge", { data }).catch(ignoreNotFound);
 }
 
 /** @param apiCertificate PEM of the API server's certificate, whose names no node may have */

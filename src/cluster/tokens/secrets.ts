@@ -2,10 +2,10 @@
 import { randomInt } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
-import { boundGroup, boundNode, JOIN_GROUP } from "../../api/rules/node-join.ts";
+import { boundNodeName, JOIN_GROUP, nodeBoundTokenGroup } from "../../api/rules/node-join.ts";
 import { resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 
 /** The label on the tokens that `up` keeps for the nodes in its network namespaces. */
 const LOCAL_LABEL = "kubun.dev/local-node";
@@ -42,7 +42,7 @@ function tokenFromSecret(secret: core.Secret): StoredToken {
     secret: bootstrapField(secret, "token-secret"),
     expires: Number.isFinite(end) ? end : undefined,
     description: bootstrapField(secret, "description"),
-    nodeName: boundNode(groups),
+    nodeName: boundNodeName(groups),
     groups,
   };
 }
@@ -59,7 +59,7 @@ export async function createToken(
       "token-id": id,
       "token-secret": randomText(16),
       "usage-bootstrap-authentication": "true",
-      "auth-extra-groups": [JOIN_GROUP, ...(nodeName ? [boundGroup(nodeName)] : []), ...groups].join(),
+      "auth-extra-groups": [JOIN_GROUP, ...(nodeName ? [nodeBoundTokenGroup(nodeName)] : []), ...groups].join(),
       ...(ttl > 0 ? { expiration: new Date(Date.now() + ttl).toISOString().replace(/\.\d+/, "") } : {}),
       ...(description ? { description } : {}),
     },
@@ -80,4 +80,4 @@ export async function listTokens(api: ApiTransport, isLocal = false): Promise<St
 export const revokeToken = async (api: ApiTransport, id: string): Promise<boolean> =>
   (await systemSecrets(api)
     .delete(BOOTSTRAP_PREFIX + id)
-    .catch(ignoreMissing)) !== undefined;
+    .catch(ignoreNotFound)) !== undefined;

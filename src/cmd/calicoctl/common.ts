@@ -1,6 +1,6 @@
 // Code that calicoctl's commands share: connecting to the cluster, and reading resources from files.
 import type { KubeObject } from "../../api/object.ts";
-import { CRD_V1, objectIn, V3_GROUP } from "../../api/rules/calico-groups.ts";
+import { CALICO_V3_GROUP, CRD_V1, convertToCalicoGroup } from "../../api/rules/calico-groups.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
 import { datastoreTransport } from "../../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../../client/http.ts";
@@ -36,7 +36,7 @@ export async function readResources(file: string): Promise<CalicoResource[]> {
       return;
     }
     if (item.apiVersion === CRD_V1) {
-      add(objectIn(V3_GROUP, item));
+      add(convertToCalicoGroup(CALICO_V3_GROUP, item));
       return;
     }
     const kind = calicoKinds.find(({ of }) => of.kind === item.kind);

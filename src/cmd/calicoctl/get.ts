@@ -2,7 +2,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { kindNamed, rowsOf } from "../../calico/ctl/kinds.ts";
 import { resource } from "../../client/resources.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { bool, choice, command, UsageError } from "../model/flags.ts";
 import { clusterFlags, openCluster, targetOf } from "./common.ts";
 
@@ -33,7 +33,7 @@ export default command({
     const shown = names.length === 1 ? items[0] : { apiVersion: "projectcalico.org/v3", kind: `${kind.of.kind}List`, items };
     if (o.output === "json") process.stdout.write(`${JSON.stringify(shown, null, 2)}\n`);
     else if (o.output === "yaml") process.stdout.write((await import("../../api/codec/yaml.ts")).encodeYaml(shown));
-    else process.stdout.write(`${columns(rowsOf(kind, found, o.output === "wide"))}\n`);
+    else process.stdout.write(`${formatColumns(rowsOf(kind, found, o.output === "wide"))}\n`);
     return 0;
   },
 });

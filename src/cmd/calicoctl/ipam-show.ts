@@ -4,7 +4,7 @@ import { allocationsOf } from "../../calico/ipam/block.ts";
 import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calico/ipam/model/resources.ts";
 import { type Use, utilization } from "../../calico/ipam/report.ts";
 import { resource } from "../../client/resources.ts";
-import { boxed } from "../../platform/text-table.ts";
+import { formatBorderedTable } from "../../platform/text-table.ts";
 import { apiFlags } from "../model/api-config.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
 import { openCluster } from "./common.ts";
@@ -59,7 +59,7 @@ export default command({
     const reserved = reservations.items.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseNetwork);
     const uses = utilization(pools.items, blocks, reserved).filter(({ grouping }) => o["show-blocks"] || grouping === "IP Pool");
     const header = ["GROUPING", "CIDR", "IPS TOTAL", "IPS IN USE", "IPS RESERVED", "IPS FREE"];
-    process.stdout.write(`${boxed(header, uses.map(rowOf), "left")}\n`);
+    process.stdout.write(`${formatBorderedTable(header, uses.map(rowOf), "left")}\n`);
     return 0;
   },
 });

@@ -23,7 +23,7 @@ async function startAll(
   const controllerOptions = {
     tokenKeyPem: signingKeyPem,
     signingCaOf: undefined,
-    admitsNodes: false,
+    approvesNodeJoins: false,
     components: undefined,
     ...(mode === "gc" && { controllers: ["garbage-collector-controller", "namespace-controller"] }),
   };

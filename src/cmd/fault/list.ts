@@ -1,7 +1,7 @@
 // `kubun fault list`
 import { ruleOfMessage } from "../../client/fault-rule.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { apiFlags } from "../model/api-config.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
@@ -25,6 +25,6 @@ export default command({
         .map(([field, value]) => `${field}=${value}`)
         .join(" "),
     ]);
-    process.stdout.write(`${columns([["ID", "TYPE", "HITS", "RULE"], ...rows])}\n`);
+    process.stdout.write(`${formatColumns([["ID", "TYPE", "HITS", "RULE"], ...rows])}\n`);
   },
 });

@@ -1,10 +1,10 @@
 // Changes as text.
-import { parseExact } from "../../api/codec/exact.ts";
+import { parseJsonInt64 } from "../../api/codec/exact.ts";
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import { type Change, Change_Type, type Gap } from "../../client/services.ts";
 import { diffLines, hunks } from "../../platform/diff.ts";
 import { singleLine } from "../../platform/output.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { localTime } from "../model/time.ts";
 
 const MAX_FIELDS = 3;
@@ -26,13 +26,13 @@ export function changesAsTable(changes: readonly Change[]): string {
     const fieldList = fields.slice(0, MAX_FIELDS).join(", ") + (fields.length > MAX_FIELDS ? `, +${fields.length - MAX_FIELDS}` : "");
     return [localTime(Number(time)), typeOf(change), namespace, `${resource}/${name}`, userOf(change), problem || fieldList];
   });
-  return `${columns([["TIME", "CHANGE", "NAMESPACE", "OBJECT", "USER", "FIELDS"], ...rows])}\n`;
+  return `${formatColumns([["TIME", "CHANGE", "NAMESPACE", "OBJECT", "USER", "FIELDS"], ...rows])}\n`;
 }
 
 export function changesAsDiffs(changes: readonly Change[], isColored: boolean): string {
   const paint = (kind: keyof typeof colors, text: string) =>
     isColored ? `\x1b[${colors[kind]}m${singleLine(text)}\x1b[0m` : singleLine(text);
-  const yaml = (json: string) => (json ? encodeYaml(parseExact(json)).trimEnd() : undefined);
+  const yaml = (json: string) => (json ? encodeYaml(parseJsonInt64(json)).trimEnd() : undefined);
   const sections = changes.map((change) => {
     const { time, namespace, resource, name, manager, revision, before, after, problem } = change;
     const what = `${resource}/${name}${namespace && ` in ${namespace}`} ${typeOf(change)}`;

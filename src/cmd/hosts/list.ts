@@ -8,7 +8,7 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { firstNodeAddress } from "../../cluster/model/node-layout.ts";
 import { type ForwardRequest, forwardsFile, MAPPINGS } from "../../cluster/rootless/port-protocol.ts";
 import { readJson } from "../../platform/files.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
@@ -49,6 +49,6 @@ export default command({
         ...(r.ports ? [r.ports.join(", ") || "-"] : []),
       ]),
     ];
-    process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${columns(table)}\n`);
+    process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`);
   },
 });

@@ -3,7 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type BaseSources, openBase } from "../../cluster/images/builders/bases.ts";
 import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
 import { buildWith } from "../../cluster/images/builders/external.ts";
@@ -139,7 +139,7 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
     if (values.tag.length === 0) throw new UsageError("image build needs a name for the image: -t NAME");
     if (!existsSync(directory) && /^-$|^[a-z]+:\/\/|^git@/.test(directory))
       throw new UsageError(`the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`);
-    const names = [...new Set(values.tag.map((name) => normalise(checkedTag(name, "flag --tag"))))];
+    const names = [...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag"))))];
     await using opened = new AsyncDisposableStack();
     const scratch = opened.use(scratchDirectory()).path;
     const dockerfile = findDockerfile(resolve(directory), await givenDockerfile(values.file, scratch));

@@ -1,7 +1,7 @@
 // `kubun image list`
 import { listNodeImages } from "../../cluster/images/nodes.ts";
 import { formatMebibytes } from "../../platform/byte-size.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
@@ -34,7 +34,7 @@ export default command({
     const sorted = [["NAME", "ID", "SIZE", "NODES"], ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
     // With a single node, the column that lists each image's nodes is omitted.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
-    process.stdout.write(`${columns(table)}\n`);
+    process.stdout.write(`${formatColumns(table)}\n`);
     // A runtime started by an older kubun release does not implement `transfers`.
     const transfers = await nodes.transfers().catch(() => []);
     for (const [name, imageTransfers] of Map.groupBy(transfers, (transfer) => transfer.name))

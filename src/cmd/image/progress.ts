@@ -2,7 +2,7 @@
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { formatMebibytes } from "../../platform/byte-size.ts";
-import { singleLine, withControls } from "../../platform/output.ts";
+import { singleLine, unescapedOutput } from "../../platform/output.ts";
 import type { Transfer } from "../../runtime/images/transfers.ts";
 import type { ImageTarget } from "../../runtime/targets/target.ts";
 
@@ -34,7 +34,7 @@ export async function withProgress<T>(
   const show = async () => {
     const text = (await state()) || `${Math.floor((performance.now() - started) / 1000)} s`;
     if (!isRunning) return;
-    screen.write(withControls(CLEAR_LINE + singleLine(`${what}: ${text}`)));
+    screen.write(unescapedOutput(CLEAR_LINE + singleLine(`${what}: ${text}`)));
     timer = setTimeout(show, PERIOD);
   };
   let timer = setTimeout(show, 0);
@@ -43,7 +43,7 @@ export async function withProgress<T>(
   } finally {
     isRunning = false;
     clearTimeout(timer);
-    screen.write(withControls(CLEAR_LINE));
+    screen.write(unescapedOutput(CLEAR_LINE));
   }
 }
 

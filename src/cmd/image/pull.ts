@@ -1,5 +1,5 @@
 // `kubun image pull`
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
@@ -19,7 +19,7 @@ export default command({
     await using target = await openTarget(values);
     for (const name of names) {
       await withTransfers(`pulling ${name}`, target, target.pull(name));
-      process.stdout.write(`${normalise(name)}\n`);
+      process.stdout.write(`${normalizeReference(name)}\n`);
     }
   },
 });

@@ -8,7 +8,7 @@ import { checkLinux } from "../../cluster/model/needs-linux.ts";
 import { specSettings } from "../../cluster/model/spec.ts";
 import { parseClusterName } from "../../cluster/model/state-dir.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { decodeText, readTextFile } from "../../platform/text-file.ts";
 import { bool, duration, type FlagValues, optionalText } from "../model/flags.ts";
 import { flagOf } from "../up/flags.ts";
@@ -64,7 +64,7 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
   }
   log(` ✓ Started Kubernetes ${plan.values.kubernetesVersion} with kubun`);
   await exportKubeconfig(existingCluster(name), kubeconfig);
-  const file = values.kubeconfig ? ` --kubeconfig ${shellWord(values.kubeconfig)}` : "";
+  const file = values.kubeconfig ? ` --kubeconfig ${shellQuote(values.kubeconfig)}` : "";
   log(`You can now use your cluster with:\n\nkubectl cluster-info --context kind-${name}${file}`);
 }
 

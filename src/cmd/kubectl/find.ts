@@ -5,7 +5,7 @@ import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { chownInUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../platform/files.ts";
-import { outsideFetch } from "../../platform/outside-fetch.ts";
+import { externalFetch } from "../../platform/outside-fetch.ts";
 import { run } from "../../platform/process.ts";
 
 const RELEASES = "https://dl.k8s.io/release";
@@ -47,7 +47,7 @@ async function* fetchBytes(url: string): AsyncGenerator<Uint8Array> {
   const stalled = new AbortController();
   const timer = setTimeout(() => stalled.abort(new Error(`no data for ${TIMEOUT / 1000} s`)), TIMEOUT);
   try {
-    const response = await outsideFetch(url, { signal: stalled.signal });
+    const response = await externalFetch(url, { signal: stalled.signal });
     if (!response.ok || !response.body) throw new Error(`HTTP ${response.status}`);
     for await (const chunk of response.body) {
       timer.refresh();

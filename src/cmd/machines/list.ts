@@ -1,7 +1,7 @@
 // `kubun machines list`
 import { nodeName } from "../../cluster/model/node-layout.ts";
 import type { ClusterStatus } from "../../cluster/processes/status-socket.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
@@ -40,6 +40,6 @@ export default command({
       ["MACHINE", "ROLE", "STATUS", "ADDRESS", "ETCD"],
       ...rows.map((r) => [r.name, r.role, r.status, r.address || "-", r.etcd || "-"]),
     ];
-    process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${columns(table)}\n`);
+    process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`);
   },
 });

@@ -10,7 +10,7 @@ import { checkDeletion, describe } from "../../cluster/deletion.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
-import { ignoreMissing, removeNode } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound, removeNode } from "../../controllers/nodejoin/removal.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { isOnNode } from "../../provisioner/core.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
@@ -56,7 +56,7 @@ export default command({
       throw new UsageError(`the cluster has no machine named ${name}: see ${remedy("machines list")}`);
     using api = adminApi(dir, cluster, [cluster.server]);
     const records = await readRecords(api);
-    const node = await resource(api, nodes).get(name).catch(ignoreMissing);
+    const node = await resource(api, nodes).get(name).catch(ignoreNotFound);
     const volumes = node ? await volumesOn(api, node) : [];
     if (member ? member.healthy : volumes.length > 0 && (await responds(api, name))) {
       const peers = member ? [...records.keys()].filter((other) => other !== name) : [];

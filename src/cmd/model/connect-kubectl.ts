@@ -6,12 +6,14 @@ import { kubeconfigHint } from "../../cluster/kubeconfig/hint.ts";
 import { contextName } from "../../cluster/kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 
 /** Warns if the kubeconfig is world-readable. An existing file keeps its mode when the admin key is added. */
 function warnIfPublic(file: string): void {
   if ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o004)
-    process.stderr.write(`kubun: warning: ${file} has the cluster's admin key and is world-readable: run 'chmod o-r ${shellWord(file)}'\n`);
+    process.stderr.write(
+      `kubun: warning: ${file} has the cluster's admin key and is world-readable: run 'chmod o-r ${shellQuote(file)}'\n`,
+    );
 }
 
 /**

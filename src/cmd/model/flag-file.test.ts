@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { controlPlaneGates } from "../../api/features/option.ts";
+import { controlPlaneGatesOption } from "../../api/features/option.ts";
 import kubelet from "../kubelet.ts";
 import { withConfigFlag, withFile } from "./flag-file.ts";
 import { type AnyCommand, bool, command, integer, list, parseFlags, text } from "./flags.ts";
@@ -20,7 +20,7 @@ const up = withConfigFlag(
       "data-dir": text("DIR", ".kubun", ""),
       detach: bool(false, ""),
       names: list("NAME", [], ""),
-      "feature-gates": controlPlaneGates,
+      "feature-gates": controlPlaneGatesOption,
     },
     async run() {},
   }),

@@ -1,8 +1,8 @@
 // `--config FILE`, which every command takes: one flag per line, such as "nodes: 3".
 
-import { nearest } from "../../api/options/nearest.ts";
+import { closestMatch } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
-import { dashed } from "../../api/options/settings.ts";
+import { kebabCase } from "../../api/options/settings.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type AnyCommand, type Flag, type FlagTable, optionalText, type Parsed, UsageError } from "./flags.ts";
 
@@ -107,7 +107,7 @@ export function parseValue(name: string, flag: Flag<unknown>, value: unknown): u
 
 function unknownFlagMessage(c: AnyCommand, name: string): string {
   const known = Object.keys(c.flags).filter((other) => c.flags[other] !== configFlag && !c.flags[other]!.hidden);
-  const suggestion = c.suggestions?.[`--${name}`]?.replace(/^--/, "") ?? nearest(dashed(name), known);
+  const suggestion = c.suggestions?.[`--${name}`]?.replace(/^--/, "") ?? closestMatch(kebabCase(name), known);
   return `unknown flag ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `'kubun ${c.name} --help' lists them`}`;
 }
 

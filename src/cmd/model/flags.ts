@@ -2,7 +2,7 @@
 // --name=value, --bool, --bool=false, -v 2, -v=2, -v2, and `--` before arguments;
 // and, as Kubernetes' components do, underscores for dashes in names.
 
-import { nearest } from "../../api/options/nearest.ts";
+import { closestMatch } from "../../api/options/nearest.ts";
 import { integer, type Option } from "../../api/options/option.ts";
 import { flagsOf, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -161,7 +161,7 @@ function unknownFlag(c: Pick<AnyCommand, "name" | "flags" | "suggestions">, arg:
   const known = Object.entries(c.flags).flatMap(([name, flag]) => (flag.hidden ? [] : [name]));
   // A single letter is too little for a suggestion, unless only one flag begins with it.
   const prefixMatches = known.filter((name) => name.startsWith(written));
-  const name = written.length > 1 ? nearest(written, known) : prefixMatches.length === 1 ? prefixMatches[0] : undefined;
+  const name = written.length > 1 ? closestMatch(written, known) : prefixMatches.length === 1 ? prefixMatches[0] : undefined;
   const suggestion = c.suggestions?.[arg] ?? (name && `--${name}`);
   const hint = suggestion ? `did you mean ${suggestion}?` : seeHelp(c.name);
   return new UsageError(`unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`);

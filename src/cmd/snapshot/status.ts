@@ -1,6 +1,6 @@
 // `kubun store snapshot status`: describes a snapshot in etcdutl's output formats.
 
-import { boxed } from "../../platform/text-table.ts";
+import { formatBorderedTable } from "../../platform/text-table.ts";
 import type { SnapshotStatus } from "../../store/backup/status.ts";
 import { snapshotStatus } from "../../store/backup/status.ts";
 import { choice, command } from "../model/flags.ts";
@@ -29,7 +29,7 @@ const formats: Record<"simple" | "json" | "fields" | "table", (s: SnapshotStatus
   json: (s) => JSON.stringify(s),
   fields: ({ hash, revision, totalKey, totalSize, version }) =>
     [`"Hash" : ${hash}`, `"Revision" : ${revision}`, `"Keys" : ${totalKey}`, `"Size" : ${totalSize}`, `"Version" : ${version}`].join("\n"),
-  table: (s) => boxed(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"], [cellsOf(s)], "right"),
+  table: (s) => formatBorderedTable(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"], [cellsOf(s)], "right"),
 };
 
 const flags = {

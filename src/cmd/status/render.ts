@@ -4,7 +4,7 @@ import { rowTitle } from "../../cluster/model/component-names.ts";
 import { isError, type Problem } from "../../cluster/model/problems.ts";
 import { kubernetesOf } from "../../cluster/model/title.ts";
 import type { ClusterStatus, ComponentStatus, MemberStatus, NodeStatus } from "../../cluster/processes/status-socket.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
 
 /** Above this number, problems with the same code, or instances of the same component, are collapsed into one entry with a count. */
@@ -54,11 +54,11 @@ function componentTable(
     const title = [rowTitle(c.name), c.version === kubunVersion ? "" : c.version].join(" ").trim();
     return [[title, node || "-", c.healthy ? "ok" : c.message, address || "-", pid || "-", sizes.length > 0 ? `${sum(sizes)} MiB` : ""]];
   });
-  return columns([["COMPONENT", "NODE", "HEALTH", "ADDRESS", "PID", "MEMORY"], ...rows]);
+  return formatColumns([["COMPONENT", "NODE", "HEALTH", "ADDRESS", "PID", "MEMORY"], ...rows]);
 }
 
 const memberTable = (members: readonly MemberStatus[]): string =>
-  columns([
+  formatColumns([
     ["CONTROL PLANE", "HEALTH", "API SERVER", "ETCD ROLE", "ETCD"],
     ...members.map((m) => [m.name, m.healthy ? "ok" : "unreachable", m.server || "-", m.etcd, m.etcdUrl || "-"]),
   ]);
@@ -69,7 +69,7 @@ function nodeTable(nodes: readonly NodeStatus[]): string {
   const sorted = nodes.toSorted((a, b) => rank(a) - rank(b));
   const count = nodes.length > MAX_NODE_ROWS ? MAX_NODE_ROWS - 2 : nodes.length;
   const statusOf = ({ ready }: NodeStatus) => (ready ? "Ready" : "NotReady");
-  return columns([
+  return formatColumns([
     ["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME", "PODS"],
     ...sorted.slice(0, count).map((n) => [n.name, statusOf(n), n.address, n.version, n.runtime, String(n.pods)]),
     ...[...Map.groupBy(sorted.slice(count), statusOf)].map(([status, rest]) => [

@@ -57,7 +57,7 @@ export async function plan({ values, given }: Settings, warnings: string[]): Pro
       token,
       tokenTtl: values["auth-token-ttl"] * 1000,
       bcryptCost: values["bcrypt-cost"],
-      certificateUsers: values["client-cert-auth"],
+      useCommonNameAsUser: values["client-cert-auth"],
     },
   };
   return { store, clients, http, tls };
@@ -98,10 +98,10 @@ async function clusterOf(v: Values, dataDir: string, gates: ReadonlyMap<string, 
       listen: listen.map((u) => u.address),
       tls: tls.server,
       clientTls: tls.client,
-      allowed: {
+      allowedCertificates: {
         commonNames: v["peer-cert-allowed-cn"],
         hosts: v["peer-cert-allowed-hostname"],
-        matchesAddress: (v["peer-skip-client-san-verification"] ?? v["experimental-peer-skip-client-san-verification"]) === false,
+        verifyPeerAddress: (v["peer-skip-client-san-verification"] ?? v["experimental-peer-skip-client-san-verification"]) === false,
       },
     },
   };

@@ -144,7 +144,7 @@ peer-transport-security:
       connections: { keepaliveTimeout: 5000, cors: ["*"] },
       progressInterval: 7000,
       strictReconfigCheck: false,
-      peer: { allowed: { commonNames: ["one", "two"] } },
+      peer: { allowedCertificates: { commonNames: ["one", "two"] } },
     });
     expect(store.tls?.cert).toStartWith("-----BEGIN");
     expect(warnings).toEqual([`unrecognized key nonsense in ${file}`]);

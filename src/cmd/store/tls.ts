@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openSslNames } from "../../api/options/tls.ts";
-import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import { UsageError } from "../model/flags.ts";
 import type { Values } from "./flags.ts";
@@ -74,7 +74,7 @@ export function selfSigned(dir: string, urls: readonly ListenUrl[], years: numbe
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
   const now = Date.now();
-  const generated = issue({
+  const generated = issueCertificate({
     commonName: "etcd",
     notBefore: new Date(now),
     notAfter: new Date(now + years * 365 * DAY),

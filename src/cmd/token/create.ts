@@ -20,7 +20,7 @@ import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { clusterInfo, fetchSettings, publishClusterInfo, readClusterInfo, rotationProblems } from "../../cluster/tokens/published.ts";
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
-import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
@@ -108,7 +108,7 @@ export default command({
     if (rotation) throw new UsageError(`${rotation.message}: ${rotation.remedy}`);
     const problem = multiMachineConflict(await fetchSettings(api));
     if (problem) throw new UsageError(problem);
-    const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreMissing);
+    const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreNotFound);
     const isFixed = isControlPlane || (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
     const server = ownServer(cluster, config, [serverOverride, isFixed ? undefined : published?.server]);
     if (isControlPlane && server !== ownServer(cluster, config))

@@ -2,7 +2,7 @@
 import { CONTROL_PLANE_GROUP } from "../../cluster/control-plane/machines/bundle.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { listTokens } from "../../cluster/tokens/secrets.ts";
-import { columns } from "../../platform/text-table.ts";
+import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
@@ -33,6 +33,6 @@ export default command({
       role,
       description,
     ]);
-    process.stdout.write(`${columns([["ID", "EXPIRES", "NODE", "ROLE", "DESCRIPTION"], ...rows])}\n`);
+    process.stdout.write(`${formatColumns([["ID", "EXPIRES", "NODE", "ROLE", "DESCRIPTION"], ...rows])}\n`);
   },
 });

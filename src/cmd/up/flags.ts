@@ -1,4 +1,4 @@
-import { dashed, flagsOf } from "../../api/options/settings.ts";
+import { flagsOf, kebabCase } from "../../api/options/settings.ts";
 import { type Owner, parseOwner } from "../../cluster/model/owner.ts";
 import type { SettingKey } from "../../cluster/model/spec.ts";
 import { specSettings } from "../../cluster/model/spec.ts";
@@ -37,4 +37,4 @@ export const flags = {
 
 export const allFlags: FlagTable = { ...flagsOf(specSettings), ...flags };
 
-export const flagOf = (key: SettingKey): string => specSettings[key].flag ?? dashed(key);
+export const flagOf = (key: SettingKey): string => specSettings[key].flag ?? kebabCase(key);

@@ -1,5 +1,5 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
-import { dashed } from "../../api/options/settings.ts";
+import { kebabCase } from "../../api/options/settings.ts";
 import { checkServiceSpec } from "../../cluster/lifecycle/checks.ts";
 import { checkServiceStart } from "../../cluster/lifecycle/up.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
@@ -22,7 +22,7 @@ const absolute = (path: string): string => absolutePath(".", path);
 /** Makes the paths in component arguments absolute. */
 export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts> {
   const result = new Map(texts);
-  for (const [key, { flag = dashed(key), placeholder, parse }] of settingRows) {
+  for (const [key, { flag = kebabCase(key), placeholder, parse }] of settingRows) {
     const args = placeholder === "FLAG=VALUE" ? texts.get(flag)?.flatMap(parse) : undefined;
     if (args?.length) result.set(flag, Object.values(await mapSpecPaths({ [key]: args }, absolute)).flat() as string[]);
   }

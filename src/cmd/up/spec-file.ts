@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Document, isMap, parseTree } from "../../api/config/syntax-tree.ts";
 import { isObject } from "../../api/equal.ts";
-import { nearest } from "../../api/options/nearest.ts";
-import { dashed } from "../../api/options/settings.ts";
+import { closestMatch } from "../../api/options/nearest.ts";
+import { kebabCase } from "../../api/options/settings.ts";
 import type { Setting } from "../../cluster/model/setting.ts";
 import type { SettingKey, SpecValues } from "../../cluster/model/spec.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
@@ -82,10 +82,10 @@ function unknownField(path: string, prefix: string): string {
   const siblings = [
     ...new Set(fields.flatMap(({ field }) => (field.startsWith(prefix) ? [field.slice(prefix.length).split(".")[0]!] : []))),
   ];
-  const misplaced = fields.find(({ flag, field }) => flag === dashed(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
-  const sibling = nearest(name, siblings);
+  const misplaced = fields.find(({ flag, field }) => flag === kebabCase(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
+  const sibling = closestMatch(name, siblings);
   const suggestion = misplaced?.field ?? (sibling && prefix + sibling);
-  if (!suggestion && dashed(name) in allFlags) return `is not part of a ${KIND}: give --${dashed(name)} on the command line`;
+  if (!suggestion && kebabCase(name) in allFlags) return `is not part of a ${KIND}: give --${kebabCase(name)} on the command line`;
   return `unknown field; ${suggestion ? `did you mean ${suggestion}?` : `there are ${siblings.join(", ")}`}`;
 }
 

@@ -1,4 +1,4 @@
-// `kubectl port-forward` for the page: ports on 127.0.0.1 that lead to pods, through the API server.
+// `kubectl port-forward` for the page: forwards ports on 127.0.0.1 to pods, through the API server.
 
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -6,12 +6,12 @@ import { pipeline } from "node:stream/promises";
 import { copy, dialPortForward, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import type { PortForward } from "../../rpc/remotecommand/portforward-client.ts";
 import { defaultLocalPort, type Forward, type ForwardRequest } from "../protocol.ts";
-import type { Upstream } from "./upstream.ts";
+import type { UpstreamRequestBuilder } from "./upstream.ts";
 
 const isPort = (value: unknown): boolean => Number.isInteger(value) && (value as number) > 0 && (value as number) < 65_536;
 const isName = (value: unknown): boolean => typeof value === "string" && /^[a-z0-9][-a-z0-9.]*$/.test(value);
 
-/** Throws an Error that says what is wrong. */
+/** Parses a JSON request body. Throws an Error with a user-facing message if the request is invalid. */
 export function parseForwardRequest(text: string): ForwardRequest {
   const { namespace, pod, port, localPort } = JSON.parse(text) as ForwardRequest;
   if (!isName(namespace) || !isName(pod)) throw new Error("A port forward needs the names of a namespace and a pod.");
@@ -35,12 +35,12 @@ function withStatusMessage(error: unknown): never {
   throw new Error((JSON.parse(new TextDecoder().decode(error.body)) as { message?: string }).message, { cause: error });
 }
 
-export class Forwards implements Disposable {
-  readonly #upstream: Upstream;
-  /** By local port. */
+export class PortForwardManager implements Disposable {
+  readonly #upstream: UpstreamRequestBuilder;
+  /** The active port forwards, keyed by local port. */
   readonly #open = new Map<number, { forward: Forward; server: Server; sockets: Set<Socket> }>();
 
-  constructor(upstream: Upstream) {
+  constructor(upstream: UpstreamRequestBuilder) {
     this.#upstream = upstream;
   }
 

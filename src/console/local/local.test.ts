@@ -44,7 +44,7 @@ test("a link works once, for five minutes, and is not itself a token", async () 
   expect((await send("/api", url.split("#code=")[1]!)).status).toBe(401);
   expect([(await redeem(url)).status, (await redeem(url)).status]).toEqual([200, 401]);
   const late = local.signInUrl();
-  clock.set(CODE_LIFETIME);
+  clock.stepWallClock(CODE_LIFETIME);
   expect((await redeem(late)).status).toBe(401);
 });
 
@@ -58,7 +58,7 @@ test("a session ends when it is signed out, or after twelve hours", async () => 
   const [first, second] = [await signIn(), await signIn()];
   await send(SESSION_PATH, first, { method: "DELETE" });
   expect([(await send("/api", first)).status, (await send("/api", second)).status]).toEqual([401, 200]);
-  clock.set(SESSION_LIFETIME);
+  clock.stepWallClock(SESSION_LIFETIME);
   expect((await send("/api", second)).status).toBe(401);
 });
 

@@ -16,11 +16,11 @@ import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { relay, relayUpgrade } from "../../rpc/proxy/relay.ts";
 import { requestedProtocols } from "../../rpc/websocket/connection.ts";
 import { BEARER_PROTOCOL, FORWARDS_PATH, NO_SESSION, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
-import { type FactSource, servePage } from "../serve.ts";
-import { Forwards, parseForwardRequest } from "./forwards.ts";
+import { type ClusterInfoProvider, servePage } from "../serve.ts";
+import { PortForwardManager, parseForwardRequest } from "./forwards.ts";
 import { socketOwner } from "./peer.ts";
 import { Sessions } from "./sessions.ts";
-import { type Upstream, upstreamOf } from "./upstream.ts";
+import { type UpstreamRequestBuilder, upstreamRequestBuilder } from "./upstream.ts";
 import { serveStream } from "./websockets.ts";
 
 export interface LocalConsole extends AsyncDisposable {
@@ -36,7 +36,7 @@ export interface LocalConsole extends AsyncDisposable {
 export interface LocalOptions {
   /** The port to listen on. Defaults to a free port. */
   port?: number;
-  facts?: FactSource;
+  facts?: ClusterInfoProvider;
   clock?: Clock;
 }
 
@@ -71,7 +71,7 @@ async function serveSession(sessions: Sessions, request: IncomingMessage, respon
   else reject(response, 401, NO_SESSION, "This sign-in link has expired or was already used.");
 }
 
-async function serveForwards(forwards: Forwards, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function serveForwards(forwards: PortForwardManager, request: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
     if (request.method === "POST") return reply(response, 201, await forwards.add(parseForwardRequest(await text(request))));
   } catch (error) {
@@ -81,7 +81,7 @@ async function serveForwards(forwards: Forwards, request: IncomingMessage, respo
   reply(response, 200, forwards.list());
 }
 
-async function forward(upstream: Upstream, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function forward(upstream: UpstreamRequestBuilder, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const closed = new AbortController();
   response.on("close", () => closed.abort());
   const hasBody = "content-length" in request.headers || "transfer-encoding" in request.headers;
@@ -104,9 +104,9 @@ export async function startLocalConsole(
   config: RestConfig,
   { port = 0, facts, clock = realClock }: LocalOptions = {},
 ): Promise<LocalConsole> {
-  const upstream = upstreamOf(config);
+  const upstream = upstreamRequestBuilder(config);
   const sessions = new Sessions(clock);
-  const forwards = new Forwards(upstream);
+  const forwards = new PortForwardManager(upstream);
   const upgraded = new Set<Duplex>();
 
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {

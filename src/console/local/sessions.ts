@@ -30,7 +30,7 @@ export class Sessions {
 
   /**
    * Returns a session token, or undefined for a code that is unknown, used, expired or another user's.
-   * @param uid of the client's process, where it is known
+   * @param uid the user ID of the client's process, if known
    */
   redeem(code: string, uid: number | undefined): string | undefined {
     const found = this.#codes.get(keyOf(code));

@@ -2,16 +2,19 @@
 import { readFileSync } from "node:fs";
 import { type IncomingMessage, validateHeaderValue } from "node:http";
 import type { RestConfig } from "../../client/http.ts";
-import type { Relayed } from "../../rpc/proxy/relay.ts";
+import type { RelayRequest } from "../../rpc/proxy/relay.ts";
 
 /** Only these request headers are forwarded, so the browser cannot choose credentials or impersonate. */
 const forwardedHeaders = ["accept", "accept-encoding", "content-length", "content-type", "sec-websocket-key", "sec-websocket-version"];
 
-/** Turns a browser's request into the one for the API server. `overrides` are further headers. */
-export type Upstream = (request: Pick<IncomingMessage, "method" | "url" | "headers">, overrides?: Record<string, string>) => Relayed;
+/** Builds the API server request for a browser's request. `overrides` adds or replaces headers. */
+export type UpstreamRequestBuilder = (
+  request: Pick<IncomingMessage, "method" | "url" | "headers">,
+  overrides?: Record<string, string>,
+) => RelayRequest;
 
 /** Throws for a kubeconfig with a proxy-url. */
-export function upstreamOf(config: RestConfig): Upstream {
+export function upstreamRequestBuilder(config: RestConfig): UpstreamRequestBuilder {
   if (config.proxyUrl) throw new Error("the kubeconfig has a proxy-url, which the console does not support; use 'kubectl proxy'");
   const { origin, pathname } = new URL(config.server);
   const { ca, cert, key, tokenFile, token, username, password = "", impersonate } = config;

@@ -7,13 +7,13 @@ import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { handshake, WebSocketConnection } from "../../rpc/websocket/connection.ts";
 import { CloseCode } from "../../rpc/websocket/frames.ts";
 import { STREAM_PROTOCOL } from "../protocol.ts";
-import type { Upstream } from "./upstream.ts";
+import type { UpstreamRequestBuilder } from "./upstream.ts";
 
-/** Serves a watch or a log by STREAM_PROTOCOL. */
-export function serveStream(upstream: Upstream, request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
-  const accepted = handshake(request, STREAM_PROTOCOL);
-  if (!accepted) throw new Error("not a WebSocket handshake");
-  socket.write(accepted);
+/** Relays a watch or a log over a WebSocket. The page sends the Accept header, and receives the HTTP status and then the body. */
+export function serveStream(upstream: UpstreamRequestBuilder, request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
+  const handshakeResponse = handshake(request, STREAM_PROTOCOL);
+  if (!handshakeResponse) throw new Error("not a WebSocket handshake");
+  socket.write(handshakeResponse);
   const connection = new WebSocketConnection("server", new NodeChannel(socket, head));
   const closed = new AbortController();
   let isStarted = false;

@@ -5,9 +5,9 @@ import { useEffect } from "preact/hooks";
 import { warnings } from "./client/api.ts";
 import { forwards, loadForwards, stopForward } from "./client/forwards.ts";
 import { usePolled } from "./client/objects.ts";
-import { useShared } from "./client/shared.ts";
-import { drafts, type OpenWork, terminals, toast } from "./ui/open-work.ts";
-import { External } from "./ui/parts.tsx";
+import { useSharedState } from "./client/shared.ts";
+import { type DockItem, drafts, terminals, toast } from "./ui/open-work.ts";
+import { ExternalLink } from "./ui/parts.tsx";
 
 /** Milliseconds. */
 const FORWARDS_PERIOD = 3000;
@@ -26,7 +26,7 @@ function Item({ label, close, children }: { label: string; close: (() => void) |
   );
 }
 
-const items = (what: string, all: ReadonlyMap<string, OpenWork>) =>
+const items = (what: string, all: ReadonlyMap<string, DockItem>) =>
   [...all].map(([key, { title, link, close }]) => (
     <Item key={key} label={`Close ${title}`} close={close}>
       <small>{what}</small> <a href={link}>{title}</a>
@@ -34,7 +34,7 @@ const items = (what: string, all: ReadonlyMap<string, OpenWork>) =>
   ));
 
 function Toast() {
-  const shown = useShared(toast);
+  const shown = useSharedState(toast);
   useEffect(() => {
     const timer = setTimeout(() => toast.set(undefined), TOAST_DURATION);
     return () => clearTimeout(timer);
@@ -48,16 +48,16 @@ function Toast() {
 
 export function Dock() {
   usePolled(loadForwards, [], FORWARDS_PERIOD);
-  const warningTexts = useShared(warnings);
+  const warningTexts = useSharedState(warnings);
   const open = [
-    ...items("Unsaved", useShared(drafts)),
-    ...items("Terminal", useShared(terminals)),
-    ...useShared(forwards).map((forward) => {
+    ...items("Unsaved", useSharedState(drafts)),
+    ...items("Terminal", useSharedState(terminals)),
+    ...useSharedState(forwards).map((forward) => {
       const { localPort, pod, port, problem } = forward;
       const stop = () => stopForward(forward).catch(({ message }: Error) => toast.set({ text: message }));
       return (
         <Item key={localPort} label={`Stop forwarding port ${localPort}`} close={stop}>
-          <External href={`http://127.0.0.1:${localPort}/`}>127.0.0.1:{localPort}</External> → {pod}:{port}{" "}
+          <ExternalLink href={`http://127.0.0.1:${localPort}/`}>127.0.0.1:{localPort}</ExternalLink> → {pod}:{port}{" "}
           {problem && <span role="alert">{problem}</span>}
         </Item>
       );

@@ -18,7 +18,7 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
   const [text, setText] = useState("");
   const [selected, setSelected] = useState(0);
   /** Enter was pressed, perhaps before the objects were listed. */
-  const [isEntered, setEntered] = useState(false);
+  const [isSubmitted, setSubmitted] = useState(false);
   const { value: names } = useLoaded(
     async (signal) => (text ? pause(LIST_DELAY).then(() => listNames(kinds, namespace, signal)) : undefined),
     [text !== ""],
@@ -34,13 +34,13 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
   useEffect(() => void document.getElementById(`match-${selected}`)?.scrollIntoView({ block: "nearest" }), [selected]);
   useLayoutEffect(() => {
     const match = shown[selected];
-    if (isEntered && match && (names || selected > 0 || isBestPossible(match, text))) open(match);
-  }, [isEntered, names]);
+    if (isSubmitted && match && (names || selected > 0 || isBestPossible(match, text))) open(match);
+  }, [isSubmitted, names]);
 
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key === "ArrowDown") setSelected(Math.max(0, Math.min(shown.length - 1, selected + 1)));
     else if (event.key === "ArrowUp") setSelected(Math.max(0, selected - 1));
-    else if (event.key === "Enter") setEntered(true);
+    else if (event.key === "Enter") setSubmitted(true);
     else return;
     event.preventDefault();
   };
@@ -60,7 +60,7 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
         onInput={(event) => {
           setText(event.currentTarget.value);
           setSelected(0);
-          setEntered(false);
+          setSubmitted(false);
         }}
         onKeyDown={onKeyDown}
       />
@@ -75,8 +75,8 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
       <p class="soft" role="status">
         {text && !names ? "Searching objects …" : matches.length === 0 ? "Nothing matches." : ""}
         {text && matches.length > MAX_SHOWN && ` ${MAX_SHOWN} of ${matches.length} matches are shown.`}
-        {names?.incomplete[0] &&
-          ` Not all ${names.incomplete.map(titleOf).join(", ")} were searched; the limit for a kind is ${MAX_NAMES}.`}
+        {names?.incompleteKinds[0] &&
+          ` Not all ${names.incompleteKinds.map(titleOf).join(", ")} were searched; the limit for a kind is ${MAX_NAMES}.`}
       </p>
     </dialog>
   );

@@ -11,11 +11,11 @@ import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
 import { Icon } from "./ui/icons.tsx";
 import { useKeys } from "./ui/keys.ts";
-import { linkTo, listLink, Namespace, type Route, setQuery, useRoute } from "./ui/route.ts";
+import { linkTo, listLink, NamespaceContext, type Route, setQuery, useRoute } from "./ui/route.ts";
 import { Flows } from "./views/flows.tsx";
 import { HistoryView } from "./views/history.tsx";
 import { Network } from "./views/network.tsx";
-import { NewView } from "./views/new-view.tsx";
+import { CreateView } from "./views/new-view.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
 import { Overview } from "./views/overview.tsx";
 import { Reachability } from "./views/reachability.tsx";
@@ -64,7 +64,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
   if (route.kind === "reachability") return <Reachability key={route.query.toString()} query={route.query} />;
   if (!kind) return <p role="alert">The cluster has no resource type “{route.kind}”.</p>;
   if (route.name) return <ObjectView kind={kind} namespace={route.namespace} name={route.name} tab={route.tab} />;
-  if (route.query.has("new")) return <NewView kind={kind} namespace={route.query.get("namespace") ?? ""} />;
+  if (route.query.has("new")) return <CreateView kind={kind} namespace={route.query.get("namespace") ?? ""} />;
   return <TableView kind={kind} query={route.query} />;
 }
 
@@ -98,7 +98,7 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
     main.current?.focus();
   };
   return (
-    <Namespace.Provider value={namespace}>
+    <NamespaceContext.Provider value={namespace}>
       <div class={isMenuOpen ? "frame menu-open" : "frame"}>
         <a class="skip" href="#main" onClick={skip}>
           Skip to the content
@@ -118,7 +118,7 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
             <Icon name="logo" />
             <span>{cluster.name}</span>
           </a>
-          <NamespaceField value={namespace} choose={chooseNamespace} />
+          <NamespaceField value={namespace} onSelect={chooseNamespace} />
           <button type="button" class="find" aria-label="Search" onClick={() => setFinding(true)}>
             <Icon name="search" />
             <span>Search</span>
@@ -140,6 +140,6 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
         <Dock />
       </div>
       {isFinding && <Finder kinds={kinds} close={() => setFinding(false)} />}
-    </Namespace.Provider>
+    </NamespaceContext.Provider>
   );
 }

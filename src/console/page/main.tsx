@@ -3,9 +3,9 @@
 import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { NO_SESSION } from "../protocol.ts";
-import { type ApiError, redeem, sendJson, signOut, token, UNAUTHORIZED } from "./client/api.ts";
+import { type ApiError, redeemSignInCode, sendJson, signOut, token, UNAUTHORIZED } from "./client/api.ts";
 import { cluster, loadClusterFacts } from "./client/cluster.ts";
-import { discover, Kinds } from "./client/discover.ts";
+import { discover, KindsContext } from "./client/discover.ts";
 import { usePolled } from "./client/objects.ts";
 import { Frame, startLink } from "./frame.tsx";
 import type { Kind } from "./model/kind.ts";
@@ -32,7 +32,7 @@ async function loadSession(): Promise<Session> {
 }
 
 /** Removes a sign-in code of `kubun console` from the address bar and the tab's history, and returns it. */
-function takeCode(): string | undefined {
+function consumeSignInCode(): string | undefined {
   const code = /^#code=([\w-]+)/.exec(location.hash)?.[1];
   if (code || !location.hash) history.replaceState(null, "", startLink());
   return code;
@@ -49,60 +49,60 @@ function SignedIn({ session, onSignOut }: { session: Session; onSignOut(): void 
   };
   usePolled(refresh, [missing], DISCOVERY_PERIOD);
   return (
-    <Kinds.Provider value={kinds.current}>
+    <KindsContext.Provider value={kinds.current}>
       <Frame user={session.user} onSignOut={onSignOut} />
-    </Kinds.Provider>
+    </KindsContext.Provider>
   );
 }
 
 /** Why the user must sign in. */
-function signInReason({ code, reason, message }: ApiError, hadToken: boolean): Omit<SignInProps, "enter"> {
+function signInReason({ code, reason, message }: ApiError, hadToken: boolean): Omit<SignInProps, "onSignIn"> {
   if (reason === NO_SESSION) return { isLocal: true, problem: hadToken ? "The session has expired." : undefined };
   if (!hadToken && (code === 401 || code === 403)) return {};
   return { problem: code === 401 ? "The token is not valid, or has expired." : message };
 }
 
 function App() {
-  const [state, setState] = useState<Session | Omit<SignInProps, "enter">>();
+  const [state, setState] = useState<Session | Omit<SignInProps, "onSignIn">>();
   const isSignedIn = state !== undefined && "user" in state;
 
-  const enter = async (enteredToken?: string) => {
+  const signIn = async (enteredToken?: string) => {
     if (enteredToken !== undefined) token.set(enteredToken);
-    const code = takeCode();
+    const code = consumeSignInCode();
     await loadClusterFacts();
     document.title = `${cluster.name} · kubun`;
     // An already used link is not an error while its session is still valid.
-    const linkProblem = code && (await redeem(code).catch((error: ApiError) => error.message));
+    const linkProblem = code && (await redeemSignInCode(code).catch((error: ApiError) => error.message));
     try {
       setState(await loadSession());
     } catch (error) {
       const reason = signInReason(error as ApiError, token.get() !== null);
-      if ((error as ApiError).code === 401) token.forget();
+      if ((error as ApiError).code === 401) token.clear();
       setState({ ...reason, problem: linkProblem || reason.problem });
     }
   };
 
   useEffect(() => {
-    void enter();
+    void signIn();
     // A new link that is pasted into an open tab changes only the fragment.
     addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
   }, []);
   useEffect(() => {
-    const check = () => void enter();
+    const check = () => void signIn();
     if (isSignedIn) addEventListener(UNAUTHORIZED, check, { once: true });
     return () => removeEventListener(UNAUTHORIZED, check);
   }, [state]);
 
-  const leave = async () => {
+  const confirmAndSignOut = async () => {
     if (drafts.value.size > 0 && !confirm("Discard your unsaved edits and sign out?")) return;
     drafts.set(new Map());
     for (const { close } of terminals.value.values()) close?.();
     await signOut();
-    await enter();
+    await signIn();
   };
 
   if (!state) return null;
-  return "user" in state ? <SignedIn session={state} onSignOut={leave} /> : <SignIn enter={enter} {...state} />;
+  return "user" in state ? <SignedIn session={state} onSignOut={confirmAndSignOut} /> : <SignIn onSignIn={signIn} {...state} />;
 }
 
 addEventListener("beforeunload", (event) => drafts.value.size > 0 && event.preventDefault());

@@ -3,8 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { getJson } from "./client/api.ts";
 import { METADATA_LIST, usePolled } from "./client/objects.ts";
 
-/** Milliseconds. */
-const PERIOD = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 
 async function namespaces(signal: AbortSignal): Promise<string[]> {
   const { items } = await getJson<{ items: KubeObject[] }>("/api/v1/namespaces", { accept: METADATA_LIST, signal });
@@ -12,8 +11,8 @@ async function namespaces(signal: AbortSignal): Promise<string[]> {
 }
 
 /** The namespace selector. It falls back to a text input if the user is not allowed to list namespaces. */
-export function NamespaceField({ value, choose }: { value: string; choose(namespace: string): void }) {
-  const { value: names = [], problem } = usePolled(namespaces, [], PERIOD);
+export function NamespaceField({ value, onSelect }: { value: string; onSelect(namespace: string): void }) {
+  const { value: names = [], problem } = usePolled(namespaces, [], POLL_INTERVAL_MS);
   const field = { id: "namespace", "aria-label": "Namespace" };
   if (problem?.code === 403)
     return (
@@ -24,11 +23,11 @@ export function NamespaceField({ value, choose }: { value: string; choose(namesp
         defaultValue={value}
         placeholder="All namespaces"
         spellcheck={false}
-        onChange={(event) => choose(event.currentTarget.value.trim())}
+        onChange={(event) => onSelect(event.currentTarget.value.trim())}
       />
     );
   return (
-    <select {...field} value={value} onChange={(event) => choose(event.currentTarget.value)}>
+    <select {...field} value={value} onChange={(event) => onSelect(event.currentTarget.value)}>
       <option value="">All namespaces</option>
       {[...new Set([...names, ...(value ? [value] : [])])].map((name) => (
         <option key={name}>{name}</option>

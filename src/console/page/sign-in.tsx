@@ -5,19 +5,19 @@ import { cluster } from "./client/cluster.ts";
 import { Icon } from "./ui/icons.tsx";
 
 export interface SignInProps {
-  enter(token: string): Promise<void>;
+  onSignIn(token: string): Promise<void>;
   problem?: string;
   /** The page is served by `kubun console`, which accepts only its own links. */
   isLocal?: boolean;
 }
 
-export function SignIn({ enter, problem, isLocal }: SignInProps) {
+export function SignIn({ onSignIn, problem, isLocal }: SignInProps) {
   const [value, setValue] = useState("");
   const [busy, setBusy] = useState(false);
   const submit = async (event: Event) => {
     event.preventDefault();
     setBusy(true);
-    await enter(value.trim());
+    await onSignIn(value.trim());
     setBusy(false);
   };
   return (

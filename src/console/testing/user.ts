@@ -4,12 +4,12 @@ import type { BrowserPage } from "../../testing/chromium.ts";
 
 export interface User {
   /** Waits for the frame or the sign-in page. */
-  loaded(): Promise<void>;
-  go(hash: string): Promise<void>;
+  waitForLoad(): Promise<void>;
+  navigate(hash: string): Promise<void>;
   /** Clicks the button or link with this text or label once it is enabled; within the dialog if one is open. */
   click(name: string): Promise<void>;
   /** Clicks an action, confirms it, and waits until it has succeeded. */
-  act(verb: string, ms?: number): Promise<void>;
+  clickAndConfirm(verb: string, ms?: number): Promise<void>;
   /** Replaces the value of a field. */
   fill(selector: string, value: string): Promise<void>;
   /** Runs axe with the given options, and returns its violations. */
@@ -30,18 +30,18 @@ export function userOf(page: BrowserPage): User {
       ms,
     );
   return {
-    async loaded() {
+    async waitForLoad() {
       // Chromium aborts its requests when the machine gets a new address, as it does when a pod starts.
       const exists = "document.querySelector('main')";
       await page.until(`${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`, 60_000);
       if (!(await page.evaluate(`Boolean(${exists} || !document.querySelector(".late"))`))) await page.evaluate("location.reload()");
       await page.until(exists, 60_000);
     },
-    async go(hash) {
+    async navigate(hash) {
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}; ${RENDERED}`);
     },
     click,
-    async act(verb, ms) {
+    async clickAndConfirm(verb, ms) {
       await click(verb);
       await page.until("document.querySelector('dialog[open]')");
       await click(verb);

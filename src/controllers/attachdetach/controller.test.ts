@@ -93,7 +93,7 @@ test("volumes are force-detached from an unready node after six minutes", async 
   await until("an attachment", async () => (await c.on()).join() === "one");
   await c.status("one", { volumesInUse: [IN_USE], conditions: [{ type: "Ready", status: "Unknown" }] });
   await c.end("a");
-  await until("an unused attachment", async () => c.clock.next !== undefined);
+  await until("an unused attachment", async () => c.clock.nextTimerDelay !== undefined);
   c.clock.advance(300_000);
   expect(await c.on()).toEqual(["one"]);
   c.clock.advance(61_000);

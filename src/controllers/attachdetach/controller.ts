@@ -1,7 +1,7 @@
 // The attach/detach controller: syncs a node whenever the volumes of its pods change.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
-import { claimOf } from "../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
@@ -191,6 +191,6 @@ class AttachDetachController implements Controller {
 
 const claimsOf = (pod: core.Pod): string[] =>
   (pod.spec.volumes ?? []).flatMap((volume) => {
-    const claim = claimOf(pod, volume);
+    const claim = pvcNameOf(pod, volume);
     return claim ? [`${pod.metadata.namespace}/${claim}`] : [];
   });

@@ -10,7 +10,7 @@ import { create, event, patch, remove, type Write } from "../framework/write.ts"
 /** Milliseconds to wait for an unready node to unmount a volume before it is force-detached. */
 const MAX_WAIT_FOR_UNMOUNT = 360_000;
 const OUT_OF_SERVICE = "node.kubernetes.io/out-of-service";
-const CSI = "kubernetes.io/csi/";
+const CSI_VOLUME_PREFIX = "kubernetes.io/csi/";
 
 /** Recognizes this controller's attachments after their PV is deleted. */
 const ATTACHMENT_NAME_PATTERN = /^csi-[0-9a-f]{64}$/;
@@ -20,7 +20,8 @@ export const attachmentName = ({ driver, volumeHandle }: core.CSIPersistentVolum
   `csi-${createHash("sha256").update(`${volumeHandle}${driver}${node}`).digest("hex")}`;
 
 /** The volume's name in a node's `volumesInUse` and `volumesAttached`. */
-export const uniqueVolumeName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource): string => `${CSI}${driver}^${volumeHandle}`;
+export const uniqueVolumeName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource): string =>
+  `${CSI_VOLUME_PREFIX}${driver}^${volumeHandle}`;
 
 export interface VolumeToAttach {
   volume: core.PersistentVolume;
@@ -104,7 +105,7 @@ const newAttachment = (name: string, { metadata, spec }: core.PersistentVolume, 
 function updateVolumesAttached(node: core.Node | undefined, names: readonly string[]): Write[] {
   if (!node) return [];
   const current = node.status?.volumesAttached ?? [];
-  const others = current.filter((v) => !v.name.startsWith(CSI));
+  const others = current.filter((v) => !v.name.startsWith(CSI_VOLUME_PREFIX));
   const next = [...others, ...[...names].sort().map((name) => ({ name, devicePath: "" }))];
   const key = (list: readonly core.AttachedVolume[]) =>
     list

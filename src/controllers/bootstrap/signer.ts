@@ -9,7 +9,7 @@ import { type Controller, type ControllerContext, execute, queueOptions } from "
 import { update } from "../framework/write.ts";
 
 const CLUSTER_INFO = "kube-public/cluster-info";
-const SIGNATURE = "jws-kubeconfig-";
+const SIGNATURE_KEY_PREFIX = "jws-kubeconfig-";
 
 const base64url = (text: string) => Buffer.from(text).toString("base64url");
 
@@ -33,10 +33,10 @@ const signingTokens = (tokens: readonly core.Secret[], now: number): [id: string
 export function signConfigMap(info: core.ConfigMap, tokens: readonly core.Secret[], now: number): core.ConfigMap | undefined {
   const { kubeconfig } = info.data ?? {};
   if (kubeconfig === undefined) return undefined;
-  const others = Object.entries(info.data ?? {}).filter(([key]) => !key.startsWith(SIGNATURE));
+  const others = Object.entries(info.data ?? {}).filter(([key]) => !key.startsWith(SIGNATURE_KEY_PREFIX));
   const data = Object.fromEntries([
     ...others,
-    ...signingTokens(tokens, now).map(([id, secret]) => [`${SIGNATURE}${id}`, computeDetachedSignature(kubeconfig, id, secret)]),
+    ...signingTokens(tokens, now).map(([id, secret]) => [`${SIGNATURE_KEY_PREFIX}${id}`, computeDetachedSignature(kubeconfig, id, secret)]),
   ]);
   const keys = Object.keys(data);
   const isSame = keys.length === Object.keys(info.data ?? {}).length && keys.every((key) => info.data?.[key] === data[key]);

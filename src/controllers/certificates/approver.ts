@@ -3,7 +3,7 @@ import type * as authorization from "../../api/gen/authorization/v1.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { builtin, certificateSigningRequests, keyOf, resource } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { readRequest } from "../../platform/crypto/certificate-request.ts";
+import { parseCsr } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { Write } from "../framework/write.ts";
 import { pemOf, recognizeNodeClient } from "./core.ts";
@@ -37,7 +37,7 @@ export function certificateApprovingController(ctx: ControllerContext, workers: 
     async (name) => {
       const request = requests.lister.get(name);
       if (!request || !isPending(request)) return;
-      const permission = recognizeNodeClient(request, readRequest(pemOf(request)));
+      const permission = recognizeNodeClient(request, parseCsr(pemOf(request)));
       if (!permission) return;
       // The nodeclient permission includes selfnodeclient.
       for (const subresource of new Set([permission, "nodeclient" as const])) {
@@ -45,7 +45,7 @@ export function certificateApprovingController(ctx: ControllerContext, workers: 
         const approved = { type: "Approved", status: "True", reason: "AutoApproved", message: messages[subresource] };
         const conditions = [...(request.status?.conditions ?? []), approved];
         const object = { ...request, status: { ...request.status, conditions } };
-        const write: Write = { op: "update", of: certificateSigningRequests, object, subresource: "approval" };
+        const write: Write = { op: "update", collection: certificateSigningRequests, object, subresource: "approval" };
         await execute(ctx.transport, sink, write);
         return;
       }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type { CsrIdentity } from "../../platform/crypto/certificate-request.ts";
-import { isExpired, signers, signingPolicy } from "./core.ts";
+import { isExpired, signerValidators, signingPolicy } from "./core.ts";
 
 const node: CsrIdentity = {
   commonName: "system:node:one",
@@ -12,7 +12,7 @@ const client = ["digital signature", "key encipherment", "client auth"];
 const server = ["digital signature", "key encipherment", "server auth"];
 
 describe("a signer validates a CSR", () => {
-  type Row = [signer: keyof typeof signers, asked: Partial<CsrIdentity>, usages: string[], fault: string | undefined];
+  type Row = [signer: keyof typeof signerValidators, asked: Partial<CsrIdentity>, usages: string[], fault: string | undefined];
   const rows: Row[] = [
     ["kubernetes.io/kube-apiserver-client-kubelet", {}, client, undefined],
     ["kubernetes.io/kube-apiserver-client-kubelet", {}, ["client auth", "digital signature"], undefined],
@@ -37,7 +37,7 @@ describe("a signer validates a CSR", () => {
     ["kubernetes.io/legacy-unknown", {}, ["any"], undefined],
   ];
   test.each(rows)("%s %j %j: %s", (signer, overrides, usages, fault) => {
-    expect(signers[signer]({ ...node, ...overrides }, usages)).toBe(fault);
+    expect(signerValidators[signer]({ ...node, ...overrides }, usages)).toBe(fault);
   });
 });
 

@@ -53,7 +53,7 @@ function validateClientUsages(usages: readonly string[]): string | undefined {
 }
 
 /** Each signer's validation, which returns an error message or undefined. */
-export const signers = {
+export const signerValidators = {
   "kubernetes.io/kubelet-serving": (csr: CsrIdentity, usages: readonly string[]) => validateKubeletCsr(csr, usages, "server auth"),
   "kubernetes.io/kube-apiserver-client-kubelet": (csr: CsrIdentity, usages: readonly string[]) =>
     validateKubeletCsr(csr, usages, "client auth"),
@@ -61,7 +61,7 @@ export const signers = {
   "kubernetes.io/legacy-unknown": () => undefined,
 } as const;
 
-export const isSigner = (name: string): name is keyof typeof signers => name in signers;
+export const isSigner = (name: string): name is keyof typeof signerValidators => name in signerValidators;
 
 /** The usages and validity period of the certificate to issue. `maxDuration` is in milliseconds. */
 export function signingPolicy({ usages = [], expirationSeconds }: Request["spec"], maxDuration: number, now: number): SigningOptions {

@@ -2,11 +2,11 @@
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { readRequest, signRequest } from "../../platform/crypto/certificate-request.ts";
+import { parseCsr, signCsr } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
-import { hasCondition, isSigner, pemOf, signers, signingPolicy } from "./core.ts";
+import { hasCondition, isSigner, pemOf, signerValidators, signingPolicy } from "./core.ts";
 
 /** @param maxDuration The longest validity of a certificate, in milliseconds. */
 export function certificateSigningController(
@@ -30,13 +30,13 @@ export function certificateSigningController(
       const ca = signingCaOf(signer);
       if (!ca) return;
       const [pem, { usages = [] }] = [pemOf(request), request.spec];
-      const invalid = signers[signer](readRequest(pem), usages);
+      const invalid = signerValidators[signer](parseCsr(pem), usages);
       const status = { ...request.status };
       if (invalid) {
         const failed = { type: "Failed", status: "True", reason: "SignerValidationFailure", message: invalid };
         status.conditions = [...(status.conditions ?? []), failed];
       } else {
-        const certificate = signRequest(pem, signingPolicy(request.spec, maxDuration, ctx.clock.now()), ca);
+        const certificate = signCsr(pem, signingPolicy(request.spec, maxDuration, ctx.clock.now()), ca);
         status.certificate = Buffer.from(certificate).toString("base64");
       }
       await execute(ctx.transport, sink, updateStatus(certificateSigningRequests, { ...request, status }));

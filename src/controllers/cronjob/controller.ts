@@ -75,21 +75,21 @@ class CronJobController implements Controller {
     const plan = reconcileCronJob(cron, owned, this.#ctx.clock.now());
     await executeAll(this.#ctx.transport, this.#events, plan.writes);
     let { status } = plan;
-    if (plan.start) {
-      const created = await this.#createJob(cron, plan.start.job);
-      if (created === "ended") return;
-      if (created) status = withActiveJob(status, created, plan.start.at);
+    if (plan.nextJob) {
+      const created = await this.#createJob(cron, plan.nextJob.job);
+      if (created === "namespaceTerminating") return;
+      if (created) status = withActiveJob(status, created, plan.nextJob.scheduledTime);
     }
     if (!deepEqual(status, cron.status ?? {})) {
       const written = await execute(this.#ctx.transport, this.#events, updateStatus(cronJobs, { ...cron, status }));
-      if (written) this.#expectations.wrote(key, written);
+      if (written) this.#expectations.expectWrite(key, written);
     }
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
   /** Returns the CronJob and its Jobs. Either cache may be stale, so this reads from the API server if they disagree. */
   async #getCronJobAndJobs(key: string, cron: batchV1.CronJob): Promise<{ cron: batchV1.CronJob; owned: batchV1.Job[] }> {
-    const owned = [...this.#jobs.lister.byIndex(byController.name, byController.of(cron))];
+    const owned = [...this.#jobs.lister.byIndex(byController.name, byController.ownerKey(cron))];
     for (const a of cron.status?.active ?? []) {
       if (owned.some((j) => j.metadata.uid === a.uid)) continue;
       const job = await this.#get(jobs, a.namespace, a.name);
@@ -98,7 +98,7 @@ class CronJobController implements Controller {
     if (owned.every((j) => finishedCondition(j) || inActiveList(cron, j))) return { cron, owned };
     const fresh = await this.#get(cronJobs, cron.metadata.namespace, cron.metadata.name);
     if (fresh?.metadata.uid !== cron.metadata.uid) return { cron, owned };
-    this.#expectations.wrote(key, fresh!);
+    this.#expectations.expectWrite(key, fresh!);
     return { cron: fresh!, owned };
   }
 
@@ -113,9 +113,9 @@ class CronJobController implements Controller {
 
   /**
    * Creates the Job and returns it, even if an interrupted sync already created it. Returns undefined if the existing Job
-   * has another owner or is already in `status.active`, and "ended" if the namespace is terminating.
+   * has another owner or is already in `status.active`, and "namespaceTerminating" if the namespace is terminating.
    */
-  async #createJob(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | "ended" | undefined> {
+  async #createJob(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | "namespaceTerminating" | undefined> {
     const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(cron, cronJobs), type, reason, message);
     try {
@@ -123,7 +123,7 @@ class CronJobController implements Controller {
       recordEvent("Normal", "SuccessfulCreate", `Created job ${created.metadata.name}`);
       return created;
     } catch (error) {
-      if (isNamespaceTerminating(error)) return "ended";
+      if (isNamespaceTerminating(error)) return "namespaceTerminating";
       if (!isAlreadyExists(error)) {
         recordEvent("Warning", "FailedCreate", `Error creating job: ${messageOf(error)}`);
         throw error;

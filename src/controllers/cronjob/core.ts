@@ -20,7 +20,7 @@ export interface CronPlan {
   writes: Write[];
   status: batchV1.CronJobStatus;
   /** The Job to create. `withActiveJob` then adds it to the status. */
-  start?: { job: Job; at: number };
+  nextJob?: { job: Job; scheduledTime: number };
   /** Milliseconds until the next sync. */
   requeueAfter?: number;
 }
@@ -80,25 +80,25 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     recordEvent("Warning", "InvalidSchedule", `invalid schedule: ${cron.spec.schedule} : ${(error as Error).message}`);
     return plan();
   }
-  if (due.tooMany)
+  if (due.tooManyMissed)
     recordEvent(
       "Warning",
       "TooManyMissedTimes",
       "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew",
     );
-  const { at } = due;
+  const { scheduledTime } = due;
   const next = nextScheduleTimeDuration(cron, schedule, now);
   const wait = next === undefined ? {} : { requeueAfter: next };
-  if (at === undefined) return plan(wait);
+  if (scheduledTime === undefined) return plan(wait);
   const deadline = cron.spec.startingDeadlineSeconds;
-  if (deadline !== undefined && at + deadline * 1000 < now) {
-    const missed = new Date(at).toUTCString().replace("GMT", "+0000");
+  if (deadline !== undefined && scheduledTime + deadline * 1000 < now) {
+    const missed = new Date(scheduledTime).toUTCString().replace("GMT", "+0000");
     recordEvent("Warning", "MissSchedule", `Missed scheduled time to start a job: ${missed}`);
     return plan(wait);
   }
-  const job = newJob(cron, at);
+  const job = newJob(cron, scheduledTime);
   // The Job was already created. If a user has deleted it since, it must not be created again.
-  if (active.some((a) => a.name === job.metadata.name) || Date.parse(status.lastScheduleTime ?? "") === at) return plan(wait);
+  if (active.some((a) => a.name === job.metadata.name) || Date.parse(status.lastScheduleTime ?? "") === scheduledTime) return plan(wait);
   const policy = cron.spec.concurrencyPolicy ?? "Allow";
   if (policy === "Forbid" && active.length > 0) {
     recordEvent("Normal", "JobAlreadyActive", "Not starting job because prior execution is running and concurrency policy is Forbid");
@@ -112,15 +112,15 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     }
     active = [];
   }
-  const following = nextScheduleTimeDuration({ ...cron, status: { ...status, lastScheduleTime: timestamp(at) } }, schedule, now);
-  return plan({ start: { job, at }, ...(following === undefined ? {} : { requeueAfter: following }) });
+  const following = nextScheduleTimeDuration({ ...cron, status: { ...status, lastScheduleTime: timestamp(scheduledTime) } }, schedule, now);
+  return plan({ nextJob: { job, scheduledTime }, ...(following === undefined ? {} : { requeueAfter: following }) });
 }
 
 /** The status after the scheduled Job was created. */
-export function withActiveJob(status: batchV1.CronJobStatus, job: Job, at: number): batchV1.CronJobStatus {
+export function withActiveJob(status: batchV1.CronJobStatus, job: Job, scheduledTime: number): batchV1.CronJobStatus {
   const { name, namespace, uid, resourceVersion } = job.metadata;
   const reference: coreV1.ObjectReference = { kind: "Job", namespace, name, uid, apiVersion: "batch/v1", resourceVersion };
-  return { ...status, active: [...(status.active ?? []), reference], lastScheduleTime: timestamp(at) };
+  return { ...status, active: [...(status.active ?? []), reference], lastScheduleTime: timestamp(scheduledTime) };
 }
 
 /** Returns undefined if the CronJob is suspended, or its schedule or time zone is invalid. */
@@ -151,18 +151,18 @@ function scheduleOf(cron: CronJob, recordEvent: (type: EventType, reason: string
 }
 
 /** The name contains the scheduled time, so that no Job is created twice. */
-function newJob(cron: CronJob, at: number): Job {
+function newJob(cron: CronJob, scheduledTime: number): Job {
   const template = cron.spec.jobTemplate;
   return {
     apiVersion: apiVersion(jobs),
     kind: "Job",
     metadata: {
-      name: `${cron.metadata.name}-${Math.floor(at / 60_000)}`,
+      name: `${cron.metadata.name}-${Math.floor(scheduledTime / 60_000)}`,
       namespace: cron.metadata.namespace,
       ...(template.metadata?.labels ? { labels: template.metadata.labels } : {}),
       annotations: {
         ...template.metadata?.annotations,
-        "batch.kubernetes.io/cronjob-scheduled-timestamp": formatInZone(at, cron.spec.timeZone),
+        "batch.kubernetes.io/cronjob-scheduled-timestamp": formatInZone(scheduledTime, cron.spec.timeZone),
       },
       ownerReferences: [controllerReference(cronJobs, cron)],
     },
@@ -171,11 +171,11 @@ function newJob(cron: CronJob, at: number): Job {
 }
 
 /** RFC 3339 in the given time zone: "2026-01-01T09:00:00+01:00". */
-function formatInZone(at: number, name = "UTC"): string {
-  const offset = loadZone(name).offset(at);
-  if (offset === 0) return timestamp(at);
+function formatInZone(scheduledTime: number, name = "UTC"): string {
+  const offset = loadZone(name).offset(scheduledTime);
+  if (offset === 0) return timestamp(scheduledTime);
   const [, time] = new Date(Math.abs(offset)).toISOString().split("T");
-  return `${timestamp(at + offset).slice(0, -1)}${offset < 0 ? "-" : "+"}${time!.slice(0, 5)}`;
+  return `${timestamp(scheduledTime + offset).slice(0, -1)}${offset < 0 ? "-" : "+"}${time!.slice(0, 5)}`;
 }
 
 function jobsOverHistoryLimit(cron: CronJob, owned: readonly Job[]): Job[] {

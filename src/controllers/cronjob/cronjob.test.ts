@@ -34,8 +34,8 @@ const active = (...names: string[]) => ({
   active: names.map((name) => ({ kind: "Job", namespace: "default", name, uid: name, apiVersion: "batch/v1" })),
 });
 const eventsOf = (plan: CronPlan) => [
-  ...plan.writes.map((w) => (w.op === "event" ? w.reason : w.op === "delete" ? `delete ${w.on.metadata.name}` : w.op)),
-  ...(plan.start ? [`start ${timestamp(plan.start.at)}`] : []),
+  ...plan.writes.map((w) => (w.op === "event" ? w.reason : w.op === "delete" ? `delete ${w.target.metadata.name}` : w.op)),
+  ...(plan.nextJob ? [`start ${timestamp(plan.nextJob.scheduledTime)}`] : []),
 ];
 
 describe("a scheduled Job", () => {
@@ -127,11 +127,11 @@ describe("a scheduled Job", () => {
 
   test("is named after its scheduled time, and annotated with it in the CronJob's time zone", () => {
     const plan = reconcileCronJob(cron({ timeZone: "Asia/Kolkata", schedule: "30 6 * * *" }), [], at("2026-01-01T01:00:05Z"));
-    expect(plan.start?.job.metadata).toMatchObject({
+    expect(plan.nextJob?.job.metadata).toMatchObject({
       name: `c-${at("2026-01-01T01:00:00Z") / 60_000}`,
       annotations: { "batch.kubernetes.io/cronjob-scheduled-timestamp": "2026-01-01T06:30:00+05:30" },
     });
-    expect(withActiveJob(plan.status, job("made"), plan.start!.at)).toMatchObject({
+    expect(withActiveJob(plan.status, job("made"), plan.nextJob!.scheduledTime)).toMatchObject({
       lastScheduleTime: "2026-01-01T01:00:00Z",
       active: [{ name: "made", uid: "made" }],
     });

@@ -12,33 +12,36 @@ interface PastSchedules {
   /** Where the search starts: the last schedule time, or the CronJob's creation. */
   earliest: number;
   /** The most recent schedule time after `earliest` that is not in the future. */
-  due?: number;
+  mostRecent?: number;
   missed: number;
 }
 
 export interface UnmetSchedule {
   /** The schedule time that has no Job yet. */
-  at?: number;
+  scheduledTime?: number;
   /** Whether more than `MAX_MISSED_SCHEDULES` were missed. */
-  tooMany: boolean;
+  tooManyMissed: boolean;
 }
 
 /** Returns the most recent schedule time that has no Job yet. Throws a RangeError for a schedule that never fires. */
 export function nextScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: number): UnmetSchedule {
   const deadline = cron.spec.startingDeadlineSeconds;
-  const { due, missed } = mostRecentScheduleTime(
+  const { mostRecent, missed } = mostRecentScheduleTime(
     cron,
     schedule,
     now,
     deadline === undefined ? Number.NEGATIVE_INFINITY : now - deadline * 1000,
   );
-  return { ...(due === undefined ? {} : { at: due }), tooMany: due !== undefined && missed > MAX_MISSED_SCHEDULES };
+  return {
+    ...(mostRecent === undefined ? {} : { scheduledTime: mostRecent }),
+    tooManyMissed: mostRecent !== undefined && missed > MAX_MISSED_SCHEDULES,
+  };
 }
 
 /** Milliseconds until the next start. */
 export function nextScheduleTimeDuration(cron: batchV1.CronJob, schedule: Schedule, now: number): number | undefined {
-  const { earliest, due, missed } = mostRecentScheduleTime(cron, schedule, now, Number.NEGATIVE_INFINITY);
-  const next = schedule.next(due ?? (missed === 0 ? earliest : now));
+  const { earliest, mostRecent, missed } = mostRecentScheduleTime(cron, schedule, now, Number.NEGATIVE_INFINITY);
+  const next = schedule.next(mostRecent ?? (missed === 0 ? earliest : now));
   return next === undefined ? undefined : next + NEXT_SCHEDULE_DELTA - now;
 }
 
@@ -49,11 +52,11 @@ function mostRecentScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: 
   const second = first === undefined ? undefined : schedule.next(first);
   if (first !== undefined && now < first) return { earliest, missed: 0 };
   if (first === undefined || second === undefined) throw new RangeError("time difference between two schedules is less than 1 second");
-  if (now < second) return { earliest, due: first, missed: 0 };
+  if (now < second) return { earliest, mostRecent: first, missed: 0 };
   // Thousands of schedules may have been missed, so start the search two intervals before now.
   const interval = second - first;
   const missed = Math.floor((now - first) / interval) + 1;
-  let due: number | undefined;
-  for (let at = schedule.next(first + (missed - 2) * interval); at !== undefined && at <= now; at = schedule.next(at)) due = at;
-  return { earliest, missed, ...(due === undefined ? {} : { due }) };
+  let mostRecent: number | undefined;
+  for (let at = schedule.next(first + (missed - 2) * interval); at !== undefined && at <= now; at = schedule.next(at)) mostRecent = at;
+  return { earliest, missed, ...(mostRecent === undefined ? {} : { mostRecent }) };
 }

@@ -11,7 +11,7 @@ import { type Controller, type ControllerContext, execute, executeAll, queueOpti
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { hashOf, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
 import { PodControl } from "../framework/pod-control.ts";
-import { untilAvailable } from "../framework/pods.ts";
+import { timeUntilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { updateStatus } from "../framework/write.ts";
 import { reconcileDaemonSet } from "./core.ts";
@@ -37,7 +37,7 @@ class DaemonSetController implements Controller {
     this.#events = ctx.events("daemonset-controller");
     this.#queue = new WorkQueue("daemonset", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#control = new PodControl(ctx, {
-      of: daemonSets,
+      ownerCollection: daemonSets,
       events: this.#events,
       matcher: (ds) => labelMatcher(ds.spec.selector),
       enqueue: (key) => this.#queue.add(key),
@@ -81,12 +81,12 @@ class DaemonSetController implements Controller {
     // The garbage collector handles the pods and revisions of a DaemonSet that is being deleted.
     if (set.metadata.deletionTimestamp) return;
     const history = syncHistory({
-      of: daemonSets,
+      ownerCollection: daemonSets,
       owner: set,
       template: set.spec.template,
       labels: set.spec.template.metadata?.labels,
       hashLabel: REVISION_LABEL,
-      collisions: set.status?.collisionCount,
+      collisionCount: set.status?.collisionCount,
       revisions: await this.#revisions.claim(set),
     });
     if ((await this.#revisions.commit(set, history)) === "collision") {
@@ -104,7 +104,7 @@ class DaemonSetController implements Controller {
       nodes: this.#nodes.lister.list(),
       hash: hashOf(history.current),
       now,
-      mayReplace: (node) => (this.#retryAt.get(backoffKey(node)) ?? 0) <= this.#ctx.clock.elapsed(),
+      canReplaceFailedPod: (node) => (this.#retryAt.get(backoffKey(node)) ?? 0) <= this.#ctx.clock.elapsed(),
     });
     if (satisfied) {
       for (const pod of plan.terminated) this.#recordTerminatedPod(set, pod, backoffKey(pod.spec.nodeName ?? ""), key);
@@ -120,7 +120,7 @@ class DaemonSetController implements Controller {
       this.#events,
       truncateHistory(history.old, liveHashes, set.spec.revisionHistoryLimit ?? 10, "all"),
     );
-    const requeueAfter = untilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
+    const requeueAfter = timeUntilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
     if (!satisfied) return { requeueAfter: Math.min(requeueAfter ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }

@@ -41,7 +41,7 @@ function sync(of: appsV1.DaemonSet, pods: string, mayReplace = true) {
     nodes,
     hash: "v2",
     now: 0,
-    mayReplace: () => mayReplace,
+    canReplaceFailedPod: () => mayReplace,
   });
   const todo = [...plan.create.map((p) => `+${getTargetNodeName(p)}`), ...plan.remove.map((p) => `-${p.metadata.name}`)].join(" ");
   return { todo, status: plan.status };

@@ -19,7 +19,7 @@ export interface DaemonInput {
   hash: string;
   now: number;
   /** Whether a failed pod on this node may be replaced yet. */
-  mayReplace(node: string): boolean;
+  canReplaceFailedPod(node: string): boolean;
 }
 
 export interface DaemonPlan {
@@ -40,8 +40,8 @@ interface NodePods {
 
 interface Rollout {
   /** maxUnavailable and maxSurge, resolved to numbers of pods. */
-  unavailable: number;
-  surge: number;
+  maxUnavailable: number;
+  maxSurge: number;
   desired: number;
   isNew(pod: coreV1.Pod): boolean;
   isAvailable(pod: coreV1.Pod): boolean;
@@ -52,20 +52,20 @@ export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
   const nodePods = getNodesToDaemonPods(input);
   const desired = nodePods.filter((entry) => entry.shouldRun).length;
   const { type, rollingUpdate } = set.spec.updateStrategy ?? {};
-  const surge = type === "OnDelete" ? 0 : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, desired, true);
+  const maxSurge = type === "OnDelete" ? 0 : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, desired, true);
   const rollout: Rollout = {
-    surge,
-    unavailable: surge > 0 ? 0 : Math.max(1, scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, desired, true)),
+    maxSurge,
+    maxUnavailable: maxSurge > 0 ? 0 : Math.max(1, scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, desired, true)),
     desired,
     isNew: (pod) => pod.metadata.labels?.[REVISION_LABEL] === input.hash,
     isAvailable: (pod) => isAvailable(pod, set.spec.minReadySeconds ?? 0, now),
   };
   const plan: DaemonPlan = { create: [], remove: [], terminated: [], status: statusOf(set, nodePods, rollout) };
   const create = (name: string) => plan.create.push(newPod(set, name, input.hash));
-  for (const entry of nodePods) podsShouldBeOnNode(entry, rollout, plan, () => create(entry.name), input.mayReplace(entry.name));
+  for (const entry of nodePods) podsShouldBeOnNode(entry, rollout, plan, () => create(entry.name), input.canReplaceFailedPod(entry.name));
   // A rolling update waits until no node lacks a pod or has too many.
   if (type === "OnDelete" || plan.create.length + plan.remove.length > 0) return plan;
-  if (surge > 0) for (const name of nodesToSurge(nodePods, rollout, plan)) create(name);
+  if (maxSurge > 0) for (const name of nodesToSurge(nodePods, rollout, plan)) create(name);
   else plan.remove.push(...oldPodsToDelete(nodePods, rollout));
   return plan;
 }
@@ -107,7 +107,7 @@ function podsShouldBeOnNode(
     plan.terminated.push(pod);
   }
   const running = notDeleted.filter((pod) => !isTerminal(pod));
-  if (rollout.surge === 0) {
+  if (rollout.maxSurge === 0) {
     plan.remove.push(...running.slice(1));
     return;
   }
@@ -145,7 +145,7 @@ function oldPodsToDelete(nodePods: readonly NodePods[], rollout: Rollout): coreV
       unavailablePods.push(old!);
     }
   }
-  return [...unavailablePods, ...candidates.slice(0, Math.max(0, rollout.unavailable - unavailable))];
+  return [...unavailablePods, ...candidates.slice(0, Math.max(0, rollout.maxUnavailable - unavailable))];
 }
 
 /** A rolling update with surge: returns the nodes that get a new pod beside the old one, and plans the deletion of unneeded old pods. */
@@ -170,7 +170,7 @@ function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: Dae
   }
   // A pod on a node that no longer matches stays until enough pods are available on other nodes.
   plan.remove.push(...shouldNotRunPods.slice(0, Math.max(0, available - rollout.desired)));
-  return [...allowedNewNodes, ...candidateNewNodes.slice(0, Math.max(0, rollout.surge - surging))];
+  return [...allowedNewNodes, ...candidateNewNodes.slice(0, Math.max(0, rollout.maxSurge - surging))];
 }
 
 /** Sorts scheduled pods first, then by age. */

@@ -2,7 +2,7 @@
 // (https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/#how-daemon-pods-are-scheduled).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { matchesRequired } from "../../api/rules/node-affinity.ts";
+import { matchesNodeSelectorAndAffinity } from "../../api/rules/node-affinity.ts";
 import { tolerates } from "../../api/rules/taints.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 
@@ -33,7 +33,7 @@ export function nodeShouldRunDaemonPod(
   node: coreV1.Node,
 ): { shouldRun: boolean; shouldContinueRunning: boolean } {
   const spec = template.spec;
-  if (!spec || (spec.nodeName && spec.nodeName !== node.metadata.name) || !matchesRequired(spec, node))
+  if (!spec || (spec.nodeName && spec.nodeName !== node.metadata.name) || !matchesNodeSelectorAndAffinity(spec, node))
     return { shouldRun: false, shouldContinueRunning: false };
   const tolerations = tolerationsFor(spec);
   const untolerated = (node.spec?.taints ?? []).filter((t) => t.effect !== "PreferNoSchedule" && !tolerations.some((x) => tolerates(x, t)));

@@ -47,12 +47,12 @@ class DeploymentController implements Controller {
     const enqueue = (d: appsV1.Deployment) => this.#queue.add(keyOf(d));
     this.#deployments.on({ add: enqueue, update: (_, d) => enqueue(d), delete: enqueue });
     this.#sets.on({
-      add: (rs) => this.#setChanged(rs),
+      add: (rs) => this.#onReplicaSetChange(rs),
       update: (before, after) => {
-        if (controllerOf(before)?.uid !== controllerOf(after)?.uid) this.#setChanged(before);
-        this.#setChanged(after);
+        if (controllerOf(before)?.uid !== controllerOf(after)?.uid) this.#onReplicaSetChange(before);
+        this.#onReplicaSetChange(after);
       },
-      delete: (rs) => this.#setChanged(rs),
+      delete: (rs) => this.#onReplicaSetChange(rs),
     });
     this.#pods.on({ delete: (pod) => this.#podDeleted(pod) });
   }
@@ -72,7 +72,7 @@ class DeploymentController implements Controller {
     return d?.metadata.uid === ref.uid ? d : undefined;
   }
 
-  #setChanged(rs: appsV1.ReplicaSet): void {
+  #onReplicaSetChange(rs: appsV1.ReplicaSet): void {
     if (controllerOf(rs)) {
       const d = this.#ownerOf(rs);
       if (d) this.#queue.add(keyOf(d));
@@ -97,15 +97,15 @@ class DeploymentController implements Controller {
       this.#expectations.forget(key);
       return;
     }
-    const controlled = () => this.#sets.lister.byIndex(byController.name, byController.of(d));
-    const live = async () => {
+    const controlled = () => this.#sets.lister.byIndex(byController.name, byController.ownerKey(d));
+    const listFromServer = async () => {
       const { items } = await resource(this.#ctx.transport, replicaSets, d.metadata.namespace).list();
       return items.filter((set) => isControlledBy(set, d));
     };
-    await this.#expectations.confirm(key, live, controlled);
+    await this.#expectations.relistIfUncertain(key, listFromServer, controlled);
     // Deciding on stale replica counts would create too many pods, or too few.
-    if (this.#expectations.pending(key, this.#sets).length > 0) return { requeueAfter: RECHECK_INTERVAL };
-    const candidates = [...controlled(), ...this.#sets.lister.byIndex(byController.name, byController.orphans(d.metadata.namespace))];
+    if (this.#expectations.pendingWrites(key, this.#sets).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    const candidates = [...controlled(), ...this.#sets.lister.byIndex(byController.name, byController.orphanKey(d.metadata.namespace))];
     const claimed = claimObjects(deployments, d, replicaSets, candidates, labelMatcher(d.spec.selector));
     if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, deployments, d);
     await adoptAndRelease(this.#ctx.transport, this.#events, claimed);
@@ -114,7 +114,7 @@ class DeploymentController implements Controller {
     const plan = reconcileDeployment({
       deployment: d,
       sets: claimed.owned,
-      podsOf: (rs) => this.#pods.lister.byIndex(byController.name, byController.of(rs)),
+      podsOf: (rs) => this.#pods.lister.byIndex(byController.name, byController.ownerKey(rs)),
       reportsTerminating: this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas"),
       now: this.#ctx.clock.now(),
     });
@@ -125,9 +125,9 @@ class DeploymentController implements Controller {
           continue;
         }
         const written = await execute(this.#ctx.transport, this.#events, write);
-        if (written && write.of.resource === replicaSets.resource) this.#expectations.wrote(key, written);
+        if (written && write.collection.resource === replicaSets.resource) this.#expectations.expectWrite(key, written);
       } catch (error) {
-        this.#expectations.failed(key, error);
+        this.#expectations.recordFailure(key, error);
         throw error;
       }
     }
@@ -139,7 +139,7 @@ class DeploymentController implements Controller {
     const { transport } = this.#ctx;
     try {
       const created = await execute(transport, this.#events, write);
-      if (created) this.#expectations.wrote(keyOf(d), created);
+      if (created) this.#expectations.expectWrite(keyOf(d), created);
       return true;
     } catch (error) {
       if (isNamespaceTerminating(error)) return false;

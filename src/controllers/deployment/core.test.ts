@@ -36,7 +36,7 @@ class World {
 
   #apply(w: Write): void {
     if (w.op === "event") this.events.push(w.message);
-    else if (w.op === "delete") this.sets.delete(w.on.metadata.name!);
+    else if (w.op === "delete") this.sets.delete(w.target.metadata.name!);
     else if (w.op === "create" || w.op === "update") {
       const object = w.object as KubeObject;
       if (object.kind === "Deployment") {

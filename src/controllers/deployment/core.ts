@@ -29,14 +29,14 @@ import {
   bySizeNewer,
   bySizeOlder,
   type Deployment,
-  desiredAnnotation,
   desiredReplicaCount,
+  desiredReplicasAnnotation,
   getReplicaSetProportion,
+  hasNoSurplusPods,
   hasProgressDeadline,
   hasStaleStatus,
   isActiveSet,
   isRolling,
-  isWithinSize,
   maxSurge,
   maxUnavailable,
   newSetReplicas,
@@ -103,7 +103,7 @@ class Rollout {
   /** Whether `spec.replicas` has changed since the ReplicaSets were last scaled. */
   get isScalingEvent(): boolean {
     return this.#all.some((rs) => {
-      const desired = isActiveSet(rs) ? desiredAnnotation(rs) : undefined;
+      const desired = isActiveSet(rs) ? desiredReplicasAnnotation(rs) : undefined;
       return desired !== undefined && desired !== replicasOf(this.#d);
     });
   }
@@ -258,7 +258,7 @@ class Rollout {
     const allowed = replicasOf(d) > 0 ? replicasOf(d) + maxSurge(d) : 0;
     const toAdd = allowed - desiredReplicaCount(active);
     // Scaling up waits until the surplus pods are deleted.
-    if (toAdd > 0 && !active.every(isWithinSize)) return;
+    if (toAdd > 0 && !active.every(hasNoSurplusPods)) return;
     if (toAdd > 0) active.sort(bySizeNewer);
     else if (toAdd < 0) active.sort(bySizeOlder);
     let added = 0;
@@ -286,7 +286,7 @@ class Rollout {
     const rs = this.#new;
     if (!rs) return false;
     const desired = replicasOf(this.#d);
-    return replicasOf(rs) === desired && desiredAnnotation(rs) === desired && (rs.status?.availableReplicas ?? 0) === desired;
+    return replicasOf(rs) === desired && desiredReplicasAnnotation(rs) === desired && (rs.status?.availableReplicas ?? 0) === desired;
   }
 
   #cleanUpWhenDone(): void {

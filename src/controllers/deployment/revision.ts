@@ -72,7 +72,7 @@ export function buildNewReplicaSet(d: Deployment, old: readonly ReplicaSet[], re
     ...d.spec.selector,
     matchLabels: { ...d.spec.selector.matchLabels, [TEMPLATE_HASH_LABEL]: hash },
   };
-  const bare: ReplicaSet = {
+  const unscaled: ReplicaSet = {
     apiVersion: "apps/v1",
     kind: "ReplicaSet",
     metadata: {
@@ -88,6 +88,6 @@ export function buildNewReplicaSet(d: Deployment, old: readonly ReplicaSet[], re
       ...(d.spec.minReadySeconds ? { minReadySeconds: d.spec.minReadySeconds } : {}),
     },
   };
-  const sized = { ...bare, spec: { ...bare.spec, replicas: newSetReplicas(d, [...old, bare], bare) } };
+  const sized = { ...unscaled, spec: { ...unscaled.spec, replicas: newSetReplicas(d, [...old, unscaled], unscaled) } };
   return withReplicasAnnotations(withRevision(sized, d, revision), d);
 }

@@ -63,8 +63,8 @@ function numberAnnotation(rs: ReplicaSet, name: string): number | undefined {
   const text = rs.metadata.annotations?.[name];
   return text !== undefined && /^-?\d+$/.test(text) ? Number(text) : undefined;
 }
-export const desiredAnnotation = (rs: ReplicaSet) => numberAnnotation(rs, annotations.desired);
-export const maxAnnotation = (rs: ReplicaSet) => numberAnnotation(rs, annotations.max);
+export const desiredReplicasAnnotation = (rs: ReplicaSet) => numberAnnotation(rs, annotations.desired);
+export const maxReplicasAnnotation = (rs: ReplicaSet) => numberAnnotation(rs, annotations.max);
 
 /** Largest first, then newest first. */
 export const bySizeNewer = (a: ReplicaSet, b: ReplicaSet): number => replicasOf(b) - replicasOf(a) || byCreation(b, a);
@@ -76,7 +76,7 @@ export const byRevision = (a: ReplicaSet, b: ReplicaSet): number => Number(revis
 export const hasStaleStatus = (rs: ReplicaSet): boolean => (rs.status?.observedGeneration ?? 0) < (rs.metadata.generation ?? 0);
 
 /** Whether the ReplicaSet is known to have no surplus pods. */
-export const isWithinSize = (rs: ReplicaSet): boolean => !hasStaleStatus(rs) && (rs.status?.replicas ?? 0) <= replicasOf(rs);
+export const hasNoSurplusPods = (rs: ReplicaSet): boolean => !hasStaleStatus(rs) && (rs.status?.replicas ?? 0) <= replicasOf(rs);
 
 /** Counts the pods that a ReplicaSet has or may still create. */
 const maxPodCount = (rs: ReplicaSet): number => Math.max(replicasOf(rs), rs.status?.replicas ?? 0);
@@ -101,7 +101,7 @@ export function getReplicaSetProportion(rs: ReplicaSet, d: Deployment, toAdd: nu
 
 function getReplicaSetFraction(rs: ReplicaSet, d: Deployment): number {
   if (replicasOf(d) === 0) return -replicasOf(rs);
-  const before = maxAnnotation(rs) || d.status?.replicas || 0;
+  const before = maxReplicasAnnotation(rs) || d.status?.replicas || 0;
   if (before === 0) return 0;
   return roundHalfAway((replicasOf(rs) * (replicasOf(d) + maxSurge(d))) / before) - replicasOf(rs);
 }

@@ -14,7 +14,7 @@ import { deviceTaintRules, keyOf, pods, resourceClaims, resourceSlices } from ".
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, executeAll, queueOptions } from "../framework/context.ts";
 import { event, patch, remove } from "../framework/write.ts";
-import { currentDevices, type Devices, evictionOf, type Impact, progressOf, resultsOf } from "./core.ts";
+import { allocationResults, currentDevices, type DeviceListers, evictionInProgressCondition, evictionOf, type RuleImpact } from "./core.ts";
 
 const NAME = "device-taint-eviction-controller";
 const CONDITION = "EvictionInProgress";
@@ -50,7 +50,7 @@ class DeviceTaintEviction implements Controller {
     this.#slices = ctx.informers.for(resourceSlices).addIndex(BY_POOL, (slice) => [poolOf(slice)]);
     this.#claims = ctx.informers
       .for(resourceClaims)
-      .addIndex(BY_POOL, (claim) => resultsOf(claim).map(({ driver, pool }) => `${driver}/${pool}`))
+      .addIndex(BY_POOL, (claim) => allocationResults(claim).map(({ driver, pool }) => `${driver}/${pool}`))
       .addIndex(BY_CONSUMER, ({ status }) => (status?.reservedFor ?? []).map(({ uid }) => uid));
     this.#rules = hasTaintRules(ctx.gates) ? ctx.informers.for(deviceTaintRules) : undefined;
 
@@ -91,7 +91,7 @@ class DeviceTaintEviction implements Controller {
     await Promise.all([this.#podQueue.stop(), this.#ruleQueue.stop()]);
   }
 
-  #devices(rules: readonly resource.DeviceTaintRule[]): Devices {
+  #devices(rules: readonly resource.DeviceTaintRule[]): DeviceListers {
     const evictsForExtendedResources = this.#ctx.gates.has("EvictForExtendedResources");
     return {
       rules,
@@ -127,10 +127,10 @@ class DeviceTaintEviction implements Controller {
     );
     const status = { conditions: [{ ...target, observedGeneration: undefined }] };
     try {
-      const mark = patch(pods, pod, "strategic", { metadata: { uid }, status }, "status");
+      const addCondition = patch(pods, pod, "strategic", { metadata: { uid }, status }, "status");
       await executeAll(transport, this.#events, [
         evictionEvent("Marking for deletion"),
-        mark,
+        addCondition,
         remove(pods, pod, { preconditions: { uid } }),
       ]);
     } catch (error) {
@@ -152,7 +152,7 @@ class DeviceTaintEviction implements Controller {
     if (isCurrent && effect !== "NoExecute") return;
     const wait = isCurrent ? Date.parse(before.lastTransitionTime) + STATUS_PERIOD - now : 0;
     if (wait > 0) return { requeueAfter: wait };
-    const next = progressOf(effect, this.#impactOf(rule));
+    const next = evictionInProgressCondition(effect, this.#impactOf(rule));
     if (!isCurrent || before.reason !== next.reason || (before.message ?? "") !== next.message) {
       const conditions = [{ type: CONDITION, ...next, observedGeneration: generation, lastTransitionTime: timestamp(now) }];
       const body = { apiVersion: "resource.k8s.io/v1", kind: "DeviceTaintRule", metadata: { name, uid }, status: { conditions } };
@@ -165,8 +165,8 @@ class DeviceTaintEviction implements Controller {
     return next.status === "True" ? { requeueAfter: STATUS_PERIOD } : undefined;
   }
 
-  #impactOf(rule: resource.DeviceTaintRule): Impact {
-    const evicting = this.#devices([{ ...rule, spec: { ...rule.spec, taint: { ...rule.spec.taint, effect: "NoExecute" } } }]);
+  #impactOf(rule: resource.DeviceTaintRule): RuleImpact {
+    const devicesWithNoExecute = this.#devices([{ ...rule, spec: { ...rule.spec, taint: { ...rule.spec.taint, effect: "NoExecute" } } }]);
     const published = [...Map.groupBy(this.#slices.lister.list(), poolOf).values()].flatMap((slices) =>
       currentDevices(slices).map(({ name }) => ({ driver: slices[0]!.spec.driver, pool: slices[0]!.spec.pool.name, device: name })),
     );
@@ -174,8 +174,8 @@ class DeviceTaintEviction implements Controller {
       devices.filter((device) => ruleSelects(rule, device)).length;
     return {
       publishedDevices: countSelected(published),
-      allocatedDevices: countSelected(this.#claims.lister.list().flatMap(resultsOf)),
-      pods: this.#pods.lister.list().filter((pod) => evictionOf(pod, evicting, this.#ctx.gates)?.rules.length),
+      allocatedDevices: countSelected(this.#claims.lister.list().flatMap(allocationResults)),
+      pods: this.#pods.lister.list().filter((pod) => evictionOf(pod, devicesWithNoExecute, this.#ctx.gates)?.rules.length),
       evicted: this.#evicted.get(rule.metadata.uid!) ?? 0,
     };
   }

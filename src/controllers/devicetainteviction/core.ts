@@ -8,7 +8,7 @@ import { ruleSelects, tolerates } from "../../api/rules/device-taints.ts";
 type Rule = resource.DeviceTaintRule;
 type Result = resource.DeviceRequestAllocationResult;
 
-export interface Devices {
+export interface DeviceListers {
   /** The allocated claims that are reserved for a pod. */
   claimsOf(pod: core.Pod): readonly resource.ResourceClaim[];
   /** The slices of a pool, of any generation. */
@@ -23,7 +23,7 @@ export interface Eviction {
   readonly rules: readonly Rule[];
 }
 
-export const resultsOf = ({ status }: resource.ResourceClaim): Result[] => status?.allocation?.devices?.results ?? [];
+export const allocationResults = ({ status }: resource.ResourceClaim): Result[] => status?.allocation?.devices?.results ?? [];
 
 /** The devices of a pool's newest generation. */
 export function currentDevices(slices: readonly resource.ResourceSlice[]): resource.Device[] {
@@ -50,11 +50,11 @@ function evictionTime(
 }
 
 /** Returns when and why a pod is evicted, or undefined if it may stay or is already being deleted. */
-export function evictionOf(pod: core.Pod, devices: Devices, gates: FeatureGates): Eviction | undefined {
+export function evictionOf(pod: core.Pod, devices: DeviceListers, gates: FeatureGates): Eviction | undefined {
   if (!pod.spec.nodeName || pod.metadata.deletionTimestamp) return undefined;
   const causes = devices
     .claimsOf(pod)
-    .flatMap(resultsOf)
+    .flatMap(allocationResults)
     .flatMap((result) => {
       const device = currentDevices(devices.slicesOf(result.driver, result.pool)).find(({ name }) => name === result.device);
       const taints: { taint: resource.DeviceTaint; rule?: Rule }[] = [
@@ -71,7 +71,7 @@ export function evictionOf(pod: core.Pod, devices: Devices, gates: FeatureGates)
 }
 
 /** The devices that a DeviceTaintRule selects, and the pods that it would evict if its effect were NoExecute. */
-export interface Impact {
+export interface RuleImpact {
   readonly publishedDevices: number;
   readonly allocatedDevices: number;
   readonly pods: readonly core.Pod[];
@@ -82,10 +82,13 @@ export interface Impact {
 const count = (n: number, singular: string, plural: string): string => `${n} ${n === 1 ? singular : plural}`;
 
 /** The rule's condition EvictionInProgress. */
-export function progressOf(effect: string, impact: Impact): { status: "True" | "False"; reason: string; message: string } {
+export function evictionInProgressCondition(
+  effect: string,
+  impact: RuleImpact,
+): { status: "True" | "False"; reason: string; message: string } {
   const { pods, evicted } = impact;
   const namespaces = count(new Set(pods.map(({ metadata }) => metadata.namespace)).size, "namespace", "different namespaces");
-  const report = (status: "True" | "False", reason: string, ...sentences: string[]): ReturnType<typeof progressOf> => {
+  const report = (status: "True" | "False", reason: string, ...sentences: string[]): ReturnType<typeof evictionInProgressCondition> => {
     const past = evicted > 0 ? [`${count(evicted, "pod", "pods")} evicted since starting the controller.`] : [];
     return { status, reason, message: [...sentences, ...past].join(" ") };
   };

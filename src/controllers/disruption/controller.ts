@@ -60,7 +60,7 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         continue;
       }
       try {
-        const scale = owners.has(ref.kind) ? undefined : await scales.of(ref, pod.metadata.namespace);
+        const scale = owners.has(ref.kind) ? undefined : await scales.getReplicas(ref, pod.metadata.namespace);
         if (scale === undefined) return new Error(`found no controllers for pod ${JSON.stringify(pod.metadata.name)}`);
         found.set(ref.uid, scale);
       } catch (error) {

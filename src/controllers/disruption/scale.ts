@@ -15,10 +15,10 @@ export class ScaleClient {
   }
 
   /** Returns undefined if the controller was deleted. Throws if its kind has no scale subresource. */
-  async of(ref: metaV1.OwnerReference, namespace: string | undefined): Promise<number | undefined> {
-    const of = await this.#find(ref);
-    if (!of) throw new Error(`no matches for kind ${JSON.stringify(ref.kind)} in version ${JSON.stringify(ref.apiVersion)}`);
-    const { group, version, resource } = of;
+  async getReplicas(ref: metaV1.OwnerReference, namespace: string | undefined): Promise<number | undefined> {
+    const apiResource = await this.#find(ref);
+    if (!apiResource) throw new Error(`no matches for kind ${JSON.stringify(ref.kind)} in version ${JSON.stringify(ref.apiVersion)}`);
+    const { group, version, resource } = apiResource;
     try {
       const scale = await this.#transport.get<autoscaling.Scale>({
         group,
@@ -40,7 +40,7 @@ export class ScaleClient {
   /** Repeats discovery for an unknown kind, because its CRD may be new. */
   async #find(ref: metaV1.OwnerReference): Promise<ApiResource | undefined> {
     const known = () => this.#kinds.find((k) => k.kind === ref.kind && apiVersion(k) === ref.apiVersion);
-    if (!known()) this.#kinds = (await discover(this.#transport)).served;
+    if (!known()) this.#kinds = (await discover(this.#transport)).allVersions;
     return known();
   }
 }

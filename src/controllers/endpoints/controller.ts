@@ -6,7 +6,7 @@ import { isNamespaceTerminating, isNotFound } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import { endpoints, keyOf, pods, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Components, DNS_SERVICE, watchComponents } from "../endpointslice/components.ts";
+import { type ComponentEndpoints, DNS_SERVICE, watchComponents } from "../endpointslice/components.ts";
 import { enqueueServicesOnPodChange } from "../endpointslice/pod-events.ts";
 import { TriggerTimeTracker } from "../endpointslice/trigger-time.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
@@ -22,7 +22,7 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
 
   const triggerTimes = new TriggerTimeTracker();
   const throttle = new SyncThrottle(ctx.clock);
-  const components: Components | undefined = watchComponents(ctx, monitored, (key) => queue.add(key));
+  const components: ComponentEndpoints | undefined = watchComponents(ctx, monitored, (key) => queue.add(key));
 
   const queue = new WorkQueue(
     "endpoint",
@@ -44,15 +44,15 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
           return;
         }
         if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0) return;
-        const wait = throttle.wait(key);
+        const wait = throttle.remainingDelay(key);
         if (wait !== undefined) return { requeueAfter: wait };
         const write = throttle.run(key, () => {
           const matching = allPods.lister.list(splitKey(key).namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
           return reconcileEndpoints(
             service,
-            components?.podsOf(service, matching) ?? matching,
+            components?.withPlaceholderPods(service, matching) ?? matching,
             current,
-            triggerTimes.next(service, matching),
+            triggerTimes.computeTriggerTime(service, matching),
           );
         });
         if (write) await execute(ctx.transport, sink, write);

@@ -9,11 +9,11 @@ import {
   addressTypes,
   endpointPorts,
   hostnameOf,
-  isEligible,
   isHeadless,
   labels,
   podAddresses,
-  targetOf,
+  shouldPodBeInEndpoints,
+  targetRefOf,
 } from "../endpointslice/endpoints.ts";
 import { withTriggerTime } from "../endpointslice/trigger-time.ts";
 import { create, update, type Write } from "../framework/write.ts";
@@ -25,13 +25,13 @@ const MAX_CAPACITY = 1000;
 
 /**
  * Returns the write that brings the Service's Endpoints up to date, or undefined if none is needed.
- * @param changedAt The time of the earliest change that triggered this sync.
+ * @param triggerTime The time of the earliest change that triggered this sync.
  */
 export function reconcileEndpoints(
   service: coreV1.Service,
   pods: readonly coreV1.Pod[],
   current: coreV1.Endpoints | undefined,
-  changedAt?: string,
+  triggerTime?: string,
 ): Write | undefined {
   const { subsets, isTruncated } = truncate(subsetsOf(service, pods));
   const desired: Record<string, string> = { ...service.metadata.labels };
@@ -39,7 +39,7 @@ export function reconcileEndpoints(
   if (isHeadless(service)) desired[labels.headless] = "";
   desired[MANAGED_BY] = "endpoint-controller";
   const annotated = (others: Record<string, string>) => {
-    const annotations = withTriggerTime(isTruncated ? { ...others, [OVER_CAPACITY]: "truncated" } : others, changedAt);
+    const annotations = withTriggerTime(isTruncated ? { ...others, [OVER_CAPACITY]: "truncated" } : others, triggerTime);
     return Object.keys(annotations).length > 0 ? { annotations } : {};
   };
   if (!current) {
@@ -95,7 +95,7 @@ function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1
   const byPorts = new Map<string, coreV1.EndpointSubset>();
   for (const pod of pods) {
     const ip = podAddresses(pod, type)[0];
-    if (!ip || !isEligible(pod, unready)) continue;
+    if (!ip || !shouldPodBeInEndpoints(pod, unready)) continue;
     const ports = endpointPorts(service, pod).map(
       (p): coreV1.EndpointPort => ({
         ...(p.name ? { name: p.name } : {}),
@@ -116,7 +116,7 @@ function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1
       ip,
       ...(hostname ? { hostname } : {}),
       ...(pod.spec.nodeName ? { nodeName: pod.spec.nodeName } : {}),
-      ...targetOf(pod),
+      ...targetRefOf(pod),
     };
     const field = unready || isReady(pod) ? "addresses" : "notReadyAddresses";
     subset[field] ??= [];

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { reconcileDnsEndpoints, reconcileEndpoints } from "../endpoints/core.ts";
-import { componentPods, type Hosts } from "./components.ts";
+import { type AddressSources, componentPods } from "./components.ts";
 import { reconcileSlices } from "./core.ts";
 
 const slice = (ips: string[], ready = true): discoveryV1.EndpointSlice => ({
@@ -16,7 +16,7 @@ const node = (address: string, annotations = {}): coreV1.Node => ({
   spec: {},
   status: { addresses: [{ type: "InternalIP", address }] },
 });
-const hosts: Hosts = {
+const hosts: AddressSources = {
   apiServers: slice(["10.0.0.1", "10.0.0.2"]),
   dnsSlices: [slice(["10.0.0.1"]), slice(["10.0.0.2"], false)],
   nodes: [node("10.0.0.3"), node("10.0.0.4", { "kwok.x-k8s.io/node": "fake" })],

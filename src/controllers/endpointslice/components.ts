@@ -5,7 +5,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { isComponentPod } from "../../api/rules/pods.ts";
@@ -18,7 +18,7 @@ const NAMESPACE = "kube-system";
 export const DNS_SERVICE = "kube-system/kube-dns";
 
 /** The objects that hold the components' addresses. */
-export interface Hosts {
+export interface AddressSources {
   /** The slice of the Service default/kubernetes. */
   apiServers: discoveryV1.EndpointSlice | undefined;
   dnsSlices: readonly discoveryV1.EndpointSlice[];
@@ -34,14 +34,17 @@ function proxyAddress({ metadata, status }: coreV1.Node): string[] {
 }
 
 /** For each component, the labels that its pods have in a kubeadm cluster, and a function that finds its addresses. */
-const componentSpecs: Record<MonitoredComponent, { labels: Record<string, string>; addresses(hosts: Hosts): string[] }> = {
+const componentSpecs: Record<MonitoredComponent, { labels: Record<string, string>; addresses(sources: AddressSources): string[] }> = {
   "kube-controller-manager": {
     labels: { component: "kube-controller-manager", tier: "control-plane" },
-    addresses: (hosts) => addressesOf(hosts.apiServers),
+    addresses: (sources) => addressesOf(sources.apiServers),
   },
-  "kube-scheduler": { labels: { component: "kube-scheduler", tier: "control-plane" }, addresses: (hosts) => addressesOf(hosts.apiServers) },
-  "kube-proxy": { labels: { "k8s-app": "kube-proxy" }, addresses: (hosts) => hosts.nodes.flatMap(proxyAddress) },
-  "kube-dns": { labels: { "k8s-app": "kube-dns" }, addresses: (hosts) => hosts.dnsSlices.flatMap(addressesOf) },
+  "kube-scheduler": {
+    labels: { component: "kube-scheduler", tier: "control-plane" },
+    addresses: (sources) => addressesOf(sources.apiServers),
+  },
+  "kube-proxy": { labels: { "k8s-app": "kube-proxy" }, addresses: (sources) => sources.nodes.flatMap(proxyAddress) },
+  "kube-dns": { labels: { "k8s-app": "kube-dns" }, addresses: (sources) => sources.dnsSlices.flatMap(addressesOf) },
 };
 
 /** The pod has no name or UID, because no object exists that an endpoint could refer to. */
@@ -62,31 +65,35 @@ function selects({ metadata, spec }: coreV1.Service, component: MonitoredCompone
 }
 
 /** Pods that stand in for the components that a Service selects. */
-export function componentPods(service: coreV1.Service, components: readonly MonitoredComponent[], hosts: () => Hosts): coreV1.Pod[] {
+export function componentPods(
+  service: coreV1.Service,
+  components: readonly MonitoredComponent[],
+  sources: () => AddressSources,
+): coreV1.Pod[] {
   return components
     .filter((component) => selects(service, component))
-    .flatMap((component) => componentSpecs[component].addresses(hosts()).map((address) => placeholderPod(component, address)));
+    .flatMap((component) => componentSpecs[component].addresses(sources()).map((address) => placeholderPod(component, address)));
 }
 
-export interface Components {
+export interface ComponentEndpoints {
   /**
    * Returns the selected pods, plus placeholder pods for the selected components. The components' mirror pods are removed,
    * because they would duplicate the endpoints and also match Services for ports other than the metrics port.
    */
-  podsOf(service: coreV1.Service, selected: readonly coreV1.Pod[]): coreV1.Pod[];
+  withPlaceholderPods(service: coreV1.Service, selected: readonly coreV1.Pod[]): coreV1.Pod[];
   /** The slices that `kubun up` writes for its DNS servers. */
   dnsSlices(): discoveryV1.EndpointSlice[];
 }
 
 const isDnsSlice = (slice: discoveryV1.EndpointSlice): boolean =>
-  serviceOf(slice) === DNS_SERVICE && slice.metadata.labels?.[labels.managedBy] === "kubun.dev";
+  serviceKeyOf(slice) === DNS_SERVICE && slice.metadata.labels?.[labels.managedBy] === "kubun.dev";
 
 /** Enqueues the Services of kube-system when a component's addresses change. Returns undefined if there are no components. */
 export function watchComponents(
   { informers }: ControllerContext,
   components: readonly MonitoredComponent[],
   enqueue: (service: string) => void,
-): Components | undefined {
+): ComponentEndpoints | undefined {
   if (components.length === 0) return undefined;
   const [allServices, allSlices, allNodes] = [informers.for(services), informers.for(endpointSlices), informers.for(nodes)];
   const enqueueAll = () => {
@@ -104,13 +111,14 @@ export function watchComponents(
     delete: enqueueAll,
   });
   const dnsSlices = () => allSlices.lister.list(NAMESPACE).filter(isDnsSlice);
-  const hosts = (): Hosts => ({
+  const sources = (): AddressSources => ({
     apiServers: allSlices.lister.get("default/kubernetes"),
     dnsSlices: dnsSlices(),
     nodes: allNodes.lister.list(),
   });
   return {
-    podsOf: (service, selected) => selected.filter((pod) => !isComponentPod(pod)).concat(componentPods(service, components, hosts)),
+    withPlaceholderPods: (service, selected) =>
+      selected.filter((pod) => !isComponentPod(pod)).concat(componentPods(service, components, sources)),
     dnsSlices,
   };
 }

@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
@@ -14,11 +14,11 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
-import { type Components, watchComponents } from "./components.ts";
+import { type ComponentEndpoints, watchComponents } from "./components.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
 import { labels, SLICE_MANAGER } from "./endpoints.ts";
 import { enqueueServicesOnPodChange } from "./pod-events.ts";
-import { hintsEnabled, zoneShares } from "./topology.ts";
+import { hintsEnabled, zoneCpuRatios } from "./topology.ts";
 import { TriggerTimeTracker } from "./trigger-time.ts";
 
 const SERVICE_INDEX = "service";
@@ -39,14 +39,14 @@ class EndpointSliceController implements Controller {
   readonly #pods: Informer<coreV1.Pod>;
   readonly #slices: Informer<discoveryV1.EndpointSlice>;
   readonly #nodes: Informer<coreV1.Node>;
-  readonly #components: Components | undefined;
+  readonly #components: ComponentEndpoints | undefined;
   readonly #expectations: Expectations;
   readonly #triggerTimes = new TriggerTimeTracker();
   readonly #throttle: SyncThrottle;
   /** The event messages of each Service's last sync, which are not repeated. */
   readonly #lastEvents = new Map<string, readonly string[]>();
-  /** Caches `zoneShares`. Undefined after a node has changed. */
-  #shares: { of: ReadonlyMap<string, number> | undefined } | undefined;
+  /** Caches `zoneCpuRatios`. Undefined after a node has changed. */
+  #cachedCpuRatios: { value: ReadonlyMap<string, number> | undefined } | undefined;
 
   constructor(ctx: ControllerContext, workers: number, components: readonly MonitoredComponent[]) {
     this.#ctx = ctx;
@@ -78,7 +78,7 @@ class EndpointSliceController implements Controller {
       for (const s of this.#services.lister.list()) enqueue(s);
     };
     const enqueueHinted = () => {
-      this.#shares = undefined;
+      this.#cachedCpuRatios = undefined;
       for (const s of this.#services.lister.list()) if (hintsEnabled(s)) enqueue(s);
     };
     this.#nodes.on({
@@ -89,13 +89,13 @@ class EndpointSliceController implements Controller {
       },
       update: (before, after) => {
         if (before.metadata.labels?.[labels.zone] !== after.metadata.labels?.[labels.zone]) {
-          this.#shares = undefined;
+          this.#cachedCpuRatios = undefined;
           enqueueAll();
         }
         if (isReady(before) !== isReady(after) || before.status?.allocatable?.cpu !== after.status?.allocatable?.cpu) enqueueHinted();
       },
       delete: () => {
-        this.#shares = undefined;
+        this.#cachedCpuRatios = undefined;
         enqueueAll();
       },
     });
@@ -123,22 +123,22 @@ class EndpointSliceController implements Controller {
       return;
     const labelSelector = `${labels.serviceName}=${service.metadata.name},${labels.managedBy}=${SLICE_MANAGER}`;
     const cached = () => this.#slices.lister.byIndex(SERVICE_INDEX, key);
-    const live = async () =>
+    const listFromServer = async () =>
       (await resource(this.#ctx.transport, endpointSlices, service.metadata.namespace).list({ labelSelector })).items;
-    await this.#expectations.confirm(key, live, cached);
-    if (this.#expectations.pending(key, this.#slices).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    await this.#expectations.relistIfUncertain(key, listFromServer, cached);
+    if (this.#expectations.pendingWrites(key, this.#slices).length > 0) return { requeueAfter: RECHECK_INTERVAL };
     const slices = cached();
-    const wait = this.#throttle.wait(key);
+    const wait = this.#throttle.remainingDelay(key);
     if (wait !== undefined) return { requeueAfter: wait };
     const writes = this.#throttle.run(key, () => {
       const matching = this.#pods.lister.list(service.metadata.namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
       return reconcileSlices({
         service,
-        pods: this.#components?.podsOf(service, matching) ?? matching,
+        pods: this.#components?.withPlaceholderPods(service, matching) ?? matching,
         slices,
         node: (name) => this.#nodes.lister.get(name),
-        shares: hintsEnabled(service) ? this.#zoneShares() : undefined,
-        changedAt: this.#triggerTimes.next(service, matching),
+        zoneCpuRatios: hintsEnabled(service) ? this.#zoneCpuRatios() : undefined,
+        triggerTime: this.#triggerTimes.computeTriggerTime(service, matching),
       });
     });
     const messages = writes.flatMap((w) => (w.op === "event" ? [w.message] : []));
@@ -150,11 +150,11 @@ class EndpointSliceController implements Controller {
       if (write.op === "event" && before.includes(write.message)) continue;
       try {
         const done = await execute(this.#ctx.transport, this.#events, write);
-        if (done) this.#expectations.wrote(key, done);
-        else if (write.op === "delete") this.#expectations.deleted(key, write.on);
+        if (done) this.#expectations.expectWrite(key, done);
+        else if (write.op === "delete") this.#expectations.expectDeletion(key, write.target);
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
-        this.#expectations.failed(key, error);
+        this.#expectations.recordFailure(key, error);
         throw error;
       }
     }
@@ -165,13 +165,13 @@ class EndpointSliceController implements Controller {
     this.#events.event(referenceTo(service, services), "Warning", "TopologyAwareHintsDisabled", message);
   }
 
-  #zoneShares(): ReadonlyMap<string, number> | undefined {
-    this.#shares ??= { of: zoneShares(this.#nodes.lister.list()) };
-    return this.#shares.of;
+  #zoneCpuRatios(): ReadonlyMap<string, number> | undefined {
+    this.#cachedCpuRatios ??= { value: zoneCpuRatios(this.#nodes.lister.list()) };
+    return this.#cachedCpuRatios.value;
   }
 }
 
 /** The Service of a slice that this controller manages. */
 function serviceKey(slice: discoveryV1.EndpointSlice): string | undefined {
-  return slice.metadata.labels?.[labels.managedBy] === SLICE_MANAGER ? serviceOf(slice) : undefined;
+  return slice.metadata.labels?.[labels.managedBy] === SLICE_MANAGER ? serviceKeyOf(slice) : undefined;
 }

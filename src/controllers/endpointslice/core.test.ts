@@ -5,7 +5,7 @@ import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { reconcileEndpoints } from "../endpoints/core.ts";
 import type { Write } from "../framework/write.ts";
 import { reconcileSlices } from "./core.ts";
-import { zoneShares } from "./topology.ts";
+import { zoneCpuRatios } from "./topology.ts";
 import { TriggerTimeTracker } from "./trigger-time.ts";
 
 type Slice = discoveryV1.EndpointSlice;
@@ -53,7 +53,7 @@ function applied(slices: readonly Slice[], writes: readonly Write[], counter = {
       const name = `web-${counter.n++}`;
       next.set(name, { ...(w.object as Slice), metadata: { ...w.object.metadata, name } });
     } else if (w.op === "update") next.set(w.object.metadata.name!, w.object as Slice);
-    else if (w.op === "delete") next.delete(w.on.metadata.name!);
+    else if (w.op === "delete") next.delete(w.target.metadata.name!);
   }
   return [...next.values()];
 }
@@ -61,8 +61,8 @@ function applied(slices: readonly Slice[], writes: readonly Write[], counter = {
 const sliceOf = (w: Write | undefined) => (w as unknown as { object: Slice }).object;
 const endpointsOf = (s: Slice) => s.endpoints ?? [];
 
-const reconcile = (s: coreV1.Service, pods: coreV1.Pod[], slices: Slice[] = [], limit = 100) =>
-  reconcileSlices({ service: s, pods, slices, node, limit });
+const reconcile = (s: coreV1.Service, pods: coreV1.Pod[], slices: Slice[] = [], maxEndpointsPerSlice = 100) =>
+  reconcileSlices({ service: s, pods, slices, node, maxEndpointsPerSlice });
 
 test("a slice reports whether each pod is ready, serving and terminating", () => {
   const pods = [
@@ -231,9 +231,9 @@ test("each write replaces the last-change-trigger-time annotation", () => {
     return { ...p, status: { ...p.status, conditions: [{ type: "Ready", status: "True", lastTransitionTime }] } };
   };
   const sync = (pods: coreV1.Pod[], present?: coreV1.Endpoints) => {
-    const changedAt = times.next(created, pods);
-    const written = (reconcileEndpoints(created, pods, present, changedAt) as { object: coreV1.Endpoints }).object;
-    const [write] = reconcileSlices({ service: created, pods, slices: [], node, changedAt });
+    const triggerTime = times.computeTriggerTime(created, pods);
+    const written = (reconcileEndpoints(created, pods, present, triggerTime) as { object: coreV1.Endpoints }).object;
+    const [write] = reconcileSlices({ service: created, pods, slices: [], node, triggerTime });
     expect(sliceOf(write).metadata.annotations?.[key]).toBe(written.metadata.annotations?.[key]);
     return written;
   };
@@ -260,7 +260,7 @@ describe("topology-mode Auto", () => {
       pods: onNodes.map((nodeName, i) => ({ ...pod(String(i)), spec: { ...pod(String(i)).spec, nodeName } })),
       slices,
       node: (name) => nodes.find((n) => n.metadata.name === name),
-      shares: zoneShares(nodes),
+      zoneCpuRatios: zoneCpuRatios(nodes),
     });
   const hints = (writes: readonly Write[]) =>
     Map.groupBy(endpointsOf(applied([], writes)[0]!), (e) => e.hints?.forZones?.[0]?.name ?? "none");

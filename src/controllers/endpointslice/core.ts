@@ -10,13 +10,13 @@ import {
   type AddressType,
   addressTypes,
   endpointPorts,
-  isEligible,
   isHeadless,
   isPlaceholderPod,
   labels,
   podAddresses,
   portsKey,
   SLICE_MANAGER,
+  shouldPodBeInEndpoints,
   sliceEndpoint,
 } from "./endpoints.ts";
 import { allocateZones, hintedZone, hintsEnabled } from "./topology.ts";
@@ -33,11 +33,11 @@ export interface SliceInput {
   slices: readonly Slice[];
   node(name: string): coreV1.Node | undefined;
   /** The maximum number of endpoints per slice. */
-  limit?: number;
+  maxEndpointsPerSlice?: number;
   /** Each zone's fraction of the cluster's CPUs, if known. */
-  shares?: ReadonlyMap<string, number> | undefined;
+  zoneCpuRatios?: ReadonlyMap<string, number> | undefined;
   /** The time of the earliest change that triggered this sync. */
-  changedAt?: string | undefined;
+  triggerTime?: string | undefined;
 }
 
 export function reconcileSlices(input: SliceInput): Write[] {
@@ -59,7 +59,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
   const { service } = input;
   const groups = new Map<string, Group>();
   for (const pod of input.pods) {
-    if (!isEligible(pod, true) || podAddresses(pod, type).length === 0) continue;
+    if (!shouldPodBeInEndpoints(pod, true) || podAddresses(pod, type).length === 0) continue;
     const node = input.node(pod.spec.nodeName ?? "");
     // A pod on a missing node is not running, and no kubelet will update its status.
     if (!node && !isPlaceholderPod(pod) && !service.spec?.publishNotReadyAddresses) continue;
@@ -81,8 +81,8 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
     existing.set(key, [...(existing.get(key) ?? []), slice]);
   }
   const plan = new SlicePlan(input, type);
-  for (const [key, group] of groups) plan.fill(group, existing.get(key) ?? []);
-  for (const [key, slices] of existing) if (!groups.has(key)) plan.drop(slices);
+  for (const [key, group] of groups) plan.assignEndpoints(group, existing.get(key) ?? []);
+  for (const [key, slices] of existing) if (!groups.has(key)) plan.deleteSlices(slices);
   return [...plan.finish(), ...events];
 }
 
@@ -90,14 +90,14 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
 export const HINTS_ENABLED = "Topology Aware Hints has been enabled";
 
 /** Sets the endpoints' zone hints. Returns an event that reports success or the reason for failure. */
-function addHints({ service, slices, shares }: SliceInput, type: AddressType, groups: ReadonlyMap<string, Group>): Write {
+function addHints({ service, slices, zoneCpuRatios }: SliceInput, type: AddressType, groups: ReadonlyMap<string, Group>): Write {
   const before = new Map(
     slices.flatMap((s) => (s.addressType === type ? (s.endpoints ?? []).map((e) => [endpointKey(e), hintedZone(e)]) : [])),
   );
   const ready = [...groups.values()].flatMap((g) => [...g.endpoints]).filter(([, e]) => e.conditions?.ready);
   const zoneHints = allocateZones(
     ready.map(([key, { zone }]) => ({ key, zone, hint: before.get(key) })),
-    shares,
+    zoneCpuRatios,
   );
   const hintsEvent = (kind: "Normal" | "Warning", reason: string, message: string) =>
     event(services, service, kind, reason, `${message}, addressType: ${type}`);
@@ -121,12 +121,12 @@ class SlicePlan {
   constructor(input: SliceInput, type: AddressType) {
     this.#input = input;
     this.#type = type;
-    this.#limit = input.limit ?? 100;
+    this.#limit = input.maxEndpointsPerSlice ?? 100;
     this.#labels = sliceLabels(input.service);
   }
 
   /** Existing endpoints are not moved. New endpoints first fill slices that need an update anyway, then unchanged slices. */
-  fill(group: Group, existing: readonly Slice[]): void {
+  assignEndpoints(group: Group, existing: readonly Slice[]): void {
     const unassigned = new Map(group.endpoints);
     const drafts = existing.map((slice) => {
       const endpoints: Endpoint[] = [];
@@ -163,7 +163,7 @@ class SlicePlan {
     }
   }
 
-  drop(slices: readonly Slice[]): void {
+  deleteSlices(slices: readonly Slice[]): void {
     this.#toDelete.push(...slices);
   }
 
@@ -215,7 +215,7 @@ class SlicePlan {
 
   #withTriggerTime(slice: Slice): Slice {
     const { annotations, ...metadata } = slice.metadata;
-    const next = withTriggerTime(annotations, this.#input.changedAt);
+    const next = withTriggerTime(annotations, this.#input.triggerTime);
     return { ...slice, metadata: Object.keys(next).length > 0 ? { ...metadata, annotations: next } : metadata };
   }
 }

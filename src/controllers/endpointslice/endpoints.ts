@@ -24,7 +24,7 @@ export const SLICE_MANAGER = "endpointslice-controller.k8s.io";
 export const isHeadless = ({ spec }: coreV1.Service): boolean => clusterIPsOf(spec).length === 0;
 
 /** Whether the pod has an address and has not finished. */
-export function isEligible(pod: coreV1.Pod, includeTerminating: boolean): boolean {
+export function shouldPodBeInEndpoints(pod: coreV1.Pod, includeTerminating: boolean): boolean {
   if (isTerminal(pod) || (!pod.status?.podIP && !pod.status?.podIPs?.length)) return false;
   return includeTerminating || !pod.metadata.deletionTimestamp;
 }
@@ -80,7 +80,7 @@ export function hostnameOf(pod: coreV1.Pod, service: coreV1.Service): string | u
 /** Whether the pod is a placeholder for a component that runs as a process (see components.ts). */
 export const isPlaceholderPod = (pod: coreV1.Pod): boolean => pod.metadata.name === undefined;
 
-export function targetOf(pod: coreV1.Pod): { targetRef?: coreV1.ObjectReference } {
+export function targetRefOf(pod: coreV1.Pod): { targetRef?: coreV1.ObjectReference } {
   const { namespace, name, uid } = pod.metadata;
   return isPlaceholderPod(pod) ? {} : { targetRef: { kind: "Pod", namespace, name, uid } };
 }
@@ -101,7 +101,7 @@ export function sliceEndpoint(
     addresses: podAddresses(pod, type),
     conditions: { ready, serving, terminating },
     ...(hostname ? { hostname } : {}),
-    ...targetOf(pod),
+    ...targetRefOf(pod),
     ...(nodeName ? { nodeName } : {}),
     ...(zone ? { zone } : {}),
   };

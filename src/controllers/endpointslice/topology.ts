@@ -22,7 +22,7 @@ export function hintsEnabled({ metadata }: coreV1.Service): boolean {
 }
 
 /** Each zone's fraction of the CPUs. Undefined with fewer than two zones, or if a node lacks a zone or allocatable CPU. */
-export function zoneShares(nodes: readonly coreV1.Node[]): ReadonlyMap<string, number> | undefined {
+export function zoneCpuRatios(nodes: readonly coreV1.Node[]): ReadonlyMap<string, number> | undefined {
   const cpus = new Map<string, number>();
   let total = 0;
   for (const node of nodes) {
@@ -47,18 +47,18 @@ export interface Candidate {
 /** Returns each endpoint's hinted zone by key, or the reason why hints are disabled. */
 export function allocateZones(
   ready: readonly Candidate[],
-  shares: ReadonlyMap<string, number> | undefined,
+  cpuRatios: ReadonlyMap<string, number> | undefined,
 ): ReadonlyMap<string, string> | string {
-  if (!shares) return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
-  const detail = `(${ready.length} endpoints, ${shares.size} zones)`;
-  if (shares.size > ready.length) return `Insufficient number of endpoints ${detail}`;
-  const minimum = new Map([...shares].map(([zone, share]) => [zone, Math.ceil((share * ready.length) / (1 + OVERLOAD_THRESHOLD))]));
+  if (!cpuRatios) return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
+  const detail = `(${ready.length} endpoints, ${cpuRatios.size} zones)`;
+  if (cpuRatios.size > ready.length) return `Insufficient number of endpoints ${detail}`;
+  const minimum = new Map([...cpuRatios].map(([zone, ratio]) => [zone, Math.ceil((ratio * ready.length) / (1 + OVERLOAD_THRESHOLD))]));
   const spare = ready.length - sum(minimum.values());
   if (spare < 0) return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${detail}`;
   if (ready.some((e) => !e.zone)) return "One or more endpoints do not have a zone specified";
 
   // Keep the current hints unless a zone is overloaded: each change costs a write and moves connections.
-  const before = new Map(ready.map((e) => [e.key, e.hint && shares.has(e.hint) ? e.hint : e.zone!]));
+  const before = new Map(ready.map((e) => [e.key, e.hint && cpuRatios.has(e.hint) ? e.hint : e.zone!]));
   const previousCounts = count(before.values());
   if ([...minimum].every(([zone, n]) => (previousCounts.get(zone) ?? 0) >= n && (previousCounts.get(zone) ?? 0) <= n + spare))
     return before;
@@ -66,7 +66,7 @@ export function allocateZones(
   const hints = new Map(ready.map((e) => [e.key, e.zone!]));
   const { giving, receiving } = getGivingAndReceivingZones(
     count(hints.values()),
-    new Map([...shares].map(([zone, share]) => [zone, Math.max(share * ready.length, minimum.get(zone)!)])),
+    new Map([...cpuRatios].map(([zone, ratio]) => [zone, Math.max(ratio * ready.length, minimum.get(zone)!)])),
   );
   for (const { key, zone } of ready) {
     const [to] = [...receiving].find(([, n]) => n > 0) ?? [];

@@ -11,7 +11,7 @@ export class TriggerTimeTracker {
   readonly #services = new Map<string, { service: string; pods: Map<string, string> }>();
 
   /** Returns the RFC 3339 time of the earliest change since the last sync, if one is known. */
-  next(service: coreV1.Service, pods: readonly coreV1.Pod[]): string | undefined {
+  computeTriggerTime(service: coreV1.Service, pods: readonly coreV1.Pod[]): string | undefined {
     const key = keyOf(service);
     const before = this.#services.get(key);
     const created = service.metadata.creationTimestamp ?? "";

@@ -1,7 +1,7 @@
 // The EndpointSlice mirroring controller: watches Endpoints, Services and slices, and writes what core.ts computes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
 import { endpointSlices, endpoints, keyOf, resource, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -9,14 +9,14 @@ import { labels } from "../endpointslice/endpoints.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { remove } from "../framework/write.ts";
-import { MIRROR_MANAGER, mirror } from "./core.ts";
+import { MIRROR_MANAGER, mirrorEndpoints } from "./core.ts";
 
 const INDEX = "mirrored";
 /** Marks Endpoints that serve as a leader election lock. */
 const LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader";
 
-/** @param limit The maximum number of addresses to mirror per subset. */
-export function endpointSliceMirroringController(ctx: ControllerContext, workers: number, limit: number): Controller {
+/** @param maxEndpointsPerSubset The maximum number of addresses to mirror per subset. */
+export function endpointSliceMirroringController(ctx: ControllerContext, workers: number, maxEndpointsPerSubset: number): Controller {
   const sink = ctx.events("endpoint-slice-mirroring-controller");
   const expectations = new Expectations(ctx.clock);
   const allServices = ctx.informers.for(services);
@@ -28,24 +28,26 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
       const { namespace, name } = splitKey(key);
       const labelSelector = `${labels.serviceName}=${name},${labels.managedBy}=${MIRROR_MANAGER}`;
       const cached = () => mirrored.lister.byIndex(INDEX, key);
-      await expectations.confirm(
+      await expectations.relistIfUncertain(
         key,
         async () => (await resource(ctx.transport, endpointSlices, namespace).list({ labelSelector })).items,
         cached,
       );
-      if (expectations.pending(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+      if (expectations.pendingWrites(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
       const slices = cached();
       const found = allEndpoints.lister.get(key);
       const desired = found && shouldMirror(found, allServices.lister.get(key));
-      const writes = desired ? mirror({ endpoints: found, slices, limit }) : slices.map((s) => remove(endpointSlices, s));
+      const writes = desired
+        ? mirrorEndpoints({ endpoints: found, slices, maxEndpointsPerSubset })
+        : slices.map((s) => remove(endpointSlices, s));
       for (const write of writes) {
         try {
           const done = await execute(ctx.transport, sink, write);
-          if (done) expectations.wrote(key, done);
-          else if (write.op === "delete") expectations.deleted(key, write.on);
+          if (done) expectations.expectWrite(key, done);
+          else if (write.op === "delete") expectations.expectDeletion(key, write.target);
         } catch (error) {
           if (isNamespaceTerminating(error)) return;
-          expectations.failed(key, error);
+          expectations.recordFailure(key, error);
           throw error;
         }
       }
@@ -85,4 +87,4 @@ const shouldMirror = ({ metadata }: coreV1.Endpoints, service: coreV1.Service | 
 
 /** The key of the Endpoints that the slice mirrors. */
 const endpointsKeyOf = (slice: discoveryV1.EndpointSlice): string | undefined =>
-  slice.metadata.labels?.[labels.managedBy] === MIRROR_MANAGER ? serviceOf(slice) : undefined;
+  slice.metadata.labels?.[labels.managedBy] === MIRROR_MANAGER ? serviceKeyOf(slice) : undefined;

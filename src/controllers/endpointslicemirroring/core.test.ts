@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import { mirror } from "./core.ts";
+import { mirrorEndpoints } from "./core.ts";
 
 const written = (subsets: coreV1.EndpointSubset[], metadata: object = {}): coreV1.Endpoints => ({
   apiVersion: "v1",
@@ -12,9 +12,9 @@ const written = (subsets: coreV1.EndpointSubset[], metadata: object = {}): coreV
 const port = { name: "sql", port: 5432, protocol: "TCP" as const };
 
 /** Returns the slices after the writes, and a summary of the writes. */
-function run(endpoints: coreV1.Endpoints, slices: discoveryV1.EndpointSlice[] = [], limit = 1000) {
-  const writes = mirror({ endpoints, slices, limit });
-  const after = slices.filter((s) => !writes.some((w) => w.op === "delete" && w.on === s));
+function run(endpoints: coreV1.Endpoints, slices: discoveryV1.EndpointSlice[] = [], maxEndpointsPerSubset = 1000) {
+  const writes = mirrorEndpoints({ endpoints, slices, maxEndpointsPerSubset });
+  const after = slices.filter((s) => !writes.some((w) => w.op === "delete" && w.target === s));
   for (const w of writes) {
     if (w.op !== "create" && w.op !== "update") continue;
     const slice = w.object as discoveryV1.EndpointSlice;

@@ -22,13 +22,13 @@ export interface MirrorInput {
   /** The slices that this controller created for the Endpoints. */
   slices: readonly Slice[];
   /** The maximum number of addresses to mirror per subset. */
-  limit: number;
+  maxEndpointsPerSubset: number;
 }
 
-export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
-  const { desired, invalid, skipped } = desiredSlices(endpoints, limit);
+export function mirrorEndpoints({ endpoints, slices, maxEndpointsPerSubset }: MirrorInput): Write[] {
+  const { desired, invalid, skipped } = desiredSlices(endpoints, maxEndpointsPerSubset);
   const existing = Map.groupBy(slices, sliceKey);
-  const keep = (slice: Slice, next: Slice): Write[] => {
+  const updateIfChanged = (slice: Slice, next: Slice): Write[] => {
     const { labels, annotations, ownerReferences } = next.metadata;
     const metadata = { ...slice.metadata, labels, annotations, ownerReferences };
     const after = { ...slice, metadata, endpoints: next.endpoints, ports: next.ports };
@@ -38,14 +38,14 @@ export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
   const toCreate: Slice[] = [];
   for (const slice of desired) {
     const found = existing.get(sliceKey(slice))?.shift();
-    if (found) writes.push(...keep(found, slice));
+    if (found) writes.push(...updateIfChanged(found, slice));
     else toCreate.push(slice);
   }
   // Turn a deletion and a creation into one update.
   const toDelete = [...existing.values()].flat();
   for (const slice of toCreate) {
     const at = toDelete.findIndex((d) => d.addressType === slice.addressType);
-    writes.push(...(at < 0 ? [create(endpointSlices, slice)] : keep(toDelete.splice(at, 1)[0]!, slice)));
+    writes.push(...(at < 0 ? [create(endpointSlices, slice)] : updateIfChanged(toDelete.splice(at, 1)[0]!, slice)));
   }
   writes.push(...toDelete.map((s) => remove(endpointSlices, s)));
   const warn = (reason: string, message: string) => writes.push(event(endpointsCollection, endpoints, "Warning", reason, message));
@@ -53,7 +53,7 @@ export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
   if (skipped > 0)
     warn(
       "TooManyAddressesToMirror",
-      `A max of ${limit} addresses can be mirrored to EndpointSlices per Endpoints subset. ${skipped} addresses were skipped`,
+      `A max of ${maxEndpointsPerSubset} addresses can be mirrored to EndpointSlices per Endpoints subset. ${skipped} addresses were skipped`,
     );
   return writes;
 }

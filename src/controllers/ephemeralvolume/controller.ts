@@ -1,6 +1,6 @@
 // Creates the PVCs of generic ephemeral volumes (k8s.io/kubernetes/pkg/controller/volume/ephemeral).
 import type * as core from "../../api/gen/core/v1.ts";
-import { claimOf } from "../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { referenceTo } from "../../client/events.ts";
 import { keyOf, persistentVolumeClaims, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -15,7 +15,7 @@ export function claimFor(pod: core.Pod, volume: core.Volume): core.PersistentVol
   const { metadata, spec } = volume.ephemeral!.volumeClaimTemplate!;
   return {
     metadata: {
-      name: claimOf(pod, volume)!,
+      name: pvcNameOf(pod, volume)!,
       namespace: pod.metadata.namespace,
       ...(metadata?.labels ? { labels: metadata.labels } : {}),
       ...(metadata?.annotations ? { annotations: metadata.annotations } : {}),
@@ -35,7 +35,7 @@ export function ephemeralVolumeController(ctx: ControllerContext, workers: numbe
       const pod = allPods.lister.get(key);
       if (!pod || pod.metadata.deletionTimestamp) return;
       for (const volume of ephemeralOf(pod)) {
-        const claim = claims.lister.get(`${pod.metadata.namespace}/${claimOf(pod, volume)}`);
+        const claim = claims.lister.get(`${pod.metadata.namespace}/${pvcNameOf(pod, volume)}`);
         if (!claim) await execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume)));
         else if (!isControlledBy(claim, pod)) {
           const message = `PVC ${keyOf(claim)} was not created for pod ${key} (pod is not owner)`;

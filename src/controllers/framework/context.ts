@@ -9,7 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { QueueMetrics, QueueOptions } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import type { Claimed } from "./controller-ref-manager.ts";
+import type { ClaimResult } from "./controller-ref-manager.ts";
 import type { Write } from "./write.ts";
 
 export interface Controller {
@@ -44,20 +44,20 @@ const writeOptions = { fieldManager: FIELD_MANAGER };
 export async function execute(transport: ApiTransport, events: EventSink, write: Write): Promise<KubeObject | undefined> {
   switch (write.op) {
     case "create":
-      return transport.create({ ...write.of, namespace: write.object.metadata.namespace }, write.object, writeOptions);
+      return transport.create({ ...write.collection, namespace: write.object.metadata.namespace }, write.object, writeOptions);
     case "update":
-      return transport.update(targetOf(write.of, write.object, write.subresource), write.object, writeOptions);
+      return transport.update(targetOf(write.collection, write.object, write.subresource), write.object, writeOptions);
     case "patch":
-      return transport.patch(targetOf(write.of, write.on, write.subresource), write.type, write.patch, writeOptions);
+      return transport.patch(targetOf(write.collection, write.target, write.subresource), write.type, write.patch, writeOptions);
     case "delete":
       try {
-        await transport.delete(targetOf(write.of, write.on), write.options);
+        await transport.delete(targetOf(write.collection, write.target), write.options);
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }
       return undefined;
     case "event":
-      events.event(referenceTo(write.on, write.of), write.type, write.reason, write.message, write.details);
+      events.event(referenceTo(write.target, write.collection), write.type, write.reason, write.message, write.details);
       return undefined;
   }
 }
@@ -68,8 +68,12 @@ export async function executeAll(transport: ApiTransport, events: EventSink, wri
 }
 
 /** Throws if the live owner is gone or being deleted. A stale cache could otherwise let it adopt objects. */
-export async function recheckDeletionTimestamp<T extends KubeObject>(transport: ApiTransport, of: Collection<T>, owner: T): Promise<void> {
-  const { group, version, resource, kind } = of;
+export async function recheckDeletionTimestamp<T extends KubeObject>(
+  transport: ApiTransport,
+  collection: Collection<T>,
+  owner: T,
+): Promise<void> {
+  const { group, version, resource, kind } = collection;
   const { namespace, name = "", uid } = owner.metadata;
   const fresh = await transport.get({ group, version, resource, namespace, name });
   if (fresh.metadata.uid !== uid || fresh.metadata.deletionTimestamp)
@@ -83,7 +87,7 @@ export async function recheckDeletionTimestamp<T extends KubeObject>(transport: 
 export async function adoptAndRelease<T extends KubeObject>(
   transport: ApiTransport,
   events: EventSink,
-  claimed: Claimed<T>,
+  claimed: ClaimResult<T>,
 ): Promise<Map<string, T>> {
   const adopted = new Map<string, T>();
   for (const write of claimed.adopt) {
@@ -100,11 +104,11 @@ export async function adoptAndRelease<T extends KubeObject>(
   return adopted;
 }
 
-function targetOf(of: Write["of"], object: KubeObject, subresource?: string) {
+function targetOf(collection: Write["collection"], object: KubeObject, subresource?: string) {
   return {
-    group: of.group,
-    version: of.version,
-    resource: of.resource,
+    group: collection.group,
+    version: collection.version,
+    resource: collection.resource,
     ...(object.metadata.namespace ? { namespace: object.metadata.namespace } : {}),
     name: object.metadata.name ?? "",
     ...(subresource ? { subresource } : {}),

@@ -8,7 +8,7 @@ test("an owner reference from another namespace does not count", () => {
     metadata: { namespace, ownerReferences: uid ? [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "rs", uid, controller: true }] : [] },
     spec: { containers: [] },
   });
-  const has = (p: coreV1.Pod) => byController.values(p).includes(byController.of(owner));
+  const has = (p: coreV1.Pod) => byController.values(p).includes(byController.ownerKey(owner));
   expect([has(pod("a", "U")), has(pod("b", "U")), has(pod("a", "V")), has(pod("a"))]).toEqual([true, false, false, false]);
-  expect(byController.values(pod("a"))).toEqual([byController.orphans("a")]);
+  expect(byController.values(pod("a"))).toEqual([byController.orphanKey("a")]);
 });

@@ -12,10 +12,10 @@ export function controllerOf(object: KubeObject): metaV1.OwnerReference | undefi
 }
 
 /** The owner reference that makes `owner` the controller. */
-export function controllerReference<T extends KubeObject>(of: Collection<T>, owner: T): metaV1.OwnerReference {
+export function controllerReference<T extends KubeObject>(collection: Collection<T>, owner: T): metaV1.OwnerReference {
   return {
-    apiVersion: apiVersion(of),
-    kind: of.kind,
+    apiVersion: apiVersion(collection),
+    kind: collection.kind,
     name: owner.metadata.name ?? "",
     uid: owner.metadata.uid ?? "",
     controller: true,
@@ -34,11 +34,11 @@ export function isControlledBy(object: KubeObject, owner: KubeObject): boolean {
 export const byController = {
   name: "controller",
   values: (o: KubeObject): readonly string[] => [`${o.metadata.namespace ?? ""}/${controllerOf(o)?.uid ?? ""}`],
-  of: (owner: KubeObject) => `${owner.metadata.namespace ?? ""}/${owner.metadata.uid}`,
-  orphans: (namespace: string | undefined) => `${namespace ?? ""}/`,
+  ownerKey: (owner: KubeObject) => `${owner.metadata.namespace ?? ""}/${owner.metadata.uid}`,
+  orphanKey: (namespace: string | undefined) => `${namespace ?? ""}/`,
 };
 
-export interface Claimed<T> {
+export interface ClaimResult<T> {
   /** The objects that the owner controls, including those that it is about to adopt. */
   owned: T[];
   adopt: Write[];
@@ -47,45 +47,45 @@ export interface Claimed<T> {
 
 /** Decides which objects the owner keeps, adopts and releases. Adopted objects also get `finalizer`. */
 export function claimObjects<O extends KubeObject, T extends KubeObject>(
-  ownerOf: Collection<O>,
+  ownerCollection: Collection<O>,
   owner: O,
-  of: Collection<T>,
+  collection: Collection<T>,
   children: Iterable<T>,
   matches: LabelMatcher,
   finalizer?: string,
-): Claimed<T> {
-  const claimed: Claimed<T> = { owned: [], adopt: [], release: [] };
+): ClaimResult<T> {
+  const claimed: ClaimResult<T> = { owned: [], adopt: [], release: [] };
   for (const child of children) {
     const controller = controllerOf(child);
     if (controller) {
       if (controller.uid !== owner.metadata.uid) continue;
       if (matches(child.metadata.labels)) claimed.owned.push(child);
-      else if (!owner.metadata.deletionTimestamp) claimed.release.push(releasePatch(of, child, owner));
+      else if (!owner.metadata.deletionTimestamp) claimed.release.push(releasePatch(collection, child, owner));
       continue;
     }
     if (owner.metadata.deletionTimestamp || child.metadata.deletionTimestamp || !matches(child.metadata.labels)) continue;
-    claimed.adopt.push(adoptPatch(ownerOf, owner, of, child, finalizer));
+    claimed.adopt.push(adoptPatch(ownerCollection, owner, collection, child, finalizer));
     claimed.owned.push(child);
   }
   return claimed;
 }
 
 const adoptPatch = <O extends KubeObject, T extends KubeObject>(
-  ownerOf: Collection<O>,
+  ownerCollection: Collection<O>,
   owner: O,
-  of: Collection<T>,
+  collection: Collection<T>,
   child: T,
   finalizer: string | undefined,
 ): Write =>
-  patch(of, child, "strategic", {
+  patch(collection, child, "strategic", {
     metadata: {
-      ownerReferences: [controllerReference(ownerOf, owner)],
+      ownerReferences: [controllerReference(ownerCollection, owner)],
       uid: child.metadata.uid,
       ...(finalizer ? { finalizers: [finalizer] } : {}),
     },
   });
 
-const releasePatch = <T extends KubeObject>(of: Collection<T>, child: T, owner: KubeObject): Write =>
-  patch(of, child, "strategic", {
+const releasePatch = <T extends KubeObject>(collection: Collection<T>, child: T, owner: KubeObject): Write =>
+  patch(collection, child, "strategic", {
     metadata: { ownerReferences: [{ $patch: "delete", uid: owner.metadata.uid }], uid: child.metadata.uid },
   });

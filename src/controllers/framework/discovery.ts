@@ -11,7 +11,7 @@ export interface Discovery {
   /** Each resource once, in its group's preferred version or else in the first version that has it. */
   resources: ApiResource[];
   /** Every collection in every version that is served. */
-  served: ApiResource[];
+  allVersions: ApiResource[];
   /** The group versions for which discovery failed. */
   failures: { groupVersion: string; error: unknown }[];
 }
@@ -30,13 +30,13 @@ export async function discover(transport: ApiTransport): Promise<Discovery> {
   const versions = new Set(["v1"]);
   for (const g of groups.groups ?? [])
     for (const v of [g.preferredVersion, ...(g.versions ?? [])]) if (v?.groupVersion) versions.add(v.groupVersion);
-  const found: Discovery = { resources: [], served: [], failures: [] };
+  const found: Discovery = { resources: [], allVersions: [], failures: [] };
   const known = new Set<string>();
   const results = await Promise.all([...versions].map((v) => resourcesOf(transport, v)));
   for (const result of results) {
     if ("error" in result) found.failures.push(result);
     else {
-      found.served.push(...result.resources);
+      found.allVersions.push(...result.resources);
       for (const r of result.resources) {
         const key = `${r.group}/${r.resource}`;
         if (!known.has(key)) found.resources.push(r);

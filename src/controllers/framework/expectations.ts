@@ -26,12 +26,12 @@ export interface Cache {
 
 interface Write {
   object: KubeObject;
-  deleted: boolean;
+  isDeletion: boolean;
   since: number;
 }
 
-function isObserved(cache: Cache, { object, deleted }: Write): boolean {
-  if (!deleted) return compareVersions(cache.resourceVersion, versionOf(object)) >= 0;
+function isObserved(cache: Cache, { object, isDeletion }: Write): boolean {
+  if (!isDeletion) return compareVersions(cache.resourceVersion, versionOf(object)) >= 0;
   const cached = cache.lister.get(keyOf(object))?.metadata;
   return cached?.uid !== object.metadata.uid || cached?.deletionTimestamp !== undefined;
 }
@@ -48,21 +48,21 @@ export class Expectations {
   }
 
   /** @param object as the API server returned it */
-  wrote(group: string, object: KubeObject): void {
+  expectWrite(group: string, object: KubeObject): void {
     this.#add(group, object, false);
   }
 
-  deleted(group: string, object: KubeObject): void {
+  expectDeletion(group: string, object: KubeObject): void {
     this.#add(group, object, true);
   }
 
-  #add(group: string, object: KubeObject, deleted: boolean): void {
+  #add(group: string, object: KubeObject, isDeletion: boolean): void {
     const writes = this.#groups.get(group) ?? new Map<string, Write>();
-    this.#groups.set(group, writes.set(uidOf(object), { object, deleted, since: this.#clock.elapsed() }));
+    this.#groups.set(group, writes.set(uidOf(object), { object, isDeletion, since: this.#clock.elapsed() }));
   }
 
   /** Records a failed write. Only a 4xx response proves that nothing changed: after any other error, the write may have succeeded. */
-  failed(group: string, error: unknown): void {
+  recordFailure(group: string, error: unknown): void {
     if (!(error instanceof StatusError && error.code < 500)) this.#uncertainGroups.add(group);
   }
 
@@ -70,21 +70,25 @@ export class Expectations {
    * After a write with an unknown outcome, lists the group's objects from the API server. Each difference from the cache is
    * recorded as a pending write, so that the controller waits until the cache has caught up.
    */
-  async confirm(group: string, live: () => Promise<readonly KubeObject[]>, cached: () => readonly KubeObject[]): Promise<void> {
+  async relistIfUncertain(
+    group: string,
+    listFromServer: () => Promise<readonly KubeObject[]>,
+    cached: () => readonly KubeObject[],
+  ): Promise<void> {
     if (!this.#uncertainGroups.has(group)) return;
     const before = cached();
-    const objects = await live();
+    const objects = await listFromServer();
     this.#uncertainGroups.delete(group);
-    for (const object of objects) this.wrote(group, object);
+    for (const object of objects) this.expectWrite(group, object);
     const present = new Set(objects.map(uidOf));
-    for (const object of before) if (!present.has(uidOf(object))) this.deleted(group, object);
+    for (const object of before) if (!present.has(uidOf(object))) this.expectDeletion(group, object);
   }
 
   /**
    * Returns the written or deleted objects that the cache does not show yet. If there are none, the cache is up to date with this group's
    * writes.
    */
-  pending(group: string, cache: Cache): KubeObject[] {
+  pendingWrites(group: string, cache: Cache): KubeObject[] {
     const writes = this.#groups.get(group);
     if (!writes) return [];
     const expired = this.#clock.elapsed() - EXPECTATIONS_TIMEOUT;

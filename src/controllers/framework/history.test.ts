@@ -13,5 +13,5 @@ test.each([
   ["unused", []],
 ] as const)("with a limit of 1 on %s old revisions, a revision with pods is kept and %j are deleted", (counted, deleted) => {
   const old = ["web-a", "web-b"].map((name, revision) => ({ metadata: { name }, revision }));
-  expect(truncateHistory(old, new Set(["web-a"]), 1, counted)).toMatchObject(deleted.map((name) => ({ on: { metadata: { name } } })));
+  expect(truncateHistory(old, new Set(["web-a"]), 1, counted)).toMatchObject(deleted.map((name) => ({ target: { metadata: { name } } })));
 });

@@ -30,14 +30,14 @@ export const revisionData = (template: coreV1.PodTemplateSpec) => ({ spec: { tem
 export const byRevision = (a: Revision, b: Revision): number => a.revision - b.revision || byCreation(a, b);
 
 export interface HistoryInput<T extends KubeObject> {
-  of: Collection<T>;
+  ownerCollection: Collection<T>;
   owner: T;
   template: coreV1.PodTemplateSpec;
   /** The labels to set on a new ControllerRevision. They must match the owner's selector. */
   labels: Record<string, string> | undefined;
   /** The label that holds the revision's hash. */
   hashLabel: string;
-  collisions: number | undefined;
+  collisionCount: number | undefined;
   revisions: readonly Revision[];
 }
 
@@ -72,7 +72,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
     const renumbered = { ...found, revision: next };
     return { current: renumbered, old, writes: [update(controllerRevisions, renumbered)] };
   }
-  const hash = computeHash(input.template, input.collisions);
+  const hash = computeHash(input.template, input.collisionCount);
   const created: Revision = {
     apiVersion: "apps/v1",
     kind: "ControllerRevision",
@@ -81,7 +81,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
       namespace: input.owner.metadata.namespace,
       labels: { ...input.labels, [input.hashLabel]: hash },
       ...(input.owner.metadata.annotations ? { annotations: withoutLastApplied(input.owner.metadata.annotations) } : {}),
-      ownerReferences: [controllerReference(input.of, input.owner)],
+      ownerReferences: [controllerReference(input.ownerCollection, input.owner)],
     },
     data,
     revision: next,

@@ -35,7 +35,7 @@ export interface PodControlFailure {
 
 export interface PodControlOptions<T extends KubeObject> {
   /** The owner's resource. */
-  of: Collection<T>;
+  ownerCollection: Collection<T>;
   events: EventSink;
   matcher(owner: T): LabelMatcher;
   /** The finalizer to add to adopted pods. */
@@ -59,7 +59,7 @@ export class PodControl<T extends KubeObject> {
     this.#ctx = ctx;
     this.#options = options;
     this.#expectations = new Expectations(ctx.clock);
-    this.owners = ctx.informers.for(options.of).addIndex(byController.name, byController.values);
+    this.owners = ctx.informers.for(options.ownerCollection).addIndex(byController.name, byController.values);
     this.pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
     this.owners.on({ delete: (o) => this.forget(keyOf(o)) });
     this.pods.on({
@@ -71,12 +71,14 @@ export class PodControl<T extends KubeObject> {
 
   /** Whether the cache shows all creations and deletions for this owner. */
   async satisfiedExpectations(key: string, owner: T): Promise<boolean> {
-    const live = async (): Promise<coreV1.Pod[]> => {
+    const listFromServer = async (): Promise<coreV1.Pod[]> => {
       const { items } = await this.#ctx.transport.list<coreV1.Pod>({ ...pods, namespace: owner.metadata.namespace });
       return items.filter((pod) => isControlledBy(pod, owner));
     };
-    await this.#expectations.confirm(key, live, () => this.pods.lister.byIndex(byController.name, byController.of(owner)));
-    return this.#expectations.pending(key, this.pods).length === 0;
+    await this.#expectations.relistIfUncertain(key, listFromServer, () =>
+      this.pods.lister.byIndex(byController.name, byController.ownerKey(owner)),
+    );
+    return this.#expectations.pendingWrites(key, this.pods).length === 0;
   }
 
   forget(key: string): void {
@@ -87,7 +89,7 @@ export class PodControl<T extends KubeObject> {
   /** The key of the pod's controller, if its kind and UID match a cached owner. */
   ownerKey(pod: coreV1.Pod): string | undefined {
     const ref = controllerOf(pod);
-    if (!ref || ref.kind !== this.#options.of.kind) return undefined;
+    if (!ref || ref.kind !== this.#options.ownerCollection.kind) return undefined;
     const key = `${pod.metadata.namespace}/${ref.name}`;
     return this.owners.lister.get(key)?.metadata.uid === ref.uid ? key : undefined;
   }
@@ -122,14 +124,14 @@ export class PodControl<T extends KubeObject> {
 
   /** Adopts matching orphans, releases pods that no longer match, and returns the owner's pods. */
   async claimPods(owner: T, filter: (pod: coreV1.Pod) => boolean = () => true): Promise<coreV1.Pod[]> {
-    const { of, events, matcher, finalizer, adoptsFinished } = this.#options;
-    const orphans = this.pods.lister.byIndex(byController.name, byController.orphans(owner.metadata.namespace));
+    const { ownerCollection, events, matcher, finalizer, adoptsFinished } = this.#options;
+    const orphans = this.pods.lister.byIndex(byController.name, byController.orphanKey(owner.metadata.namespace));
     const children = [
-      ...this.pods.lister.byIndex(byController.name, byController.of(owner)),
+      ...this.pods.lister.byIndex(byController.name, byController.ownerKey(owner)),
       ...(adoptsFinished ? orphans : orphans.filter(isActive)),
     ].filter(filter);
-    const claimed = claimObjects(of, owner, pods, children, matcher(owner), finalizer);
-    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, of, owner);
+    const claimed = claimObjects(ownerCollection, owner, pods, children, matcher(owner), finalizer);
+    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, ownerCollection, owner);
     const adopted = await adoptAndRelease(this.#ctx.transport, events, claimed);
     return claimed.owned.map((pod) => adopted.get(pod.metadata.uid ?? "") ?? pod);
   }
@@ -142,11 +144,11 @@ export class PodControl<T extends KubeObject> {
     const createPod = async (i: number) => {
       try {
         const created = await execute(this.#ctx.transport, events, create(pods, toCreate[i]!));
-        if (created) this.#expectations.wrote(key, created);
+        if (created) this.#expectations.expectWrite(key, created);
         this.#recordEvent(owner, "Normal", "SuccessfulCreate", `Created pod: ${created?.metadata.name}`);
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
-        this.#expectations.failed(key, error);
+        this.#expectations.recordFailure(key, error);
         this.#recordEvent(owner, "Warning", "FailedCreate", `Error creating: ${messageOf(error)}`);
         throw error;
       }
@@ -171,10 +173,10 @@ export class PodControl<T extends KubeObject> {
         await prepare?.(pod);
         try {
           await execute(this.#ctx.transport, this.#options.events, remove(pods, pod));
-          this.#expectations.deleted(key, pod);
+          this.#expectations.expectDeletion(key, pod);
           this.#recordEvent(owner, "Normal", "SuccessfulDelete", `Deleted pod: ${pod.metadata.name}`);
         } catch (error) {
-          this.#expectations.failed(key, error);
+          this.#expectations.recordFailure(key, error);
           this.#recordEvent(owner, "Warning", "FailedDelete", `Error deleting: ${messageOf(error)}`);
           throw error;
         }
@@ -198,7 +200,7 @@ export class PodControl<T extends KubeObject> {
   }
 
   #recordEvent(owner: T, type: "Normal" | "Warning", reason: string, message: string): void {
-    this.#options.events.event(referenceTo(owner, this.#options.of), type, reason, message);
+    this.#options.events.event(referenceTo(owner, this.#options.ownerCollection), type, reason, message);
   }
 }
 

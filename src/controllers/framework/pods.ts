@@ -20,7 +20,7 @@ export function isAvailable(pod: coreV1.Pod, minReadySeconds: number, now: numbe
 }
 
 /** Returns the milliseconds until the next ready pod becomes available, or undefined if none is waiting. */
-export function untilAvailable(pods: Iterable<coreV1.Pod>, minReadySeconds: number, now: number): number | undefined {
+export function timeUntilAvailable(pods: Iterable<coreV1.Pod>, minReadySeconds: number, now: number): number | undefined {
   if (minReadySeconds === 0) return undefined;
   let soonest: number | undefined;
   for (const pod of pods) {
@@ -39,7 +39,11 @@ export function maxContainerRestarts(pod: coreV1.Pod): number {
 }
 
 /** A new pod from a controller's template; the apiserver completes its name. */
-export function podFromTemplate<T extends KubeObject>(of: Collection<T>, owner: T, template: coreV1.PodTemplateSpec): coreV1.Pod {
+export function podFromTemplate<T extends KubeObject>(
+  ownerCollection: Collection<T>,
+  owner: T,
+  template: coreV1.PodTemplateSpec,
+): coreV1.Pod {
   const m = template.metadata;
   return {
     apiVersion: apiVersion({ group: "", version: "v1" }),
@@ -50,7 +54,7 @@ export function podFromTemplate<T extends KubeObject>(of: Collection<T>, owner: 
       ...(m?.labels ? { labels: m.labels } : {}),
       ...(m?.annotations ? { annotations: m.annotations } : {}),
       ...(m?.finalizers ? { finalizers: m.finalizers } : {}),
-      ownerReferences: [controllerReference(of, owner)],
+      ownerReferences: [controllerReference(ownerCollection, owner)],
     },
     spec: template.spec!,
   };

@@ -18,10 +18,10 @@ export class Revisions<T extends KubeObject> {
   readonly #matcher: (owner: T) => LabelMatcher;
   readonly #informer: Informer<appsV1.ControllerRevision>;
 
-  constructor(ctx: ControllerContext, events: EventSink, of: Collection<T>, matcher: (owner: T) => LabelMatcher) {
+  constructor(ctx: ControllerContext, events: EventSink, ownerCollection: Collection<T>, matcher: (owner: T) => LabelMatcher) {
     this.#ctx = ctx;
     this.#events = events;
-    this.#ownerCollection = of;
+    this.#ownerCollection = ownerCollection;
     this.#matcher = matcher;
     this.#informer = ctx.informers.for(controllerRevisions).addIndex(byController.name, byController.values);
   }
@@ -34,8 +34,8 @@ export class Revisions<T extends KubeObject> {
     const { transport } = this.#ctx;
     const { lister } = this.#informer;
     const known = [
-      ...lister.byIndex(byController.name, byController.of(owner)),
-      ...lister.byIndex(byController.name, byController.orphans(owner.metadata.namespace)),
+      ...lister.byIndex(byController.name, byController.ownerKey(owner)),
+      ...lister.byIndex(byController.name, byController.orphanKey(owner.metadata.namespace)),
     ];
     const claimed = claimObjects(this.#ownerCollection, owner, controllerRevisions, known, this.#matcher(owner));
     if (claimed.adopt.length > 0) await recheckDeletionTimestamp(transport, this.#ownerCollection, owner);

@@ -1,6 +1,6 @@
 // The options of kube-controller-manager, with upstream's names and defaults.
 
-import { controlPlaneGates, kubernetesVersion } from "../../api/features/option.ts";
+import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
@@ -45,7 +45,7 @@ const syncs = (fallback: number, what: string) =>
 
 export const managerOptions = {
   kubernetesVersion,
-  featureGates: controlPlaneGates,
+  featureGates: controlPlaneGatesOption,
   clusterCidr: cidrs("pod CIDR of the cluster; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma"),
   serviceClusterIpRange: cidrs("Service CIDR, which is excluded from the pod CIDRs allocated to nodes"),
   loadBalancerCidr: cidrs(
@@ -109,7 +109,7 @@ export const managerOptions = {
 };
 
 /** Identifies the LoadBalancer Services whose addresses another controller assigns, although they have no loadBalancerClass. */
-export interface ServiceClaims {
+export interface ExternallyManagedServices {
   /** Resolves once `has` is ready for use. `changed` is called whenever the results of `has` may have changed. */
   start(changed: () => void): Promise<void>;
   has(service: coreV1.Service): boolean;
@@ -123,9 +123,9 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly tokenKeyPem?: string;
   /** Returns a signer's CA, and is called for each certificate. Without it, no CSR is signed. */
   readonly signingCaOf?: (signer: string) => KeyPair | undefined;
-  readonly loadBalancerClaims?: ServiceClaims;
+  readonly externalLoadBalancers?: ExternallyManagedServices;
   /** Whether to approve the certificates of `kubun join`. Default: false. */
-  readonly admitsNodes?: boolean;
+  readonly approvesNodeJoins?: boolean;
   /** Components that run as host processes. Services that select their usual pod labels get endpoints for them. */
   readonly components?: readonly MonitoredComponent[];
 }

@@ -7,9 +7,13 @@ test("only keys with slow syncs are throttled", () => {
   const throttle = new SyncThrottle(clock);
   expect(throttle.run("large", () => clock.advance(50))).toBeUndefined();
   throttle.run("small", () => undefined);
-  expect([throttle.wait("large"), throttle.wait("small"), throttle.wait("new")]).toEqual([250, undefined, undefined]);
+  expect([throttle.remainingDelay("large"), throttle.remainingDelay("small"), throttle.remainingDelay("new")]).toEqual([
+    250,
+    undefined,
+    undefined,
+  ]);
   clock.advance(250);
-  expect(throttle.wait("large")).toBeUndefined();
+  expect(throttle.remainingDelay("large")).toBeUndefined();
   throttle.run("large", () => clock.advance(2));
-  expect(throttle.wait("large")).toBe(38);
+  expect(throttle.remainingDelay("large")).toBe(38);
 });

@@ -18,7 +18,7 @@ export class SyncThrottle {
   }
 
   /** Milliseconds until the key may be synced, or undefined if it may be now. */
-  wait(key: string): number | undefined {
+  remainingDelay(key: string): number | undefined {
     const left = (this.#next.get(key) ?? 0) - this.#clock.elapsed();
     return left > 0 ? left : undefined;
   }

@@ -5,12 +5,12 @@ import type { Collection } from "../../client/resources.ts";
 import type { DeleteOptions, PatchType } from "../../client/transport.ts";
 
 export type Write =
-  | { op: "create"; of: Collection; object: KubeObject }
+  | { op: "create"; collection: Collection; object: KubeObject }
   /** Fails with a conflict if the object has changed since it was read. */
-  | { op: "update"; of: Collection; object: KubeObject; subresource?: string }
-  | { op: "patch"; of: Collection; on: KubeObject; type: PatchType; patch: unknown; subresource?: string }
-  | { op: "delete"; of: Collection; on: KubeObject; options?: DeleteOptions }
-  | { op: "event"; of: Collection; on: KubeObject; type: EventType; reason: string; message: string; details?: EventDetails };
+  | { op: "update"; collection: Collection; object: KubeObject; subresource?: string }
+  | { op: "patch"; collection: Collection; target: KubeObject; type: PatchType; patch: unknown; subresource?: string }
+  | { op: "delete"; collection: Collection; target: KubeObject; options?: DeleteOptions }
+  | { op: "event"; collection: Collection; target: KubeObject; type: EventType; reason: string; message: string; details?: EventDetails };
 
 /** The result of a reconcile: ordered writes, and when to requeue. */
 export interface Plan {
@@ -19,33 +19,53 @@ export interface Plan {
   requeueAfter?: number;
 }
 
-export const create = <T extends KubeObject>(of: Collection<T>, object: T): Write => ({ op: "create", of: of as Collection, object });
-export const update = <T extends KubeObject>(of: Collection<T>, object: T): Write => ({ op: "update", of: of as Collection, object });
-export const updateStatus = <T extends KubeObject>(of: Collection<T>, object: T): Write => ({
+export const create = <T extends KubeObject>(collection: Collection<T>, object: T): Write => ({
+  op: "create",
+  collection: collection as Collection,
+  object,
+});
+export const update = <T extends KubeObject>(collection: Collection<T>, object: T): Write => ({
   op: "update",
-  of: of as Collection,
+  collection: collection as Collection,
+  object,
+});
+export const updateStatus = <T extends KubeObject>(collection: Collection<T>, object: T): Write => ({
+  op: "update",
+  collection: collection as Collection,
   object,
   subresource: "status",
 });
-export const patch = <T extends KubeObject>(of: Collection<T>, on: T, type: PatchType, body: unknown, subresource?: string): Write => ({
+export const patch = <T extends KubeObject>(
+  collection: Collection<T>,
+  target: T,
+  type: PatchType,
+  body: unknown,
+  subresource?: string,
+): Write => ({
   op: "patch",
-  of: of as Collection,
-  on,
+  collection: collection as Collection,
+  target,
   type,
   patch: body,
   ...(subresource ? { subresource } : {}),
 });
 /** Deletes with a UID precondition, so that a new object with the same name is not deleted. */
-export const remove = <T extends KubeObject>(of: Collection<T>, on: T, options: DeleteOptions = {}): Write => ({
+export const remove = <T extends KubeObject>(collection: Collection<T>, target: T, options: DeleteOptions = {}): Write => ({
   op: "delete",
-  of: of as Collection,
-  on,
-  options: { preconditions: { uid: on.metadata.uid }, ...options },
+  collection: collection as Collection,
+  target,
+  options: { preconditions: { uid: target.metadata.uid }, ...options },
 });
-export const event = <T extends KubeObject>(of: Collection<T>, on: T, type: EventType, reason: string, message: string): Write => ({
+export const event = <T extends KubeObject>(
+  collection: Collection<T>,
+  target: T,
+  type: EventType,
+  reason: string,
+  message: string,
+): Write => ({
   op: "event",
-  of: of as Collection,
-  on,
+  collection: collection as Collection,
+  target,
   type,
   reason,
   message,

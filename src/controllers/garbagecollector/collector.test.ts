@@ -282,7 +282,7 @@ test("an owner that returns with an etcd restore is no longer absent", () => {
   const effects = noEffects();
   graph.remove(configMaps, owner, effects);
   expect([...effects.attemptToDelete].map((n) => n.identity.name)).toEqual(["child"]);
-  expect(graph.absent.has(identityOf(configMaps, owner))).toBe(true);
+  expect(graph.absentOwners.has(identityOf(configMaps, owner))).toBe(true);
   graph.upsert(configMaps, owner, noEffects());
-  expect(graph.absent.has(identityOf(configMaps, owner))).toBe(false);
+  expect(graph.absentOwners.has(identityOf(configMaps, owner))).toBe(false);
 });

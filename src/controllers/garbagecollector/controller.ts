@@ -37,11 +37,11 @@ class UnknownNamespace extends Error {
 }
 
 interface Monitor {
-  of: Collection;
+  collection: Collection;
   informer: Informer<KubeObject>;
   /** No other controller uses the informer, so it can be stopped. */
   ownsInformer: boolean;
-  off: () => void;
+  unsubscribe: () => void;
 }
 
 class GarbageCollector implements Controller {
@@ -86,7 +86,7 @@ class GarbageCollector implements Controller {
     this.#stopped = true;
     this.#timer?.cancel();
     this.#syncTimer?.cancel();
-    for (const { off } of this.#monitors.values()) off();
+    for (const { unsubscribe } of this.#monitors.values()) unsubscribe();
     await Promise.all([this.#deletions.stop(), this.#orphanings.stop()]);
   }
 
@@ -144,13 +144,16 @@ class GarbageCollector implements Controller {
       if (collectable && r.resource !== "events") present.set(`${r.group}/${r.resource}`, r);
     }
     for (const [key, monitor] of this.#monitors) {
-      const { of, off, ownsInformer } = monitor;
+      const { collection, unsubscribe, ownsInformer } = monitor;
       // A group whose discovery failed may still exist.
-      if (present.get(key)?.version === of.version || found.failures.some((f) => parseApiVersion(f.groupVersion).group === of.group))
+      if (
+        present.get(key)?.version === collection.version ||
+        found.failures.some((f) => parseApiVersion(f.groupVersion).group === collection.group)
+      )
         continue;
-      off();
+      unsubscribe();
       this.#monitors.delete(key);
-      if (ownsInformer) await this.#ctx.informers.drop(of);
+      if (ownsInformer) await this.#ctx.informers.drop(collection);
     }
     if (this.#stopped) return;
     const added = [...present].filter(([key]) => !this.#monitors.has(key));
@@ -160,21 +163,21 @@ class GarbageCollector implements Controller {
     this.#unresolved.clear();
   }
 
-  #watch(key: string, of: Collection): void {
-    const ownsInformer = !this.#ctx.informers.has(of);
-    const informer = this.#ctx.informers.for<KubeObject>(of);
+  #watch(key: string, collection: Collection): void {
+    const ownsInformer = !this.#ctx.informers.has(collection);
+    const informer = this.#ctx.informers.for<KubeObject>(collection);
     const upsert = (o: KubeObject) => {
-      this.#processGraphChange((effects) => this.#graph.upsert(of, o, effects));
+      this.#processGraphChange((effects) => this.#graph.upsert(collection, o, effects));
       if (key !== CRDS) return;
       this.#crdsChanged = true;
       if (this.#isIdle) this.#scheduleDiscovery();
     };
-    const off = informer.on({
+    const unsubscribe = informer.on({
       add: upsert,
       update: (_, o) => upsert(o),
-      delete: (o) => this.#processGraphChange((effects) => this.#graph.remove(of, o, effects)),
+      delete: (o) => this.#processGraphChange((effects) => this.#graph.remove(collection, o, effects)),
     });
-    this.#monitors.set(key, { of, informer, ownsInformer, off });
+    this.#monitors.set(key, { collection, informer, ownsInformer, unsubscribe });
   }
 
   #processGraphChange(apply: (effects: Effects) => void): void {
@@ -207,13 +210,13 @@ class GarbageCollector implements Controller {
   async #attemptToDeleteItem(uid: string): Promise<Outcome> {
     const node = this.#graph.get(uid);
     if (!node || (node.beingDeleted && !node.deletingDependents)) return;
-    const of = this.#collectionOf(node.identity);
+    const collection = this.#collectionOf(node.identity);
     // A virtual node has its dependent's namespace, which is wrong for a cluster-scoped owner.
-    if (node.virtual && !of.namespaced) node.identity = { ...node.identity, namespace: undefined };
+    if (node.virtual && !collection.namespaced) node.identity = { ...node.identity, namespace: undefined };
     const { identity } = node;
     const live = await this.#get(identity);
     if (!live) {
-      this.#processGraphChange((effects) => this.#graph.missing(identity, effects));
+      this.#processGraphChange((effects) => this.#graph.markAbsent(identity, effects));
       return;
     }
     // The informer should observe the object, but may miss it during a relist, so check again later.
@@ -224,32 +227,32 @@ class GarbageCollector implements Controller {
       owners.push([ref, await this.#classifyReference(ownerIdentity(ref, identity.namespace))]);
     const finalizers = live.metadata.finalizers ?? [];
     const hasDeletingDependent = [...node.dependents].some((d) => d.deletingDependents);
-    await this.#execute(of, live, decideDeletion(owners, finalizers, node.dependents.size > 0, hasDeletingDependent));
+    await this.#execute(collection, live, decideDeletion(owners, finalizers, node.dependents.size > 0, hasDeletingDependent));
   }
 
-  async #execute(of: Collection, live: KubeObject, decision: Decision): Promise<void> {
-    if (decision.do === "nothing") return;
-    const target = targetOf(of, live.metadata.namespace, live.metadata.name ?? "");
+  async #execute(collection: Collection, live: KubeObject, decision: Decision): Promise<void> {
+    if (decision.action === "nothing") return;
+    const target = targetOf(collection, live.metadata.namespace, live.metadata.name ?? "");
     const { uid, resourceVersion } = live.metadata;
     try {
-      if (decision.do === "unlink") {
+      if (decision.action === "unlink") {
         await this.#ctx.transport.patch(
           target,
           "merge",
-          { metadata: { uid, resourceVersion, ownerReferences: decision.keep } },
+          { metadata: { uid, resourceVersion, ownerReferences: decision.remainingOwners } },
           { fieldManager: FIELD_MANAGER },
         );
         return;
       }
       let version = resourceVersion;
-      if (decision.unblock) {
+      if (decision.unblockOwners) {
         const owners = (live.metadata.ownerReferences ?? []).map((o) => ({ ...o, blockOwnerDeletion: false }));
         const body = { metadata: { uid, resourceVersion, ownerReferences: owners } };
         version = (await this.#ctx.transport.patch(target, "merge", body, { fieldManager: FIELD_MANAGER })).metadata.resourceVersion;
       }
       this.#ctx.log.info(
         "Deleting item",
-        { item: `${of.resource}/${live.metadata.namespace ?? ""}/${live.metadata.name}`, propagation: decision.policy },
+        { item: `${collection.resource}/${live.metadata.namespace ?? ""}/${live.metadata.name}`, propagation: decision.policy },
         2,
       );
       // The resourceVersion precondition protects an object that has just gained another owner.
@@ -294,7 +297,7 @@ class GarbageCollector implements Controller {
 
   /** Patches the live object's metadata, and retries on conflicts. */
   async #patchMetadata(identity: Identity, change: (present: metaV1.ObjectMeta) => Partial<metaV1.ObjectMeta> | undefined): Promise<void> {
-    const of = this.#collectionOf(identity);
+    const collection = this.#collectionOf(identity);
     for (let tries = 0; ; tries++) {
       const live = await this.#get(identity);
       const changes = live && change(live.metadata);
@@ -302,7 +305,7 @@ class GarbageCollector implements Controller {
       const { uid, resourceVersion } = live.metadata;
       try {
         await this.#ctx.transport.patch(
-          targetOf(of, identity.namespace, identity.name),
+          targetOf(collection, identity.namespace, identity.name),
           "merge",
           { metadata: { uid, resourceVersion, ...changes } },
           { fieldManager: FIELD_MANAGER },
@@ -316,12 +319,12 @@ class GarbageCollector implements Controller {
   }
 
   async #classifyReference(owner: Identity): Promise<OwnerState> {
-    const { absent } = this.#graph;
+    const { absentOwners } = this.#graph;
     const clusterScoped = { ...owner, namespace: undefined };
-    if (absent.has(owner) || absent.has(clusterScoped)) return "dangling";
+    if (absentOwners.has(owner) || absentOwners.has(clusterScoped)) return "dangling";
     const live = await this.#get(owner);
     if (!live) {
-      absent.add(this.#collectionOf(owner).namespaced ? owner : clusterScoped);
+      absentOwners.add(this.#collectionOf(owner).namespaced ? owner : clusterScoped);
       return "dangling";
     }
     return live.metadata.deletionTimestamp && live.metadata.finalizers?.includes(FOREGROUND_FINALIZER) ? "waiting" : "solid";
@@ -329,17 +332,19 @@ class GarbageCollector implements Controller {
 
   /** Returns undefined if the object was deleted or has another UID. Throws if that cannot be determined. */
   async #get(identity: Identity): Promise<KubeObject | undefined> {
-    const of = this.#collectionOf(identity);
-    const namespace = of.namespaced ? identity.namespace : undefined;
-    if (of.namespaced && !namespace) throw new UnknownNamespace("cluster-scoped objects cannot refer to namespaced owners");
+    const collection = this.#collectionOf(identity);
+    const namespace = collection.namespaced ? identity.namespace : undefined;
+    if (collection.namespaced && !namespace) throw new UnknownNamespace("cluster-scoped objects cannot refer to namespaced owners");
     try {
-      const found = await this.#ctx.transport.get(targetOf(of, namespace, identity.name));
+      const found = await this.#ctx.transport.get(targetOf(collection, namespace, identity.name));
       return found.metadata.uid === identity.uid ? found : undefined;
     } catch (error) {
       if (!isNotFound(error)) throw error;
       // A resource that is not served is also a 404. Only a 404 that names the object proves its absence.
       if (error instanceof StatusError && error.status.details?.name === identity.name) return undefined;
-      throw new UnknownKind(`${apiVersion(of)}/${of.kind} is not served at the moment: ${error instanceof Error ? error.message : error}`);
+      throw new UnknownKind(
+        `${apiVersion(collection)}/${collection.kind} is not served at the moment: ${error instanceof Error ? error.message : error}`,
+      );
     }
   }
 
@@ -348,6 +353,6 @@ class GarbageCollector implements Controller {
   }
 }
 
-function targetOf(of: Collection, namespace: string | undefined, name: string) {
-  return { group: of.group, version: of.version, resource: of.resource, ...(namespace ? { namespace } : {}), name };
+function targetOf(collection: Collection, namespace: string | undefined, name: string) {
+  return { group: collection.group, version: collection.version, resource: collection.resource, ...(namespace ? { namespace } : {}), name };
 }

@@ -9,10 +9,10 @@ export const ORPHAN_FINALIZER = "orphan";
 export type OwnerState = "solid" | "dangling" | "waiting";
 
 export type Decision =
-  | { do: "nothing" }
-  /** Removes the references to dangling and waiting owners. `keep` holds the remaining references, to solid owners. */
-  | { do: "unlink"; keep: metaV1.OwnerReference[] }
-  | { do: "delete"; policy: "Background" | "Foreground" | "Orphan"; unblock: boolean };
+  | { action: "nothing" }
+  /** Removes the references to dangling and waiting owners. `remainingOwners` holds the remaining references, to solid owners. */
+  | { action: "unlink"; remainingOwners: metaV1.OwnerReference[] }
+  | { action: "delete"; policy: "Background" | "Foreground" | "Orphan"; unblockOwners: boolean };
 
 /** @param hasDeletingDependent Whether one of the object's own dependents is in a foreground deletion. */
 export function decideDeletion(
@@ -21,14 +21,15 @@ export function decideDeletion(
   hasDependents: boolean,
   hasDeletingDependent: boolean,
 ): Decision {
-  if (owners.length === 0) return { do: "nothing" };
-  const keep = owners.filter(([, state]) => state === "solid").map(([ref]) => ref);
-  if (keep.length > 0) return keep.length === owners.length ? { do: "nothing" } : { do: "unlink", keep };
+  if (owners.length === 0) return { action: "nothing" };
+  const remainingOwners = owners.filter(([, state]) => state === "solid").map(([ref]) => ref);
+  if (remainingOwners.length > 0)
+    return remainingOwners.length === owners.length ? { action: "nothing" } : { action: "unlink", remainingOwners };
   if (owners.some(([, state]) => state === "waiting") && hasDependents) {
     // A cycle of blocking references would deadlock, so unblock this object's references.
-    return { do: "delete", policy: "Foreground", unblock: hasDeletingDependent };
+    return { action: "delete", policy: "Foreground", unblockOwners: hasDeletingDependent };
   }
-  if (finalizers.includes(ORPHAN_FINALIZER)) return { do: "delete", policy: "Orphan", unblock: false };
-  if (finalizers.includes(FOREGROUND_FINALIZER)) return { do: "delete", policy: "Foreground", unblock: false };
-  return { do: "delete", policy: "Background", unblock: false };
+  if (finalizers.includes(ORPHAN_FINALIZER)) return { action: "delete", policy: "Orphan", unblockOwners: false };
+  if (finalizers.includes(FOREGROUND_FINALIZER)) return { action: "delete", policy: "Foreground", unblockOwners: false };
+  return { action: "delete", policy: "Background", unblockOwners: false };
 }

@@ -4,7 +4,7 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./decision.ts";
-import { AbsentOwnerCache, type Identity, identityOf, isSame, nextIdentity, ownerIdentity, refersTo } from "./identity.ts";
+import { AbsentOwnerCache, type Identity, identityOf, isSameIdentity, nextIdentity, ownerIdentity, refersTo } from "./identity.ts";
 
 export interface GraphNode {
   identity: Identity;
@@ -31,7 +31,7 @@ export interface Effects {
 export const noEffects = (): Effects => ({ attemptToDelete: new Set(), attemptToOrphan: new Set(), invalidNamespace: [] });
 
 export class Graph {
-  readonly absent = new AbsentOwnerCache();
+  readonly absentOwners = new AbsentOwnerCache();
   readonly #nodes = new Map<string, GraphNode>();
 
   get size(): number {
@@ -43,10 +43,10 @@ export class Graph {
   }
 
   /** Handles an add or update event. */
-  upsert(of: Collection, object: KubeObject, effects: Effects): void {
+  upsert(collection: Collection, object: KubeObject, effects: Effects): void {
     const m = object.metadata;
-    const identity = identityOf(of, object);
-    this.absent.delete(identity);
+    const identity = identityOf(collection, object);
+    this.absentOwners.delete(identity);
     let node = this.#nodes.get(identity.uid);
     const isNew = !node || node.virtual;
     if (!node) node = this.#insertNode(identity);
@@ -87,7 +87,7 @@ export class Graph {
       // This dependent no longer blocks its owner's deletion, and may have been the last one that did.
       if (b.blockOwnerDeletion && !current?.blockOwnerDeletion) this.#enqueueWaitingOwner(b.uid, effects);
       // The reference has a new kind or name, so it may be dangling now.
-      if (current && !isSame(ownerIdentity(b, undefined), ownerIdentity(current, undefined))) effects.attemptToDelete.add(node);
+      if (current && !isSameIdentity(ownerIdentity(b, undefined), ownerIdentity(current, undefined))) effects.attemptToDelete.add(node);
     }
   }
 
@@ -109,23 +109,23 @@ export class Graph {
   }
 
   /** Handles a delete event. */
-  remove(of: Collection, object: KubeObject, effects: Effects): void {
+  remove(collection: Collection, object: KubeObject, effects: Effects): void {
     const node = this.#nodes.get(object.metadata.uid ?? "");
-    if (node) this.#removeNode(node, identityOf(of, object), effects);
+    if (node) this.#removeNode(node, identityOf(collection, object), effects);
   }
 
   /** Records that no object has this identity. References to the same UID under another identity may still be valid. */
-  missing(identity: Identity, effects: Effects): void {
+  markAbsent(identity: Identity, effects: Effects): void {
     const node = this.#nodes.get(identity.uid);
     if (!node) return;
     const { matching, others } = partitionDependents(node.dependents, identity);
-    if (node.virtual ? others.length === 0 : isSame(node.identity, identity)) {
+    if (node.virtual ? others.length === 0 : isSameIdentity(node.identity, identity)) {
       this.#removeNode(node, identity, effects);
       return;
     }
-    this.absent.add(identity);
+    this.absentOwners.add(identity);
     for (const d of matching) effects.attemptToDelete.add(d);
-    if (!node.virtual || !isSame(node.identity, identity)) return;
+    if (!node.virtual || !isSameIdentity(node.identity, identity)) return;
     const next = nextIdentity(this.#alternateOwnerIdentities(others, identity), identity);
     if (!next) {
       this.#removeNode(node, identity, effects);
@@ -144,12 +144,12 @@ export class Graph {
       .map((i) =>
         !missing.namespace && i.kind === missing.kind && i.apiVersion === missing.apiVersion ? { ...i, namespace: undefined } : i,
       )
-      .filter((i) => !this.absent.has(i));
+      .filter((i) => !this.absentOwners.has(i));
   }
 
   #removeNode(node: GraphNode, identity: Identity, effects: Effects): void {
     this.#nodes.delete(identity.uid);
-    if (node.dependents.size > 0) this.absent.add(identity);
+    if (node.dependents.size > 0) this.absentOwners.add(identity);
     for (const d of node.dependents) effects.attemptToDelete.add(d);
     for (const o of node.owners) {
       this.#nodes.get(o.uid)?.dependents.delete(node);

@@ -12,9 +12,9 @@ export interface Identity {
   readonly uid: string;
 }
 
-export const identityOf = (of: GroupVersionKind, { metadata: m }: KubeObject): Identity => ({
-  apiVersion: apiVersion(of),
-  kind: of.kind,
+export const identityOf = (gvk: GroupVersionKind, { metadata: m }: KubeObject): Identity => ({
+  apiVersion: apiVersion(gvk),
+  kind: gvk.kind,
   namespace: m.namespace || undefined,
   name: m.name ?? "",
   uid: m.uid ?? "",
@@ -32,11 +32,11 @@ export const ownerIdentity = (ref: metaV1.OwnerReference, namespace: string | un
 /** Starts with kind and version, so that identities of one kind sort together. */
 const identityKey = (i: Identity): string => [i.kind, i.apiVersion, i.namespace ?? "", i.name, i.uid].join("\0");
 
-export const isSame = (a: Identity, b: Identity): boolean => identityKey(a) === identityKey(b);
+export const isSameIdentity = (a: Identity, b: Identity): boolean => identityKey(a) === identityKey(b);
 
 /** Whether the owner reference `ref`, found on a dependent in `namespace`, points to `owner`. */
 export const refersTo = (ref: metaV1.OwnerReference, namespace: string | undefined, owner: Identity): boolean =>
-  isSame(ownerIdentity(ref, owner.namespace && namespace), owner);
+  isSameIdentity(ownerIdentity(ref, owner.namespace && namespace), owner);
 
 /** The next identity after `last` in round-robin order. */
 export function nextIdentity(all: readonly Identity[], last: Identity): Identity | undefined {

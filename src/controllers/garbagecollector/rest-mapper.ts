@@ -12,10 +12,10 @@ export class RestMapper {
   #kinds = new Map<string, Collection>();
 
   /** Replaces the mappings, except for group versions whose discovery failed. */
-  update({ served, failures }: Discovery): void {
+  update({ allVersions, failures }: Discovery): void {
     const failed = new Set(failures.map((f) => f.groupVersion));
     this.#kinds = new Map([...this.#kinds].filter(([, of]) => failed.has(apiVersion(of))));
-    for (const r of served) this.#kinds.set(`${apiVersion(r)}/${r.kind}`, r);
+    for (const r of allVersions) this.#kinds.set(`${apiVersion(r)}/${r.kind}`, r);
   }
 
   /** Throws UnknownKind when the apiserver does not serve this version of the kind. */

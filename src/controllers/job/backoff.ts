@@ -27,8 +27,8 @@ export function finishedAt(pod: coreV1.Pod): number {
   const { metadata: m, status } = pod;
   const sidecars = new Set(sidecarsOf(pod.spec).map((c) => c.name));
   const containers = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? []).filter((c) => sidecars.has(c.name))];
-  const ends = containers.map((c) => Date.parse(c.state?.terminated?.finishedAt ?? ""));
-  if (ends.length > 0 && !ends.some(Number.isNaN)) return Math.max(...ends);
+  const finishTimes = containers.map((c) => Date.parse(c.state?.terminated?.finishedAt ?? ""));
+  if (finishTimes.length > 0 && !finishTimes.some(Number.isNaN)) return Math.max(...finishTimes);
   const ready = condition(pod, "Ready");
   if (ready?.status === "False" && ready.lastTransitionTime) return Date.parse(ready.lastTransitionTime);
   if (m.deletionTimestamp) return Date.parse(m.deletionTimestamp) - (m.deletionGracePeriodSeconds ?? 0) * 1000;
@@ -38,9 +38,9 @@ export function finishedAt(pod: coreV1.Pod): number {
 /** Adds newly finished pods to the record. */
 export function nextBackoff(before: BackoffRecord, succeeded: readonly coreV1.Pod[], failed: readonly coreV1.Pod[]): BackoffRecord {
   const lastSuccess = Math.max(Number.NEGATIVE_INFINITY, ...succeeded.map(finishedAt));
-  const ends = failed.map(finishedAt).filter((end) => end > lastSuccess);
+  const finishTimes = failed.map(finishedAt).filter((end) => end > lastSuccess);
   const past = succeeded.length > 0 ? noBackoff : before;
-  return ends.length === 0 ? past : { failures: past.failures + ends.length, lastFailure: Math.max(...ends) };
+  return finishTimes.length === 0 ? past : { failures: past.failures + finishTimes.length, lastFailure: Math.max(...finishTimes) };
 }
 
 /** Milliseconds left to wait: 10 s after the first failure, doubling up to 10 minutes. */

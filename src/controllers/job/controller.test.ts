@@ -21,7 +21,7 @@ async function start(spec: Partial<batchV1.JobSpec>): Promise<void> {
     metadata: { name: "j" },
     spec: { selector: { matchLabels: labels }, template, parallelism: 3, completions: 4, backoffLimit: 1, ...spec },
   });
-  await cluster.run(TASKS);
+  await cluster.runMacrotasks(TASKS);
 }
 
 /** Ends the oldest active pod, then advances the clock by `milliseconds`. */
@@ -29,9 +29,9 @@ async function end(phase: coreV1.PodPhase, milliseconds: number): Promise<void> 
   // The pod's finish time is long ago, so no backoff delays its replacement.
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: "2020-01-01T00:00:00Z" } as const];
   await resource(cluster.api, pods, "default").updateStatus({ ...cluster.list(pods).find(isActive)!, status: { phase, conditions } });
-  await cluster.run(TASKS);
+  await cluster.runMacrotasks(TASKS);
   cluster.clock.advance(milliseconds);
-  await cluster.run(TASKS);
+  await cluster.runMacrotasks(TASKS);
 }
 
 test("pods that fail within a second get no replacement if they fail the Job together", async () => {
@@ -64,7 +64,7 @@ test("a change of the spec does not wait for the batch period", async () => {
   await start({});
   await end("Failed", 0);
   await cluster.edit(jobs, "j", (job) => ({ ...job, spec: { ...job.spec, suspend: true } }));
-  await cluster.run(TASKS);
+  await cluster.runMacrotasks(TASKS);
   expect(cluster.list(pods).filter(isActive)).toEqual([]);
 });
 

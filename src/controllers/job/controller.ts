@@ -49,7 +49,7 @@ class JobController implements Controller {
     this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#syncOrphanPod(key), queueOptions(ctx, 1));
     this.#control = new PodControl(ctx, {
-      of: jobs,
+      ownerCollection: jobs,
       events: this.#events,
       matcher: (job) => labelMatcher(job.spec.selector),
       finalizer: TRACKING_FINALIZER,
@@ -66,7 +66,7 @@ class JobController implements Controller {
       delete: (job) => {
         this.#forget(keyOf(job));
         enqueue(job);
-        for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.of(job))) enqueueOrphanPod(pod);
+        for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(job))) enqueueOrphanPod(pod);
       },
     });
     const enqueueOrphanPod = (pod: coreV1.Pod) => {
@@ -131,7 +131,7 @@ class JobController implements Controller {
     if (!isManagedByController(job)) return;
     if (finishedCondition(job)) {
       this.#backoffs.delete(key);
-      for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.of(job)))
+      for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(job)))
         if (hasTrackingFinalizer(pod)) this.#orphans.add(keyOf(pod));
       return;
     }
@@ -146,15 +146,15 @@ class JobController implements Controller {
     const uncounted = new Set(plan.removeUncounted);
     const removeFinalizer = async (pod: coreV1.Pod) => {
       const patched = hasTrackingFinalizer(pod) ? await this.#removeTrackingFinalizer(pod) : undefined;
-      if (patched) this.#expectations.wrote(key, patched);
+      if (patched) this.#expectations.expectWrite(key, patched);
     };
-    await Promise.all(plan.release.map(removeFinalizer));
+    await Promise.all(plan.removeFinalizerFrom.map(removeFinalizer));
     const failed = await this.#control.createAndRemove(key, job, plan.create, [...plan.remove, ...plan.removeUncounted], async (pod) => {
       if (uncounted.has(pod)) await removeFinalizer(pod);
     });
     if (!deepEqual(job.status ?? {}, plan.status)) {
       const written = await execute(this.#ctx.transport, this.#events, updateStatus(jobs, { ...job, status: plan.status }));
-      if (written) this.#expectations.wrote(key, written);
+      if (written) this.#expectations.expectWrite(key, written);
     }
     this.#backoffs.set(key, plan.backoff);
     this.#recordEvents(job, plan);
@@ -175,7 +175,7 @@ class JobController implements Controller {
     }
   }
 
-  #recordEvents(job: batchV1.Job, { suspended, finished, status }: JobPlan): void {
+  #recordEvents(job: batchV1.Job, { suspended, finishedCondition: finished, status }: JobPlan): void {
     const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(job, jobs), type, reason, message);
     if (suspended !== undefined) recordEvent("Normal", suspended ? "Suspended" : "Resumed", suspended ? "Job suspended" : "Job resumed");

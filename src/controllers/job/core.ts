@@ -30,11 +30,11 @@ export interface JobPlan {
   /** Unneeded pods to delete. Their finalizer is removed first, so that they do not count as failed. */
   removeUncounted: coreV1.Pod[];
   /** Pods whose tracking finalizer can be removed. */
-  release: coreV1.Pod[];
+  removeFinalizerFrom: coreV1.Pod[];
   status: batchV1.JobStatus;
   backoff: BackoffRecord;
   /** The terminal condition that this sync added. */
-  finished?: Condition;
+  finishedCondition?: Condition;
   suspended?: boolean;
   requeueAfter?: number;
 }
@@ -61,7 +61,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     create: [],
     remove: [],
     removeUncounted: [],
-    release: [],
+    removeFinalizerFrom: [],
     status: {},
     backoff: {
       ...nextBackoff(backoff.jobUid === job.metadata.uid ? backoff : noBackoff, counts.newlySucceeded, counts.newlyFailed),
@@ -72,7 +72,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     target = failureTarget(job, pods, counts, resumed ? undefined : startTime, now) ?? successCriteriaMet(job, counts, active.length, now);
     if (target) counts = trackJobStatus(job, pods, targetType(target));
   }
-  plan.release = counts.release;
+  plan.removeFinalizerFrom = counts.removeFinalizerFrom;
 
   if (target) {
     conditions = withCondition(conditions, target);
@@ -83,8 +83,13 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     // The terminal condition waits until every pod has terminated and is counted.
     const { succeeded = [], failed = [] } = counts.status.uncountedTerminatedPods ?? {};
     if (active.length === 0 && !pods.some(isTerminating) && succeeded.length + failed.length === 0) {
-      plan.finished = newCondition(target.type === "FailureTarget" ? "Failed" : "Complete", target.reason ?? "", target.message ?? "", now);
-      conditions = withCondition(conditions, plan.finished);
+      plan.finishedCondition = newCondition(
+        target.type === "FailureTarget" ? "Failed" : "Complete",
+        target.reason ?? "",
+        target.message ?? "",
+        now,
+      );
+      conditions = withCondition(conditions, plan.finishedCondition);
     }
   } else if (!job.metadata.deletionTimestamp) {
     if (spec.suspend) {
@@ -111,7 +116,9 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     ...counts.status,
     ...(conditions.length > 0 ? { conditions } : {}),
     ...(startTime ? { startTime } : {}),
-    ...(plan.finished?.type === "Complete" ? { completionTime: notBefore(startTime, plan.finished.lastTransitionTime!) } : {}),
+    ...(plan.finishedCondition?.type === "Complete"
+      ? { completionTime: notBefore(startTime, plan.finishedCondition.lastTransitionTime!) }
+      : {}),
     ...(remaining.length + plan.create.length > 0 ? { active: remaining.length + plan.create.length } : {}),
     ready: remaining.filter(isReady).length,
     terminating: pods.filter(isTerminating).length + deleting.size,

@@ -42,7 +42,7 @@ class Cluster {
     }
     const plan = reconcileJob({ job: this.job, pods: this.pods, now: this.now, backoff: this.#backoff });
     this.#backoff = plan.backoff;
-    for (const p of [...plan.release, ...plan.removeUncounted]) this.#free(p);
+    for (const p of [...plan.removeFinalizerFrom, ...plan.removeUncounted]) this.#free(p);
     for (const p of [...plan.remove, ...plan.removeUncounted]) this.delete(p.metadata.name!);
     for (const p of plan.create) {
       const name = `${p.metadata.generateName}${this.created.length}`;
@@ -52,7 +52,7 @@ class Cluster {
     }
     this.job = { ...this.job, status: plan.status };
     if (plan.suspended !== undefined) this.events.push(plan.suspended ? "Suspended" : "Resumed");
-    if (plan.finished) this.events.push(`${plan.finished.type} ${plan.finished.reason}`);
+    if (plan.finishedCondition) this.events.push(`${plan.finishedCondition.type} ${plan.finishedCondition.reason}`);
   }
 
   #change(name: string, change: (pod: coreV1.Pod) => coreV1.Pod): void {

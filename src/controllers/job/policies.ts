@@ -18,7 +18,7 @@ export interface PodFailurePolicyMatch {
   /** Set if the rule fails the whole Job. */
   message?: string;
   /** Whether the failure counts toward backoffLimit and backoffLimitPerIndex. */
-  counts: boolean;
+  countsAsFailure: boolean;
 }
 
 /** Applies the first rule that matches the failed pod. */
@@ -29,11 +29,11 @@ export function matchPodFailurePolicy(job: batchV1.Job, pod: coreV1.Pod): PodFai
     const { action } = rule;
     return {
       action,
-      counts: action !== "Ignore",
+      countsAsFailure: action !== "Ignore",
       ...(action === "FailJob" ? { message: `${reason} matching FailJob rule at index ${index}` } : {}),
     };
   }
-  return { counts: true };
+  return { countsAsFailure: true };
 }
 
 function matches(rule: batchV1.PodFailurePolicyRule, pod: coreV1.Pod): string | undefined {

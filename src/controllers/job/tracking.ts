@@ -32,7 +32,7 @@ export interface PodCounts {
   newlySucceeded: coreV1.Pod[];
   newlyFailed: coreV1.Pod[];
   /** Pods whose tracking finalizer can be removed. */
-  release: coreV1.Pod[];
+  removeFinalizerFrom: coreV1.Pod[];
   status: Pick<batchV1.JobStatus, "succeeded" | "failed" | "completedIndexes" | "failedIndexes" | "uncountedTerminatedPods">;
 }
 
@@ -42,7 +42,7 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
   const indexed = spec.completionMode === "Indexed";
   const completions = spec.completions ?? 0;
   const tracked = new Map(pods.filter(hasTrackingFinalizer).map((p) => [p.metadata.uid ?? "", p]));
-  const release: coreV1.Pod[] = [];
+  const removeFinalizerFrom: coreV1.Pod[] = [];
   const counted = { succeeded: status.succeeded ?? 0, failed: status.failed ?? 0 };
   const uncounted = { succeeded: [] as string[], failed: [] as string[] };
   for (const kind of ["succeeded", "failed"] as const) {
@@ -51,7 +51,7 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
       tracked.delete(uid);
       if (!pod) counted[kind]++;
       else {
-        release.push(pod);
+        removeFinalizerFrom.push(pod);
         uncounted[kind].push(uid);
       }
     }
@@ -66,24 +66,24 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
   for (const [uid, pod] of tracked) {
     const index = indexed ? getCompletionIndex(pod, completions) : undefined;
     if (pod.status?.phase === "Succeeded") {
-      if (indexed && (index === undefined || storedIndexes.has(index))) release.push(pod);
+      if (indexed && (index === undefined || storedIndexes.has(index))) removeFinalizerFrom.push(pod);
       else {
         found.newlySucceeded.push(pod);
         if (index !== undefined) completed.add(index);
         else if (!isUncountedFull()) uncounted.succeeded.push(uid);
       }
     } else if (isPodFailed(job, pod) || target === "FailureTarget") {
-      if (indexed && index === undefined) release.push(pod);
+      if (indexed && index === undefined) removeFinalizerFrom.push(pod);
       else failedPods.push(pod);
-    } else if (job.metadata.deletionTimestamp || (target && !isActive(pod))) release.push(pod);
+    } else if (job.metadata.deletionTimestamp || (target && !isActive(pod))) removeFinalizerFrom.push(pod);
   }
 
   const perIndex = spec.backoffLimitPerIndex;
   const failedIndexes = new Set(perIndex === undefined ? [] : parseIndexes(status.failedIndexes, completions));
   const matches = failedPods.map((pod) => ({ pod, ...matchPodFailurePolicy(job, pod) }));
   if (perIndex !== undefined)
-    for (const { pod, action, counts } of matches)
-      if (isPodFailed(job, pod) && (action === "FailIndex" || (counts && parseCount(pod, FAILURE_COUNT) >= perIndex)))
+    for (const { pod, action, countsAsFailure } of matches)
+      if (isPodFailed(job, pod) && (action === "FailIndex" || (countsAsFailure && parseCount(pod, FAILURE_COUNT) >= perIndex)))
         failedIndexes.add(getCompletionIndex(pod, completions)!);
   const needNoReplacement = new Set([
     ...completed,
@@ -95,22 +95,22 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
       ? new Map<number, coreV1.Pod>()
       : podsWithDelayedDeletionPerIndex(failedPods, completions, needNoReplacement);
   const delayedPods = new Set(delayedDeletion.values());
-  for (const { pod, counts } of matches) {
+  for (const { pod, countsAsFailure } of matches) {
     if (isPodFailed(job, pod)) found.newlyFailed.push(pod);
     if (delayedPods.has(pod)) continue;
-    if (!counts) release.push(pod);
+    if (!countsAsFailure) removeFinalizerFrom.push(pod);
     else if (!isUncountedFull()) uncounted.failed.push(pod.metadata.uid ?? "");
   }
 
   const succeeded = indexed ? completed.size : counted.succeeded;
   return {
     succeeded: indexed ? completed.size : before.succeeded + found.newlySucceeded.length,
-    failed: before.failed + matches.filter((v) => v.counts).length,
+    failed: before.failed + matches.filter((v) => v.countsAsFailure).length,
     completed,
     failedIndexes,
     delayedDeletion,
     ...found,
-    release,
+    removeFinalizerFrom,
     status: {
       ...(succeeded ? { succeeded } : {}),
       ...(counted.failed ? { failed: counted.failed } : {}),
@@ -152,10 +152,10 @@ export const absoluteFailureCount = (pod: coreV1.Pod) => parseCount(pod, FAILURE
 export function failureAnnotations(job: batchV1.Job, before: coreV1.Pod | undefined): Record<string, string> {
   if (job.spec.backoffLimitPerIndex === undefined) return {};
   if (!before) return { [FAILURE_COUNT]: "0" };
-  const { counts } = matchPodFailurePolicy(job, before);
-  const ignored = parseCount(before, IGNORED_COUNT) + (counts ? 0 : 1);
+  const { countsAsFailure } = matchPodFailurePolicy(job, before);
+  const ignored = parseCount(before, IGNORED_COUNT) + (countsAsFailure ? 0 : 1);
   return {
-    [FAILURE_COUNT]: String(parseCount(before, FAILURE_COUNT) + (counts ? 1 : 0)),
+    [FAILURE_COUNT]: String(parseCount(before, FAILURE_COUNT) + (countsAsFailure ? 1 : 0)),
     ...(ignored > 0 ? { [IGNORED_COUNT]: String(ignored) } : {}),
   };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { evaluateToken, isTracked } from "./core.ts";
+import { evaluateToken, isTrackedForFullPeriod } from "./core.ts";
 
 const DAY = 86_400_000;
 const now = Date.UTC(2026, 5, 1);
@@ -23,7 +23,7 @@ function decide(labels: Record<string, string>, overrides: { listed?: boolean; m
     account: (name) => (name === "robot" ? account : undefined),
     isMounted: () => mounted,
     now,
-    period: PERIOD,
+    cleanUpPeriod: PERIOD,
   });
 }
 
@@ -42,5 +42,5 @@ test("a token that is unused for a year is invalidated, and deleted after anothe
 
 test("no token is cleaned up before usage has been tracked for a whole period", () => {
   const since = [undefined, "x", "2025-06-01", "2025-05-31"];
-  expect(since.map((day) => isTracked(day, now, PERIOD))).toEqual([false, false, false, true]);
+  expect(since.map((day) => isTrackedForFullPeriod(day, now, PERIOD))).toEqual([false, false, false, true]);
 });

@@ -7,16 +7,16 @@ import { ipAddresses, keyOf, services, splitKey } from "../../client/resources.t
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
-import type { ServiceClaims } from "../framework/settings.ts";
+import type { ExternallyManagedServices } from "../framework/settings.ts";
 import { create, event, patch, remove } from "../framework/write.ts";
-import { hasAddress, plan } from "./core.ts";
+import { hasAddress, planAddresses } from "./core.ts";
 
 const MANAGED_BY = "ipaddress.kubernetes.io/managed-by";
 const MANAGER = "load-balancer.kubun.dev";
 const INDEX = "load-balancer";
 
 /** The key of the Service that this controller allocated the address to. */
-function holderOf({ metadata, spec }: networking.IPAddress): string | undefined {
+function ownerServiceKey({ metadata, spec }: networking.IPAddress): string | undefined {
   const { namespace, name } = spec?.parentRef ?? {};
   return metadata.labels?.[MANAGED_BY] === MANAGER ? `${namespace}/${name}` : undefined;
 }
@@ -38,39 +38,51 @@ function addressFor(key: string, ip: string): networking.IPAddress {
  * @param ranges Comma-separated CIDRs, at most one per IP family.
  * @param nodeIp A node address that Services also share, or "" for none.
  */
-export function loadBalancerController(ctx: ControllerContext, ranges: string, nodeIp = "", claims?: ServiceClaims): Controller {
+export function loadBalancerController(
+  ctx: ControllerContext,
+  ranges: string,
+  nodeIp = "",
+  externallyManaged?: ExternallyManagedServices,
+): Controller {
   const networks = ranges.split(",").map((text) => parseNetwork(text.trim()));
   const sink = ctx.events("service-controller");
   const all = ctx.informers.for(services);
   const addresses = ctx.informers.for(ipAddresses).addIndex(INDEX, (a) => {
-    const holder = holderOf(a);
-    return holder ? [holder] : [];
+    const owner = ownerServiceKey(a);
+    return owner ? [owner] : [];
   });
 
   const loadBalancers = () => all.lister.list().filter(({ spec }) => spec?.type === "LoadBalancer");
 
   const expectations = new Expectations(ctx.clock);
   const allocate = async (key: string, ip: string) =>
-    expectations.wrote(INDEX, (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!);
+    expectations.expectWrite(INDEX, (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!);
 
   const reconcile = async (key: string): Promise<void> => {
     const service = all.lister.get(key);
     const allocated = addresses.lister.byIndex(INDEX, key);
-    const pendingHolders = new Map(
-      expectations.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]),
+    const pendingOwners = new Map(
+      expectations.pendingWrites(INDEX, addresses).map((a) => [a.metadata.name!, ownerServiceKey(a as networking.IPAddress)]),
     );
-    const pendingIps = [...pendingHolders].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
-    const isTaken = (ip: string) => pendingHolders.has(ip) || addresses.lister.get(ip) !== undefined;
-    const shared = nodeIp
-      ? { ip: nodeIp, users: loadBalancers().filter((other) => other !== service && hasAddress(other, nodeIp)) }
+    const pendingIps = [...pendingOwners].flatMap(([ip, owner]) => (owner === key ? [ip] : []));
+    const isTaken = (ip: string) => pendingOwners.has(ip) || addresses.lister.get(ip) !== undefined;
+    const sharedNodeIp = nodeIp
+      ? { ip: nodeIp, otherServices: loadBalancers().filter((other) => other !== service && hasAddress(other, nodeIp)) }
       : undefined;
-    const isClaimed = service && claims?.has(service);
-    const next = plan({ service, held: [...allocated.map((a) => a.metadata.name!), ...pendingIps], isTaken, isClaimed, networks, shared });
-    for (const ip of next.take) await allocate(key, ip);
+    const isExternallyManaged = service && externallyManaged?.has(service);
+    const next = planAddresses({
+      service,
+      allocated: [...allocated.map((a) => a.metadata.name!), ...pendingIps],
+      isTaken,
+      isExternallyManaged,
+      networks,
+      sharedNodeIp,
+    });
+    for (const ip of next.toAllocate) await allocate(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
       // The precondition keeps this patch from overwriting an address that another load balancer controller has just written.
-      const precondition = claims && { metadata: { resourceVersion: service.metadata.resourceVersion } };
+      const precondition = externallyManaged && { metadata: { resourceVersion: service.metadata.resourceVersion } };
       await execute(
         ctx.transport,
         sink,
@@ -82,7 +94,7 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
     if (service && next.warning)
       await execute(ctx.transport, sink, event(services, service, "Warning", "LoadBalancerIPIgnored", next.warning));
     for (const address of allocated)
-      if (next.free.includes(address.metadata.name!)) await execute(ctx.transport, sink, remove(ipAddresses, address));
+      if (next.toRelease.includes(address.metadata.name!)) await execute(ctx.transport, sink, remove(ipAddresses, address));
   };
 
   /** Services that could not get an address. */
@@ -116,12 +128,12 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
   addresses.on({
     // The Service may have been deleted while the controller was down.
     add: (a) => {
-      const holder = holderOf(a);
-      if (holder) queue.add(holder);
+      const owner = ownerServiceKey(a);
+      if (owner) queue.add(owner);
     },
     delete: (a) => {
-      const holder = holderOf(a);
-      if (holder) queue.add(holder);
+      const owner = ownerServiceKey(a);
+      if (owner) queue.add(owner);
       for (const key of waiting) queue.add(key);
     },
   });
@@ -129,7 +141,7 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
     for (const service of loadBalancers()) queue.add(keyOf(service));
   };
   return {
-    start: () => (claims ? void claims.start(enqueueAll).then(() => queue.start()) : queue.start()),
-    stop: () => queue.stop().then(() => claims?.stop()),
+    start: () => (externallyManaged ? void externallyManaged.start(enqueueAll).then(() => queue.start()) : queue.start()),
+    stop: () => queue.stop().then(() => externallyManaged?.stop()),
   };
 }

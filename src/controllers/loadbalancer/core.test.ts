@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
-import { LOAD_BALANCER_CLASS, type Plan, plan } from "./core.ts";
+import { type AddressPlan, LOAD_BALANCER_CLASS, planAddresses } from "./core.ts";
 
 const networks = ["10.96.0.0/28", "fd96::/124"].map(parseNetwork);
 const service = (spec: Partial<coreV1.ServiceSpec> = {}, ...ingress: string[]): coreV1.Service => ({
@@ -10,25 +10,29 @@ const service = (spec: Partial<coreV1.ServiceSpec> = {}, ...ingress: string[]): 
   spec: { type: "LoadBalancer", clusterIP: "10.96.0.1", ipFamilies: ["IPv4"], ...spec },
   status: { loadBalancer: { ingress: ingress.map((ip) => ({ ip })) } },
 });
-const planOf = (s: coreV1.Service | undefined, held: string[] = [], taken: string[] = []): Plan =>
-  plan({ service: s, held, isTaken: (ip) => held.includes(ip) || taken.includes(ip), networks });
+const planOf = (s: coreV1.Service | undefined, allocated: string[] = [], taken: string[] = []): AddressPlan =>
+  planAddresses({ service: s, allocated, isTaken: (ip) => allocated.includes(ip) || taken.includes(ip), networks });
 const ingressOf = (...ips: string[]) => ips.map((ip) => ({ ip, ipMode: "VIP" }));
 
 test("a Service gets the last free address of each of its families, and keeps it", () => {
-  expect(planOf(service())).toEqual({ take: ["10.96.0.14"], free: [], ingress: ingressOf("10.96.0.14") });
-  expect(planOf(service(), [], ["10.96.0.14", "10.96.0.13"]).take).toEqual(["10.96.0.12"]);
+  expect(planOf(service())).toEqual({ toAllocate: ["10.96.0.14"], toRelease: [], ingress: ingressOf("10.96.0.14") });
+  expect(planOf(service(), [], ["10.96.0.14", "10.96.0.13"]).toAllocate).toEqual(["10.96.0.12"]);
   const dualStack = planOf(service({ ipFamilies: ["IPv6", "IPv4"] }));
-  expect(dualStack).toEqual({ take: ["fd96::e", "10.96.0.14"], free: [], ingress: ingressOf("fd96::e", "10.96.0.14") });
-  expect(planOf(service({}, "10.96.0.7"), ["10.96.0.7"])).toEqual({ take: [], free: [] });
+  expect(dualStack).toEqual({ toAllocate: ["fd96::e", "10.96.0.14"], toRelease: [], ingress: ingressOf("fd96::e", "10.96.0.14") });
+  expect(planOf(service({}, "10.96.0.7"), ["10.96.0.7"])).toEqual({ toAllocate: [], toRelease: [] });
   // The address's IPAddress object was deleted by hand.
-  expect(planOf(service({}, "10.96.0.7"))).toEqual({ take: ["10.96.0.7"], free: [] });
+  expect(planOf(service({}, "10.96.0.7"))).toEqual({ toAllocate: ["10.96.0.7"], toRelease: [] });
 });
 
 test("spec.loadBalancerIP is allocated, or the reason against it is reported", () => {
-  expect(planOf(service({ loadBalancerIP: "10.96.0.9" }))).toEqual({ take: ["10.96.0.9"], free: [], ingress: ingressOf("10.96.0.9") });
+  expect(planOf(service({ loadBalancerIP: "10.96.0.9" }))).toEqual({
+    toAllocate: ["10.96.0.9"],
+    toRelease: [],
+    ingress: ingressOf("10.96.0.9"),
+  });
   expect(planOf(service({ loadBalancerIP: "10.96.0.9" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({
-    take: ["10.96.0.9"],
-    free: ["10.96.0.14"],
+    toAllocate: ["10.96.0.9"],
+    toRelease: ["10.96.0.14"],
     ingress: ingressOf("10.96.0.9"),
   });
   expect(() => planOf(service({ loadBalancerIP: "10.96.0.9" }), [], ["10.96.0.9"])).toThrow("spec.loadBalancerIP 10.96.0.9 is in use");
@@ -37,21 +41,27 @@ test("spec.loadBalancerIP is allocated, or the reason against it is reported", (
     ingress: ingressOf("10.96.0.14"),
     warning: expect.stringContaining("34.1.2.3 is not in 10.96.0.0/28 or"),
   });
-  expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({ take: [], free: [] });
+  expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({ toAllocate: [], toRelease: [] });
 });
 
 test("addresses are released when the Service is deleted, changes type or moves to another load balancer", () => {
-  const claimed = { service: service({}, "10.96.0.14"), held: ["10.96.0.14"], isTaken: () => false, isClaimed: true, networks };
-  expect(plan(claimed)).toEqual({ take: [], free: ["10.96.0.14"], ingress: [] });
+  const claimed = {
+    service: service({}, "10.96.0.14"),
+    allocated: ["10.96.0.14"],
+    isTaken: () => false,
+    isExternallyManaged: true,
+    networks,
+  };
+  expect(planAddresses(claimed)).toEqual({ toAllocate: [], toRelease: ["10.96.0.14"], ingress: [] });
   const held = ["10.96.0.14"];
-  expect(planOf(undefined, held)).toEqual({ take: [], free: held });
-  expect(planOf(service({ type: "ClusterIP" }, ...held), held)).toEqual({ take: [], free: held, ingress: [] });
+  expect(planOf(undefined, held)).toEqual({ toAllocate: [], toRelease: held });
+  expect(planOf(service({ type: "ClusterIP" }, ...held), held)).toEqual({ toAllocate: [], toRelease: held, ingress: [] });
   const rows: [Partial<coreV1.ServiceSpec>, ingress: string[]][] = [
     [{ loadBalancerClass: "metallb.io/metallb" }, []],
     [{}, ["198.51.100.1"]],
   ];
-  for (const [spec, ingress] of rows) expect(planOf(service(spec, ...ingress))).toEqual({ take: [], free: [] });
-  expect(planOf(service({ loadBalancerClass: LOAD_BALANCER_CLASS })).take).toEqual(held);
+  for (const [spec, ingress] of rows) expect(planOf(service(spec, ...ingress))).toEqual({ toAllocate: [], toRelease: [] });
+  expect(planOf(service({ loadBalancerClass: LOAD_BALANCER_CLASS })).toAllocate).toEqual(held);
 });
 
 test("allocated addresses are unique and valid, and an exhausted CIDR is reported", () => {
@@ -61,21 +71,21 @@ test("allocated addresses are unique and valid, and an exhausted CIDR is reporte
       const holders = new Map<string, number>();
       const ingresses = new Map<number, string[]>();
       for (const { name, wanted, asked } of steps) {
-        const held = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
+        const allocated = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
         const s = wanted ? service(asked ? { loadBalancerIP: `10.96.0.${asked}` } : {}, ...(ingresses.get(name) ?? [])) : undefined;
-        let next: Plan;
+        let next: AddressPlan;
         try {
-          next = plan({ service: s, held, isTaken: (ip) => holders.has(ip), networks });
+          next = planAddresses({ service: s, allocated, isTaken: (ip) => holders.has(ip), networks });
         } catch (error) {
           expect((error as Error).message).toMatch(asked ? /is in use|no addresses are left/ : "no addresses are left in 10.96.0.0/28");
           if (!asked) expect(holders.size).toBeGreaterThanOrEqual(14);
           continue;
         }
-        for (const ip of next.take) {
+        for (const ip of next.toAllocate) {
           expect(holders.has(ip)).toBe(false);
           holders.set(ip, name);
         }
-        for (const ip of next.free) holders.delete(ip);
+        for (const ip of next.toRelease) holders.delete(ip);
         ingresses.set(name, next.ingress?.map((i) => i.ip!) ?? (s ? (ingresses.get(name) ?? []) : []));
         const assigned = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
         expect(assigned).toEqual(ingresses.get(name)!);
@@ -92,8 +102,8 @@ test("Services share the node's address by port, and keep their own", () => {
     ...service({ ports: [{ port }] }, ...ips),
     metadata: { namespace: "default", name },
   });
-  const sharing = (s: coreV1.Service, ...users: coreV1.Service[]) =>
-    plan({ service: s, held: [own], isTaken: () => false, networks, shared: { ip: node, users } });
+  const sharing = (s: coreV1.Service, ...otherServices: coreV1.Service[]) =>
+    planAddresses({ service: s, allocated: [own], isTaken: () => false, networks, sharedNodeIp: { ip: node, otherServices } });
   expect(sharing(on(80, "b"), on(443, "a", node)).ingress).toEqual(ingressOf(node, own));
   expect(sharing(on(80, "a"), on(80, "b", node))).toMatchObject({
     ingress: ingressOf(own),

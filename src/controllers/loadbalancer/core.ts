@@ -1,31 +1,40 @@
 // Chooses a LoadBalancer Service's addresses from the configured CIDRs. Like cluster IPs, each is recorded as an IPAddress object.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { contains, type Family, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../api/rules/ip.ts";
+import {
+  addressCount,
+  contains,
+  type Family,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  nthAddress,
+  parseAddress,
+} from "../../api/rules/ip.ts";
 
 /** The `spec.loadBalancerClass` that selects this controller. Services without a loadBalancerClass are handled too. */
 export const LOAD_BALANCER_CLASS = "kubun.dev/load-balancer";
 
-export interface Input {
+export interface AddressInput {
   /** Undefined if the Service was deleted. */
   service: coreV1.Service | undefined;
   /** The addresses that are already allocated to the Service. */
-  held: readonly string[];
+  allocated: readonly string[];
   isTaken(ip: string): boolean;
   /** Whether another controller serves the Service. */
-  isClaimed?: boolean | undefined;
+  isExternallyManaged?: boolean | undefined;
   /** The CIDRs to allocate from, at most one per IP family. */
   networks: readonly Network[];
   /** A node's address, which Services share in addition to their own addresses. */
-  shared?: { ip: string /** The other Services that use the address. */; users: readonly coreV1.Service[] } | undefined;
+  sharedNodeIp?: { ip: string /** The other Services that use the address. */; otherServices: readonly coreV1.Service[] } | undefined;
 }
 
-export interface Plan {
+export interface AddressPlan {
   /** Addresses to allocate. */
-  take: string[];
+  toAllocate: string[];
   /** The new `status.loadBalancer.ingress`, or undefined if it is up to date. */
   ingress?: coreV1.LoadBalancerIngress[];
   /** Addresses to release after the status update. */
-  free: string[];
+  toRelease: string[];
   /** Explains why the Service does not get a requested address. */
   warning?: string;
 }
@@ -41,7 +50,7 @@ const familiesOf = (spec: coreV1.ServiceSpec | undefined): readonly string[] =>
 /** Searches from the end of the CIDR, where the API server is least likely to allocate cluster IPs. */
 function lastFree(network: Network, isTaken: (ip: string) => boolean): string {
   // Skip the network address and the IPv4 broadcast address.
-  for (let n = sizeOf(network) - 2n; n > 0n; n--) {
+  for (let n = addressCount(network) - 2n; n > 0n; n--) {
     const ip = formatAddress(nthAddress(network, n));
     if (!isTaken(ip)) return ip;
   }
@@ -58,8 +67,10 @@ export const hasAddress = (service: coreV1.Service, address: string): boolean =>
   service.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true;
 
 /** Returns why a Service cannot use the shared address. A Service keeps a port that it already uses; in a tie, the older wins. */
-function portConflict(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
-  const competitors = hasAddress(service, ip) ? users.filter((other) => creationOrder(other) < creationOrder(service)) : users;
+function portConflict(service: coreV1.Service, { ip, otherServices }: NonNullable<AddressInput["sharedNodeIp"]>): string | undefined {
+  const competitors = hasAddress(service, ip)
+    ? otherServices.filter((other) => creationOrder(other) < creationOrder(service))
+    : otherServices;
   for (const port of portsOf(service)) {
     if (reservedPorts.some((reserved) => port === `${reserved}/TCP`)) return `port ${port} of ${ip} is reserved for the node`;
     const { namespace, name } = competitors.find((other) => portsOf(other).includes(port))?.metadata ?? {};
@@ -69,21 +80,21 @@ function portConflict(service: coreV1.Service, { ip, users }: NonNullable<Input[
 }
 
 /** Throws an Error with a user-facing message if no address is available. */
-export function plan({ service, held, isTaken, isClaimed, networks, shared }: Input): Plan {
+export function planAddresses({ service, allocated, isTaken, isExternallyManaged, networks, sharedNodeIp }: AddressInput): AddressPlan {
   const ingress = service?.status?.loadBalancer?.ingress ?? [];
   const networkOf = (ip: string) => {
     const address = parseAddress(ip);
     return address && networks.find((n) => contains(n, address));
   };
   // A foreign address in the status means that another controller serves the Service.
-  const isForeign = ingress.length > 0 && !ingress.some(({ ip = "" }) => held.includes(ip) || networkOf(ip));
-  if (!service || !wantsLoadBalancer(service) || isForeign || isClaimed) {
-    const isStale = service !== undefined && ingress.some(({ ip = "" }) => held.includes(ip));
-    return { take: [], free: [...held], ...(isStale ? { ingress: [] } : {}) };
+  const isForeign = ingress.length > 0 && !ingress.some(({ ip = "" }) => allocated.includes(ip) || networkOf(ip));
+  if (!service || !wantsLoadBalancer(service) || isForeign || isExternallyManaged) {
+    const isStale = service !== undefined && ingress.some(({ ip = "" }) => allocated.includes(ip));
+    return { toAllocate: [], toRelease: [...allocated], ...(isStale ? { ingress: [] } : {}) };
   }
   const requested = service.spec?.loadBalancerIP || undefined;
-  const isFree = (ip: string) => held.includes(ip) || !isTaken(ip);
-  const current = [...ingress.map(({ ip = "" }) => ip), ...held].filter(isFree);
+  const isFree = (ip: string) => allocated.includes(ip) || !isTaken(ip);
+  const current = [...ingress.map(({ ip = "" }) => ip), ...allocated].filter(isFree);
   const choose = (network: Network): string => {
     if (requested && networkOf(requested) === network) {
       const ip = formatAddress(parseAddress(requested)!);
@@ -94,16 +105,16 @@ export function plan({ service, held, isTaken, isClaimed, networks, shared }: In
   };
   const serviceNetworks = familiesOf(service.spec).flatMap((family) => networks.find((n) => n.family === (family as Family)) ?? []);
   const ips = serviceNetworks.map(choose);
-  const sharing = shared && familiesOf(service.spec).includes(parseAddress(shared.ip)!.family) ? shared : undefined;
-  const conflict = sharing && portConflict(service, sharing);
+  const usableNodeIp = sharedNodeIp && familiesOf(service.spec).includes(parseAddress(sharedNodeIp.ip)!.family) ? sharedNodeIp : undefined;
+  const conflict = usableNodeIp && portConflict(service, usableNodeIp);
   // The allocated address is listed after the shared node IP, so that `isForeign` stays false if the node IP changes.
-  const ingressIps = sharing && !conflict ? [sharing.ip, ...ips] : ips;
+  const ingressIps = usableNodeIp && !conflict ? [usableNodeIp.ip, ...ips] : ips;
   const isUpToDate = ingress.length === ingressIps.length && ingress.every(({ ip }, i) => ip === ingressIps[i]);
-  const isUnknown = requested !== undefined && !networkOf(requested) && requested !== sharing?.ip;
+  const isUnknown = requested !== undefined && !networkOf(requested) && requested !== usableNodeIp?.ip;
   const reason = isUnknown ? `spec.loadBalancerIP ${requested} is not in ${networks.map(formatNetwork).join(" or ")}` : conflict;
   return {
-    take: ips.filter((ip) => !held.includes(ip)),
-    free: held.filter((ip) => !ips.includes(ip)),
+    toAllocate: ips.filter((ip) => !allocated.includes(ip)),
+    toRelease: allocated.filter((ip) => !ips.includes(ip)),
     ...(isUpToDate ? {} : { ingress: ingressIps.map((ip) => ({ ip, ipMode: "VIP" })) }),
     ...(reason && !isUpToDate ? { warning: `${reason}, so the Service has ${ingressIps.join(" and ")}` } : {}),
   };

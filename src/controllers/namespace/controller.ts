@@ -7,7 +7,7 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, type Discovery, discover } from "../framework/discovery.ts";
-import { nextConditions, type Sweep } from "./core.ts";
+import { type DeletionResult, nextConditions } from "./core.ts";
 
 const FINALIZER = "kubernetes";
 /** Milliseconds for which discovery is cached. */
@@ -47,22 +47,22 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
         { fieldManager: FIELD_MANAGER },
       );
     }
-    const { sweep, wait } = await deleteAllContent(ctx, name, Date.parse(namespace.metadata.deletionTimestamp));
-    const done = sweep.remaining.size === 0 && sweep.deletionFailures.length === 0 && sweep.discoveryFailures.length === 0;
+    const { result, estimateSeconds } = await deleteAllContent(ctx, name, Date.parse(namespace.metadata.deletionTimestamp));
+    const done = result.remaining.size === 0 && result.deletionFailures.length === 0 && result.discoveryFailures.length === 0;
     if (done) {
       const spec = { ...current.spec, finalizers: current.spec?.finalizers?.filter((f) => f !== FINALIZER) };
       await transport.update({ ...namespaces, name, subresource: "finalize" }, { ...current, spec });
       return;
     }
-    const conditions = nextConditions(current.status?.conditions, sweep, ctx.clock.now());
+    const conditions = nextConditions(current.status?.conditions, result, ctx.clock.now());
     if (conditions !== current.status?.conditions) {
       const status = { ...current.status, phase: "Terminating" as const, conditions: [...conditions] };
       await transport.update({ ...namespaces, name, subresource: "status" }, { ...current, status }, { fieldManager: FIELD_MANAGER });
     }
-    if (sweep.deletionFailures.length > 0)
-      throw new Error(`deletion of all resources failed in ${name}: ${sweep.deletionFailures.join(", ")}`);
-    if (sweep.discoveryFailures.length > 0) throw new Error(`discovery failed: ${sweep.discoveryFailures.join(", ")}`);
-    return { requeueAfter: (wait / 2 + 1) * 1000 };
+    if (result.deletionFailures.length > 0)
+      throw new Error(`deletion of all resources failed in ${name}: ${result.deletionFailures.join(", ")}`);
+    if (result.discoveryFailures.length > 0) throw new Error(`discovery failed: ${result.discoveryFailures.join(", ")}`);
+    return { requeueAfter: (estimateSeconds / 2 + 1) * 1000 };
   } catch (error) {
     if (isNotFound(error)) return;
     // The conflict comes from this controller's own status update.
@@ -83,31 +83,35 @@ function cachedDiscovery(ctx: ControllerContext, deletedAt: number): Promise<Dis
   return discovery;
 }
 
-/** `wait` estimates how many seconds the remaining pods need to terminate. */
-async function deleteAllContent(ctx: ControllerContext, namespace: string, deletedAt: number): Promise<{ sweep: Sweep; wait: number }> {
+/** `estimateSeconds` is how long the remaining pods need to terminate. */
+async function deleteAllContent(
+  ctx: ControllerContext,
+  namespace: string,
+  deletedAt: number,
+): Promise<{ result: DeletionResult; estimateSeconds: number }> {
   const { resources, failures } = await cachedDiscovery(ctx, deletedAt);
-  const sweep: Sweep = {
+  const result: DeletionResult = {
     discoveryFailures: failures.map((f) => f.groupVersion),
     deletionFailures: [],
     remaining: new Map(),
     finalizers: new Map(),
   };
-  let wait = 0;
+  let estimateSeconds = 0;
   const recordRemaining = (r: GroupVersionResource, remaining: readonly KubeObject[]) => {
-    if (remaining.length > 0) sweep.remaining.set(`${r.resource}.${r.group}`, remaining.length);
-    for (const o of remaining) for (const f of o.metadata.finalizers ?? []) sweep.finalizers.set(f, (sweep.finalizers.get(f) ?? 0) + 1);
+    if (remaining.length > 0) result.remaining.set(`${r.resource}.${r.group}`, remaining.length);
+    for (const o of remaining) for (const f of o.metadata.finalizers ?? []) result.finalizers.set(f, (result.finalizers.get(f) ?? 0) + 1);
   };
   const fail = (r: GroupVersionResource, error: unknown) =>
-    sweep.deletionFailures.push(`${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`);
+    result.deletionFailures.push(`${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`);
   // Delete pods first: until they exit, they need their configuration and their NetworkPolicies.
   try {
     const remaining = await deleteCollection(ctx, { ...pods, verbs: ["deletecollection"] }, namespace);
     recordRemaining(pods, remaining);
-    for (const pod of remaining) wait = Math.max(wait, graceOf(pod as coreV1.Pod));
-    if (remaining.length > 0) return { sweep, wait };
+    for (const pod of remaining) estimateSeconds = Math.max(estimateSeconds, graceOf(pod as coreV1.Pod));
+    if (remaining.length > 0) return { result, estimateSeconds };
   } catch (error) {
     fail(pods, error);
-    return { sweep, wait };
+    return { result, estimateSeconds };
   }
   // The same events are served in two API groups, so deleting them once is enough.
   const todo = resources.filter(
@@ -125,7 +129,7 @@ async function deleteAllContent(ctx: ControllerContext, namespace: string, delet
     }
   };
   await Promise.all(Array.from({ length: DELETE_CONCURRENCY }, next));
-  return { sweep, wait };
+  return { result, estimateSeconds };
 }
 
 async function deleteCollection(ctx: ControllerContext, r: ApiResource, namespace: string): Promise<KubeObject[]> {

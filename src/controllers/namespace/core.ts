@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
 /** The result of one attempt to delete a namespace's contents. */
-export interface Sweep {
+export interface DeletionResult {
   discoveryFailures: string[];
   deletionFailures: string[];
   /** The number of remaining objects by resource, such as "pods." or "deployments.apps". */
@@ -19,7 +19,7 @@ const conditionTypes = [
     type: "NamespaceDeletionDiscoveryFailure",
     bad: "DiscoveryFailed",
     good: ["ResourcesDiscovered", "All resources successfully discovered"],
-    message: (s: Sweep) =>
+    message: (s: DeletionResult) =>
       s.discoveryFailures.length > 0
         ? `Discovery failed for some groups, ${s.discoveryFailures.length} failing: ${s.discoveryFailures.join(", ")}`
         : undefined,
@@ -34,7 +34,7 @@ const conditionTypes = [
     type: "NamespaceDeletionContentFailure",
     bad: "ContentDeletionFailed",
     good: ["ContentDeleted", "All content successfully deleted, may be waiting on finalization"],
-    message: (s: Sweep) =>
+    message: (s: DeletionResult) =>
       s.deletionFailures.length > 0
         ? `Failed to delete all resource types, ${s.deletionFailures.length} remaining: ${[...s.deletionFailures].sort().join(", ")}`
         : undefined,
@@ -43,14 +43,14 @@ const conditionTypes = [
     type: "NamespaceContentRemaining",
     bad: "SomeResourcesRemain",
     good: ["ContentRemoved", "All content successfully removed"],
-    message: (s: Sweep) =>
+    message: (s: DeletionResult) =>
       s.remaining.size > 0 ? `Some resources are remaining: ${list(s.remaining, (k, n) => `${k} has ${n} resource instances`)}` : undefined,
   },
   {
     type: "NamespaceFinalizersRemaining",
     bad: "SomeFinalizersRemain",
     good: ["ContentHasNoFinalizers", "All content-preserving finalizers finished"],
-    message: (s: Sweep) =>
+    message: (s: DeletionResult) =>
       s.finalizers.size > 0
         ? `Some content in the namespace has finalizers remaining: ${list(s.finalizers, (k, n) => `${k} in ${n} resource instances`)}`
         : undefined,
@@ -64,12 +64,12 @@ function list(entries: Map<string, number>, text: (key: string, n: number) => st
     .join(", ");
 }
 
-/** The namespace's conditions after a sweep; the same array when nothing changes. */
-export function nextConditions(current: readonly Condition[] | undefined, sweep: Sweep, now: number): readonly Condition[] {
+/** The namespace's conditions after a deletion attempt; the same array when nothing changes. */
+export function nextConditions(current: readonly Condition[] | undefined, result: DeletionResult, now: number): readonly Condition[] {
   let changed = false;
   const conditions = [...(current ?? [])];
   for (const conditionType of conditionTypes) {
-    const message = conditionType.message(sweep);
+    const message = conditionType.message(result);
     const index = conditions.findIndex((c) => c.type === conditionType.type);
     const next: Condition = {
       type: conditionType.type,

@@ -1,4 +1,4 @@
-import { formatNetwork, type Network, nthSubnet, sizeOf, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, addressCount, formatNetwork, type Network, nthSubnet } from "../../api/rules/ip.ts";
 
 /** Allocates subnets of one mask size from a CIDR, lowest first. */
 export class CidrSet {
@@ -10,7 +10,7 @@ export class CidrSet {
 
   /** Throws a RangeError if the subnets are larger than the CIDR, or there would be more than 2^16. */
   constructor(range: Network, size: number) {
-    if (size < range.prefix || size > widthOf(range.family))
+    if (size < range.prefix || size > addressBits(range.family))
       throw new RangeError(`a mask size of ${size} is invalid for ${formatNetwork(range)}`);
     if (size - range.prefix > 16) throw new RangeError(`the mask size ${size} is more than 16 bits below ${formatNetwork(range)}`);
     this.#range = range;
@@ -53,9 +53,9 @@ export class CidrSet {
 
   #indexRange(cidr: Network): [first: number, last: number] | undefined {
     if (cidr.family !== this.#range.family) return undefined;
-    const unit = BigInt(widthOf(cidr.family) - this.#maskSize);
+    const unit = BigInt(addressBits(cidr.family) - this.#maskSize);
     const first = (cidr.base - this.#range.base) >> unit;
-    const last = (cidr.base + sizeOf(cidr) - 1n - this.#range.base) >> unit;
+    const last = (cidr.base + addressCount(cidr) - 1n - this.#range.base) >> unit;
     const maxIndex = BigInt(this.capacity - 1);
     if (last < 0n || first > maxIndex) return undefined;
     return [Number(first < 0n ? 0n : first), Number(last > maxIndex ? maxIndex : last)];

@@ -7,21 +7,21 @@ import { configMaps, nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { BACKDATE } from "../certificates/core.ts";
 
-export function ignoreMissing(error: unknown): undefined {
+export function ignoreNotFound(error: unknown): undefined {
   if (!isNotFound(error)) throw error;
 }
 
 /** Deletes the Node and its pods. The API server refuses the node's certificates from then on. Idempotent. */
 export async function removeNode(api: ApiTransport, name: string): Promise<void> {
   const data = { [name]: new Date().toISOString() };
-  const inSystem = resource(api, configMaps, removedNodesConfigMap.namespace);
-  const listed = await inSystem.patch(removedNodesConfigMap.name, "merge", { data }).catch(ignoreMissing);
-  if (!listed) await inSystem.create({ metadata: removedNodesConfigMap, data });
-  await resource(api, nodes).delete(name).catch(ignoreMissing);
+  const systemConfigMaps = resource(api, configMaps, removedNodesConfigMap.namespace);
+  const patched = await systemConfigMaps.patch(removedNodesConfigMap.name, "merge", { data }).catch(ignoreNotFound);
+  if (!patched) await systemConfigMaps.create({ metadata: removedNodesConfigMap, data });
+  await resource(api, nodes).delete(name).catch(ignoreNotFound);
   const { items } = await api.list<core.Pod>(pods, { fieldSelector: `spec.nodeName=${name}` });
   await Promise.all(
     items.map(({ metadata }) =>
-      resource(api, pods, metadata.namespace).delete(metadata.name!, { gracePeriodSeconds: 0 }).catch(ignoreMissing),
+      resource(api, pods, metadata.namespace).delete(metadata.name!, { gracePeriodSeconds: 0 }).catch(ignoreNotFound),
     ),
   );
 }
@@ -32,5 +32,5 @@ export async function readmitNode(api: ApiTransport, name: string, now: number =
   const cutoff = new Date(now - BACKDATE).toISOString().replace(/\.\d+/, "");
   await resource(api, configMaps, removedNodesConfigMap.namespace)
     .patch(removedNodesConfigMap.name, "merge", { data: { [name]: null, [revokedBeforeKey(name)]: cutoff } })
-    .catch(ignoreMissing);
+    .catch(ignoreNotFound);
 }

@@ -18,14 +18,14 @@ test.each([
     for (let left = seconds; left > 0; left -= 5) {
       await clock.advance(5000);
       if (renews) await held.patch("n", "merge", { spec: { renewTime: timestamp(clock.now()) } });
-      await cluster.run(5);
+      await cluster.runMacrotasks(5);
     }
     return condition(cluster.list(nodes)[0]!, "Ready")!.status;
   };
   try {
-    cluster.hold("leases");
+    cluster.pauseWatch("leases");
     expect(await readyAfter(90, true)).toBe(wanted);
-    cluster.release();
+    cluster.resumeWatches();
     expect(await readyAfter(90, false)).toBe("Unknown");
   } finally {
     await cluster.stop();

@@ -10,14 +10,14 @@ import { podsByNode } from "../framework/pods-by-node.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { event, type Write } from "../framework/write.ts";
 import { readiness, updateNodeHealth, zoneOf } from "./core.ts";
-import { type EvictionLimiter, monitorNodeHealth, type State } from "./monitor.ts";
+import { type EvictionLimiter, monitorNodeHealth, type NodeMonitorState } from "./monitor.ts";
 
 export function nodeLifecycleController(ctx: ControllerContext, settings: ManagerSettings): Controller {
   const sink = ctx.events("node-controller");
   const all = ctx.informers.for(nodes);
   const allPods = ctx.informers.for(pods).addIndex(podsByNode.name, podsByNode.values);
   const nodeLeases = ctx.informers.for<coordinationV1.Lease>(leases, { namespace: "kube-node-lease" });
-  const states = new Map<string, Omit<State, "limiter">>();
+  const states = new Map<string, Omit<NodeMonitorState, "limiter">>();
   /** The eviction rate limiters, by zone. */
   const zoneLimiters = new Map<string, EvictionLimiter>();
 
@@ -62,8 +62,8 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
       {
         node,
         renewTime: renewTime(name),
-        now: now(),
-        time: ctx.clock.now(),
+        monotonicTime: now(),
+        wallTime: ctx.clock.now(),
         allNodes: () => all.lister.list(),
         podsOfNode: () => allPods.lister.byIndex(podsByNode.name, name),
       },

@@ -24,9 +24,9 @@ export const conditionOf = (node: Node, type: string): Condition | undefined => 
 export const readiness = (node: Node): "True" | "False" | "Unknown" =>
   (conditionOf(node, "Ready")?.status as "True" | "False" | undefined) ?? "Unknown";
 
-/** A node's last heartbeat. `at` is measured by this controller's clock. */
+/** A node's last heartbeat. `lastHeartbeatAt` is measured by this controller's clock. */
 export interface NodeHealth {
-  at: number;
+  lastHeartbeatAt: number;
   /** A change of `status` or `lease` counts as a heartbeat. */
   status: string;
   lease: string;
@@ -39,12 +39,12 @@ export function updateNodeHealth(before: NodeHealth | undefined, node: Node, ren
   const lease = renewTime ?? "";
   if (!before) {
     // For a node that has never reported, the grace period starts at its creation.
-    const at = ready || lease ? now : Date.parse(node.metadata.creationTimestamp ?? "") || now;
-    return { at, status, lease };
+    const lastHeartbeatAt = ready || lease ? now : Date.parse(node.metadata.creationTimestamp ?? "") || now;
+    return { lastHeartbeatAt, status, lease };
   }
   // This controller's own change to Unknown is not a heartbeat.
   const hasHeartbeat = lease !== before.lease || (status !== before.status && ready?.status !== "Unknown");
-  return { at: hasHeartbeat ? now : before.at, status, lease };
+  return { lastHeartbeatAt: hasHeartbeat ? now : before.lastHeartbeatAt, status, lease };
 }
 
 export const hasReported = (h: NodeHealth) => h.status !== "" || h.lease !== "";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { monitorNodeHealth, type State } from "./monitor.ts";
+import { monitorNodeHealth, type NodeMonitorState } from "./monitor.ts";
 
 const now = Date.UTC(2026, 0, 1);
 const settings = { nodeMonitorGracePeriod: 50_000, nodeStartupGracePeriod: 60_000, nodeEvictionRate: 0.1 };
@@ -23,13 +23,13 @@ const pod = (ready: "True" | "False", phase: coreV1.PodStatus["phase"] = "Runnin
   status: { phase, conditions: [{ type: "Ready", status: ready }] },
 });
 
-const none: State = { health: undefined, evictionAllowed: false, limiter: undefined };
-const sync = (state: State, n: coreV1.Node, overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {}) => {
+const none: NodeMonitorState = { health: undefined, evictionAllowed: false, limiter: undefined };
+const sync = (state: NodeMonitorState, n: coreV1.Node, overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {}) => {
   const { at = 0, others = [], pods = [] } = overrides;
-  const time = now + at * 1000;
+  const wallTime = now + at * 1000;
   return monitorNodeHealth(
     state,
-    { node: n, renewTime: "r", now: time, time, allNodes: () => [n, ...others], podsOfNode: () => pods },
+    { node: n, renewTime: "r", monotonicTime: wallTime, wallTime, allNodes: () => [n, ...others], podsOfNode: () => pods },
     settings,
   );
 };
@@ -101,7 +101,7 @@ describe("a node", () => {
     const { podWrites } = sync(none, node("Unknown"), { others: healthy, pods });
     expect(podWrites).toMatchObject([
       [
-        { op: "patch", subresource: "status", on: { metadata: { name: "Running-True" } } },
+        { op: "patch", subresource: "status", target: { metadata: { name: "Running-True" } } },
         { op: "event", reason: "NodeNotReady" },
       ],
     ]);

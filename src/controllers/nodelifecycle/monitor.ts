@@ -26,10 +26,10 @@ export interface EvictionLimiter {
   readonly rate: number;
   readonly tokens: number;
   /** When `tokens` was computed. */
-  readonly at: number;
+  readonly updatedAt: number;
 }
 
-export interface State {
+export interface NodeMonitorState {
   readonly health: NodeHealth | undefined;
   /** Whether the rate limiter has admitted the node's NoExecute taint. Reset when the node is ready again. */
   readonly evictionAllowed: boolean;
@@ -43,15 +43,15 @@ export interface NodeInput {
   /** From the node's Lease. */
   readonly renewTime: string | undefined;
   /** Monotonic milliseconds, which exclude time in suspend. */
-  readonly now: number;
+  readonly monotonicTime: number;
   /** Wall-clock time for timestamps, in milliseconds since the epoch. */
-  readonly time: number;
+  readonly wallTime: number;
   readonly allNodes: () => readonly coreV1.Node[];
   readonly podsOfNode: () => readonly coreV1.Pod[];
 }
 
 export interface NodePlan {
-  readonly state: State;
+  readonly state: NodeMonitorState;
   readonly writes: readonly Write[];
   readonly marksUnreachable?: true;
   /** The writes for each pod on the node. Pods are updated in parallel. */
@@ -75,13 +75,17 @@ function countZones(all: readonly coreV1.Node[]): ReadonlyMap<string, { ready: n
 
 /** Takes a token from the bucket if one is available. The bucket is refilled whenever the rate changes. */
 function tryAccept(limiter: EvictionLimiter | undefined, rate: number, now: number): { taken: boolean; limiter: EvictionLimiter } {
-  const tokens = limiter?.rate === rate ? Math.min(1, limiter.tokens + ((now - limiter.at) / 1000) * rate) : 1;
+  const tokens = limiter?.rate === rate ? Math.min(1, limiter.tokens + ((now - limiter.updatedAt) / 1000) * rate) : 1;
   const taken = tokens >= 1;
-  return { taken, limiter: { rate, tokens: taken ? tokens - 1 : tokens, at: now } };
+  return { taken, limiter: { rate, tokens: taken ? tokens - 1 : tokens, updatedAt: now } };
 }
 
 /** Decides the `evict` argument of `nextTaints`. */
-function mayEvict(state: State, input: NodeInput, normalRate: number): { evict: "now" | "later" | "never"; state: State } {
+function mayEvict(
+  state: NodeMonitorState,
+  input: NodeInput,
+  normalRate: number,
+): { evict: "now" | "later" | "never"; state: NodeMonitorState } {
   const never = { evict: "never", state: { ...state, evictionAllowed: false } } as const;
   if (readiness(input.node) === "True") return never;
   const zones = countZones(input.allNodes());
@@ -94,7 +98,7 @@ function mayEvict(state: State, input: NodeInput, normalRate: number): { evict: 
   if (rate === 0) return { evict: "later", state };
   // A zone with a single node needs no rate limit.
   if (size === 1) return { evict: "now", state: { ...state, evictionAllowed: true } };
-  const { taken, limiter } = tryAccept(state.limiter, rate, input.now);
+  const { taken, limiter } = tryAccept(state.limiter, rate, input.monotonicTime);
   return { evict: taken ? "now" : "later", state: { ...state, evictionAllowed: taken, limiter } };
 }
 
@@ -107,11 +111,11 @@ function markPodNotReady(pod: coreV1.Pod, time: number): Write[] {
   ];
 }
 
-export function monitorNodeHealth(before: State, input: NodeInput, settings: Settings): NodePlan {
-  const { node, now, time } = input;
-  const health = updateNodeHealth(before.health, node, input.renewTime, now);
+export function monitorNodeHealth(before: NodeMonitorState, input: NodeInput, settings: Settings): NodePlan {
+  const { node, monotonicTime, wallTime } = input;
+  const health = updateNodeHealth(before.health, node, input.renewTime, monotonicTime);
   const gracePeriod = hasReported(health) ? settings.nodeMonitorGracePeriod : settings.nodeStartupGracePeriod;
-  const conditions = now - health.at > gracePeriod ? unknownConditions(node, time) : undefined;
+  const conditions = monotonicTime - health.lastHeartbeatAt > gracePeriod ? unknownConditions(node, wallTime) : undefined;
   // The status update triggers another sync, which sets the taints.
   if (conditions)
     return {
@@ -121,7 +125,7 @@ export function monitorNodeHealth(before: State, input: NodeInput, settings: Set
       podWrites: [],
     };
   const { evict, state } = mayEvict({ ...before, health }, input, settings.nodeEvictionRate);
-  const taints = nextTaints(node, evict, time);
+  const taints = nextTaints(node, evict, wallTime);
   const labels = reconcileBetaLabels(node);
   // The patch replaces the whole list of taints, so it needs a resourceVersion precondition.
   const body = {
@@ -136,6 +140,6 @@ export function monitorNodeHealth(before: State, input: NodeInput, settings: Set
   return {
     state,
     writes: taints || labels ? [patch(nodes, node, "merge", body)] : [],
-    podWrites: podsToMarkNotReady.map((pod) => markPodNotReady(pod, time)),
+    podWrites: podsToMarkNotReady.map((pod) => markPodNotReady(pod, wallTime)),
   };
 }

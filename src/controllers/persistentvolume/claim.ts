@@ -6,9 +6,9 @@ import {
   findVolume,
   isDelayBindingMode,
   isVolumeBoundToClaim,
-  mismatch,
   storageClassOf,
   volumeAnnotations,
+  volumeMismatchReason,
 } from "../../api/rules/volumes.ts";
 import type { EventType } from "../../client/events.ts";
 import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
@@ -19,7 +19,7 @@ export interface ClaimInput {
   volumes: readonly core.PersistentVolume[];
   classes: readonly storage.StorageClass[];
   /** The names of the unscheduled pods that use the PVC. */
-  pods: readonly string[];
+  unscheduledPods: readonly string[];
 }
 
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
@@ -39,11 +39,11 @@ export function syncClaim(input: ClaimInput): Write[] {
   const requested = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
   if (claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return syncBoundClaim(claim, requested);
   if (!claim.spec.volumeName) return syncUnboundClaim(input);
-  if (!requested) return pending(claim);
+  if (!requested) return markPending(claim);
   if (!requested.spec.claimRef) {
-    const cause = mismatch(requested, claim);
+    const cause = volumeMismatchReason(requested, claim);
     if (cause === undefined) return bind(claim, requested);
-    return pending(
+    return markPending(
       claim,
       "Warning",
       "VolumeMismatch",
@@ -51,7 +51,7 @@ export function syncClaim(input: ClaimInput): Write[] {
     );
   }
   if (isVolumeBoundToClaim(requested, claim)) return bind(claim, requested);
-  return pending(
+  return markPending(
     claim,
     "Warning",
     "FailedBinding",
@@ -61,18 +61,18 @@ export function syncClaim(input: ClaimInput): Write[] {
 
 function syncBoundClaim(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume | undefined): Write[] {
   if (!claim.spec.volumeName)
-    return lost(claim, "ClaimLost", "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!");
-  if (!volume) return lost(claim, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    return markLost(claim, "ClaimLost", "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!");
+  if (!volume) return markLost(claim, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
   if (volume.spec.claimRef && volume.spec.claimRef.uid !== claim.metadata.uid)
-    return lost(claim, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly");
+    return markLost(claim, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly");
   return bind(claim, volume);
 }
 
-function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[] {
+function syncUnboundClaim({ claim, volumes, classes, unscheduledPods }: ClaimInput): Write[] {
   const name = storageClassOf(claim);
   const storageClass = classes.find((c) => c.metadata.name === name);
   const delayBinding = isDelayBindingMode(storageClass);
-  const found = findVolume(claim, volumes, { reservedOnly: delayBinding });
+  const found = findVolume(claim, volumes, { preBoundOnly: delayBinding });
   if (found) return bind(claim, found);
   if (claim.spec.storageClassName === undefined && name === "") {
     // The PVC was created before there was a default StorageClass.
@@ -81,25 +81,25 @@ function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[
       return [update(persistentVolumeClaims, { ...claim, spec: { ...claim.spec, storageClassName: defaultClass.metadata.name! } })];
   }
   if (delayBinding && !claim.metadata.annotations?.[volumeAnnotations.selectedNode])
-    return pods.length === 0
-      ? pending(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
-      : pending(
+    return unscheduledPods.length === 0
+      ? markPending(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
+      : markPending(
           claim,
           "Normal",
           "WaitForPodScheduled",
-          `waiting for ${pods.length > 1 ? "pods" : "pod"} ${pods.join(",")} to be scheduled`,
+          `waiting for ${unscheduledPods.length > 1 ? "pods" : "pod"} ${unscheduledPods.join(",")} to be scheduled`,
         );
   if (name === "")
-    return pending(claim, "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set");
+    return markPending(claim, "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set");
   if (!storageClass)
-    return pending(claim, "Warning", "ProvisioningFailed", `storageclass.storage.k8s.io ${JSON.stringify(name)} not found`);
+    return markPending(claim, "Warning", "ProvisioningFailed", `storageclass.storage.k8s.io ${JSON.stringify(name)} not found`);
   return provisionClaim(claim, storageClass.provisioner);
 }
 
 /** Annotates the PVC with its provisioner. External provisioners watch for that annotation. */
 function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string): Write[] {
   // This StorageClass has only manually created PVs.
-  if (provisioner === "kubernetes.io/no-provisioner") return pending(claim);
+  if (provisioner === "kubernetes.io/no-provisioner") return markPending(claim);
   const annotations = {
     ...claim.metadata.annotations,
     [volumeAnnotations.provisioner]: provisioner,
@@ -110,7 +110,7 @@ function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string):
   const message =
     `Waiting for a volume to be created either by the external provisioner '${provisioner}' or manually by the system administrator. ` +
     "If volume creation is delayed, please verify that the provisioner is running and correctly registered.";
-  return pending(claim, "Normal", "ExternalProvisioning", message);
+  return markPending(claim, "Normal", "ExternalProvisioning", message);
 }
 
 /** Updates the PV before the PVC, so that a crash between the two updates leaves the PV reserved for this PVC. */
@@ -155,13 +155,13 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
   return [updateStatus(persistentVolumeClaims, { ...claim, status })];
 }
 
-function pending(claim: core.PersistentVolumeClaim, type?: EventType, reason = "", message = ""): Write[] {
+function markPending(claim: core.PersistentVolumeClaim, type?: EventType, reason = "", message = ""): Write[] {
   const events = type ? [event(persistentVolumeClaims, claim, type, reason, message)] : [];
   if (claim.status?.phase === "Pending") return events;
   return [...events, updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Pending" } })];
 }
 
-function lost(claim: core.PersistentVolumeClaim, reason: string, message: string): Write[] {
+function markLost(claim: core.PersistentVolumeClaim, reason: string, message: string): Write[] {
   if (claim.status?.phase === "Lost") return [];
   return [
     updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Lost" } }),

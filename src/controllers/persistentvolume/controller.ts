@@ -2,8 +2,8 @@
 import { rm } from "node:fs/promises";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { claimsOf } from "../../api/rules/pod-references.ts";
-import { storageClassOf, volumeIndexes, volumesFor } from "../../api/rules/volumes.ts";
+import { pvcNamesOf } from "../../api/rules/pod-references.ts";
+import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules/volumes.ts";
 import { isNotFound } from "../../api/status.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes, pods, storageClasses } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -28,7 +28,7 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
   for (const [name, values] of Object.entries(volumeIndexes)) volumes.addIndex(name, values);
   claims.addIndex("waiting by class", (c) => (c.status?.phase === "Bound" || c.status?.phase === "Lost" ? [] : [storageClassOf(c)]));
   allPods.addIndex("claims without a node", (p) =>
-    p.spec.nodeName ? [] : Array.from(claimsOf(p), (name) => `${p.metadata.namespace}/${name}`),
+    p.spec.nodeName ? [] : Array.from(pvcNamesOf(p), (name) => `${p.metadata.namespace}/${name}`),
   );
 
   // Without expectations, the next PVC could choose a PV that was just bound.
@@ -38,7 +38,7 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
     for (const write of writes) {
       const stored = await execute(ctx.transport, sink, write);
       if (!stored) continue;
-      expectations.wrote(stored.metadata.uid!, stored);
+      expectations.expectWrite(stored.metadata.uid!, stored);
       queue.add(key);
     }
   };
@@ -71,12 +71,12 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
     if (!cached) return;
     const claim = latest(cached);
     const requested = claim.spec.volumeName ? volumes.lister.get(claim.spec.volumeName) : undefined;
-    const fitting = volumesFor(claim, volumes.lister);
+    const fitting = candidateVolumes(claim, volumes.lister);
     const writes = syncClaim({
       claim,
       volumes: (requested ? [requested, ...fitting] : fitting).map(latest),
       classes: classes.lister.list(),
-      pods: allPods.lister.byIndex("claims without a node", name).map((p) => p.metadata.name!),
+      unscheduledPods: allPods.lister.byIndex("claims without a node", name).map((p) => p.metadata.name!),
     });
     await executeWrites(key, writes);
   };

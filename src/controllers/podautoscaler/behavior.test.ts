@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
-import { History } from "./behavior.ts";
+import { ScaleHistory } from "./behavior.ts";
 
 const FIVE_MINUTES = 300_000;
 const SECOND = 1000;
@@ -12,11 +12,11 @@ function run(
   steps: [at: number, wanted: number][],
   max = 100,
 ) {
-  const history = new History();
+  const history = new ScaleHistory();
   history.recordInitialRecommendation(0, current);
   let now = current;
-  return steps.map(([at, wanted]) => {
-    const verdict = history.normalizeDesiredReplicas(at * SECOND, { current: now, wanted, min: 1, max }, FIVE_MINUTES, behavior);
+  return steps.map(([at, desired]) => {
+    const verdict = history.normalizeDesiredReplicas(at * SECOND, { current: now, desired, min: 1, max }, FIVE_MINUTES, behavior);
     if (verdict.replicas !== now) history.storeScaleEvent(at * SECOND, now, verdict.replicas, behavior);
     now = verdict.replicas;
     return now;

@@ -8,9 +8,9 @@ interface TimestampedReplicas {
   replicas: number;
 }
 
-export interface Range {
+export interface ReplicaCounts {
   current: number;
-  wanted: number;
+  desired: number;
   min: number;
   max: number;
 }
@@ -46,7 +46,7 @@ const scaleUpStabilized: NormalizedReplicas["ableToScale"] = [
 const longestPolicyPeriod = ({ policies = [] }: Rules = {}): number => Math.max(0, ...policies.map((p) => p.periodSeconds)) * 1000;
 
 /** One autoscaler's recent recommendations and scale events. Times are in milliseconds. */
-export class History {
+export class ScaleHistory {
   #recommendations: TimestampedReplicas[] = [];
   #scaleUpEvents: TimestampedReplicas[] = [];
   #scaleDownEvents: TimestampedReplicas[] = [];
@@ -66,55 +66,58 @@ export class History {
   /** `window` is the default scale-down stabilization window. */
   normalizeDesiredReplicas(
     now: number,
-    range: Range,
+    range: ReplicaCounts,
     window: number,
     behavior?: autoscaling.HorizontalPodAutoscalerBehavior,
   ): NormalizedReplicas {
     return behavior ? this.#normalizeWithBehaviors(now, range, window, behavior) : this.#normalizeWithDefaults(now, range, window);
   }
 
-  #recordRecommendation(now: number, wanted: number, since: number): void {
+  #recordRecommendation(now: number, desired: number, since: number): void {
     this.#recommendations = this.#recommendations.filter((w) => w.at >= since);
-    this.#recommendations.push({ at: now, replicas: wanted });
+    this.#recommendations.push({ at: now, replicas: desired });
   }
 
-  #normalizeWithDefaults(now: number, { current, wanted, min, max }: Range, window: number): NormalizedReplicas {
+  #normalizeWithDefaults(now: number, { current, desired, min, max }: ReplicaCounts, window: number): NormalizedReplicas {
     const recent = this.#recommendations.filter((w) => w.at >= now - window);
-    const stable = Math.max(wanted, ...recent.map((w) => w.replicas));
-    this.#recordRecommendation(now, wanted, now - window);
-    const ableToScale = stable === wanted ? readyForNewScale : scaleDownStabilized;
+    const stabilized = Math.max(desired, ...recent.map((w) => w.replicas));
+    this.#recordRecommendation(now, desired, now - window);
+    const ableToScale = stabilized === desired ? readyForNewScale : scaleDownStabilized;
     // Scale up to at most twice the current replicas (or to 4), to limit the effect of a wrong metric.
     const scaleLimit = Math.max(2 * current, 4);
-    const top = Math.min(max, scaleLimit);
-    if (stable < min) return { replicas: min, ableToScale, limited: true, limitReason: tooFew };
-    if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? scaleUpLimit : tooMany };
-    return { replicas: stable, ableToScale, limited: false, limitReason: withinRange };
+    const upperBound = Math.min(max, scaleLimit);
+    if (stabilized < min) return { replicas: min, ableToScale, limited: true, limitReason: tooFew };
+    if (stabilized > upperBound)
+      return { replicas: upperBound, ableToScale, limited: true, limitReason: max > scaleLimit ? scaleUpLimit : tooMany };
+    return { replicas: stabilized, ableToScale, limited: false, limitReason: withinRange };
   }
 
   #normalizeWithBehaviors(
     now: number,
-    { current, wanted, min, max }: Range,
+    { current, desired, min, max }: ReplicaCounts,
     window: number,
     behavior: autoscaling.HorizontalPodAutoscalerBehavior,
   ): NormalizedReplicas {
     const { scaleUp = {}, scaleDown = {} } = behavior;
     const upSince = now - (scaleUp.stabilizationWindowSeconds ?? 0) * 1000;
     const downSince = now - (scaleDown.stabilizationWindowSeconds ?? window / 1000) * 1000;
-    const lowest = Math.min(wanted, ...this.#recommendations.filter((w) => w.at > upSince).map((w) => w.replicas));
-    const highest = Math.max(wanted, ...this.#recommendations.filter((w) => w.at > downSince).map((w) => w.replicas));
-    const stable = Math.min(Math.max(current, lowest), highest);
-    this.#recordRecommendation(now, wanted, Math.min(upSince, downSince));
-    const ableToScale = stable === wanted ? readyForNewScale : wanted >= current ? scaleUpStabilized : scaleDownStabilized;
-    if (stable > current) {
+    const lowest = Math.min(desired, ...this.#recommendations.filter((w) => w.at > upSince).map((w) => w.replicas));
+    const highest = Math.max(desired, ...this.#recommendations.filter((w) => w.at > downSince).map((w) => w.replicas));
+    const stabilized = Math.min(Math.max(current, lowest), highest);
+    this.#recordRecommendation(now, desired, Math.min(upSince, downSince));
+    const ableToScale = stabilized === desired ? readyForNewScale : desired >= current ? scaleUpStabilized : scaleDownStabilized;
+    if (stabilized > current) {
       const scaleLimit = Math.max(current, this.#calculateScaleLimit(now, current, scaleUp, 1));
-      const top = Math.min(max, scaleLimit);
-      if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? scaleUpLimit : tooMany };
-    } else if (stable < current) {
+      const upperBound = Math.min(max, scaleLimit);
+      if (stabilized > upperBound)
+        return { replicas: upperBound, ableToScale, limited: true, limitReason: max > scaleLimit ? scaleUpLimit : tooMany };
+    } else if (stabilized < current) {
       const scaleLimit = Math.min(current, this.#calculateScaleLimit(now, current, scaleDown, -1));
-      const bottom = Math.max(min, scaleLimit);
-      if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, limitReason: min < scaleLimit ? scaleDownLimit : tooFew };
+      const lowerBound = Math.max(min, scaleLimit);
+      if (stabilized < lowerBound)
+        return { replicas: lowerBound, ableToScale, limited: true, limitReason: min < scaleLimit ? scaleDownLimit : tooFew };
     }
-    return { replicas: stable, ableToScale, limited: false, limitReason: withinRange };
+    return { replicas: stabilized, ableToScale, limited: false, limitReason: withinRange };
   }
 
   /** The replica limit in one direction. Each policy counts from the size at the start of its period. */

@@ -16,7 +16,7 @@ import { type Controller, type ControllerContext, execute, queueOptions } from "
 import { discover } from "../framework/discovery.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
-import { History } from "./behavior.ts";
+import { ScaleHistory } from "./behavior.ts";
 import { computeReplicasForMetric, MetricError, type MetricProposal, type MetricsClient } from "./metrics.ts";
 import { RestMetricsClient, resourceForReference } from "./metrics-client.ts";
 
@@ -70,7 +70,7 @@ class PodAutoscaler implements Controller {
   readonly #pods: Informer<core.Pod>;
   readonly #metrics: MetricsClient;
   readonly #queue: WorkQueue;
-  readonly #histories = new Map<string, History>();
+  readonly #histories = new Map<string, ScaleHistory>();
   /** Each HPA's pod selector, by HPA key. Used to detect pods that more than one HPA controls. */
   readonly #selectors = new Map<string, string>();
   #kinds: readonly Collection[] = [];
@@ -108,7 +108,7 @@ class PodAutoscaler implements Controller {
     try {
       return resourceForReference(reference, this.#kinds);
     } catch {
-      this.#kinds = (await discover(this.#ctx.transport)).served;
+      this.#kinds = (await discover(this.#ctx.transport)).allVersions;
       return resourceForReference(reference, this.#kinds);
     }
   }
@@ -161,7 +161,7 @@ class PodAutoscaler implements Controller {
     conditions.set("AbleToScale", true, "SucceededGetScale", "the HPA controller was able to get the target's current scale");
 
     const current = scale.spec?.replicas ?? 0;
-    const history = this.#histories.get(key) ?? new History();
+    const history = this.#histories.get(key) ?? new ScaleHistory();
     this.#histories.set(key, history);
     history.recordInitialRecommendation(now, current);
     const { metrics, ...decision } = await this.#computeDesiredReplicas(autoscaler, scale, history, conditions, warn);
@@ -214,7 +214,7 @@ class PodAutoscaler implements Controller {
   async #computeDesiredReplicas(
     autoscaler: Autoscaler,
     scale: Scale,
-    history: History,
+    history: ScaleHistory,
     conditions: Conditions,
     warn: (reason: string, message: string) => void,
   ): Promise<{ replicas?: number; reason?: string; metrics?: autoscaling.MetricStatus[] }> {
@@ -236,7 +236,7 @@ class PodAutoscaler implements Controller {
     const { horizontalPodAutoscalerDownscaleStabilization: window } = this.#settings;
     const normalized = history.normalizeDesiredReplicas(
       this.#ctx.clock.now(),
-      { current, wanted: measured.replicas, min, max },
+      { current, desired: measured.replicas, min, max },
       window,
       behavior,
     );
@@ -276,8 +276,8 @@ class PodAutoscaler implements Controller {
       tolerances: { up: tolerance(behavior?.scaleUp), down: tolerance(behavior?.scaleDown) },
       timing: {
         now: this.#ctx.clock.now(),
-        cpuInitialization: this.#settings.horizontalPodAutoscalerCpuInitializationPeriod,
-        initialReadiness: this.#settings.horizontalPodAutoscalerInitialReadinessDelay,
+        cpuInitializationPeriod: this.#settings.horizontalPodAutoscalerCpuInitializationPeriod,
+        initialReadinessDelay: this.#settings.horizontalPodAutoscalerInitialReadinessDelay,
       },
     };
     const results = await Promise.all(

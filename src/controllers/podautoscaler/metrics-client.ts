@@ -20,7 +20,7 @@ interface Groups {
   groups?: { name: string; preferredVersion?: { version: string }; versions?: { version: string }[] }[];
 }
 
-const CUSTOM = "custom.metrics.k8s.io";
+const CUSTOM_METRICS_GROUP = "custom.metrics.k8s.io";
 /** The versions of the custom metrics API. An adapter serves one or both. */
 const customVersions = ["v1beta2", "v1beta1"];
 interface ExternalValues {
@@ -30,7 +30,7 @@ interface ExternalValues {
 /** The sampling window, in milliseconds, that is assumed for a custom metric that does not report its window. */
 const DEFAULT_METRIC_WINDOW = 60_000;
 
-const milliseconds = (duration: string): number => {
+const parseDurationMs = (duration: string): number => {
   const unit: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
   let total = 0;
   for (const [, n, u] of duration.matchAll(/([\d.]+)(ms|s|m|h)/g)) total += Number(n) * unit[u!]!;
@@ -56,7 +56,7 @@ export class RestMetricsClient implements MetricsClient {
     this.#resourceOf = resourceOf;
   }
 
-  async resource(namespace: string, labelSelector: string, resource: string, container?: string): Promise<Map<string, Sample>> {
+  async getResourceMetric(namespace: string, labelSelector: string, resource: string, container?: string): Promise<Map<string, Sample>> {
     const { items } = await this.#transport
       .list<metrics.PodMetrics>({ ...podMetrics, namespace }, { labelSelector })
       .catch((cause) => fail(`unable to get metrics for resource ${resource}: unable to fetch metrics from resource metrics API`, cause));
@@ -70,21 +70,21 @@ export class RestMetricsClient implements MetricsClient {
       // Skip a pod if any of its containers lacks the metric.
       if (counted.some((c) => c.usage?.[resource] === undefined)) continue;
       const value = counted.reduce((sum, c) => sum + toMilli(c.usage[resource]!), 0);
-      found.set(metadata.name!, { value, at: Date.parse(timestamp), window: milliseconds(window) });
+      found.set(metadata.name!, { value, timestamp: Date.parse(timestamp), window: parseDurationMs(window) });
     }
     return found;
   }
 
-  async pods(namespace: string, labelSelector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>> {
+  async getPodsMetric(namespace: string, labelSelector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>> {
     const path = `namespaces/${namespace}/pods/*/${metric.name}`;
-    const { items = [] } = await this.#custom(path, metric, { labelSelector });
+    const { items = [] } = await this.#getCustomMetrics(path, metric, { labelSelector });
     if (items.length === 0) throw new Error("no metrics returned from custom metrics API");
     return new Map(
       items.map((m) => {
         const seconds = m.windowSeconds ?? m.window;
         const sample = {
           value: toMilli(m.value),
-          at: Date.parse(m.timestamp ?? ""),
+          timestamp: Date.parse(m.timestamp ?? ""),
           window: seconds === undefined ? DEFAULT_METRIC_WINDOW : seconds * 1000,
         };
         return [m.describedObject?.name ?? "", sample];
@@ -92,7 +92,11 @@ export class RestMetricsClient implements MetricsClient {
     );
   }
 
-  async object(namespace: string, object: autoscaling.CrossVersionObjectReference, metric: autoscaling.MetricIdentifier): Promise<number> {
+  async getObjectMetric(
+    namespace: string,
+    object: autoscaling.CrossVersionObjectReference,
+    metric: autoscaling.MetricIdentifier,
+  ): Promise<number> {
     const resourceType = await this.#resourceOf(object);
     const resource = resourceType.group === "" ? resourceType.resource : `${resourceType.resource}.${resourceType.group}`;
     // A namespace's own metrics have a different path.
@@ -100,12 +104,12 @@ export class RestMetricsClient implements MetricsClient {
       object.kind === "Namespace" && resourceType.group === ""
         ? `namespaces/${object.name}/metrics`
         : `${resourceType.namespaced ? `namespaces/${namespace}/` : ""}${resource}/${object.name}`;
-    const { items = [] } = await this.#custom(`${objectPath}/${metric.name}`, metric, {});
+    const { items = [] } = await this.#getCustomMetrics(`${objectPath}/${metric.name}`, metric, {});
     if (items.length === 0) throw new Error(`no metrics returned from custom metrics API for ${object.kind} ${object.name}`);
     return toMilli(items[0]!.value);
   }
 
-  async external(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number> {
+  async getExternalMetric(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number> {
     const path = `/apis/external.metrics.k8s.io/v1beta1/namespaces/${namespace}/${name}${query({ labelSelector: selectorText(selector) })}`;
     const found = (await this.#transport
       .raw(path)
@@ -114,11 +118,15 @@ export class RestMetricsClient implements MetricsClient {
     return found.items.reduce((sum, m) => sum + toMilli(m.value), 0);
   }
 
-  async #custom(path: string, { selector }: autoscaling.MetricIdentifier, overrides: Record<string, string>): Promise<CustomValues> {
+  async #getCustomMetrics(
+    path: string,
+    { selector }: autoscaling.MetricIdentifier,
+    overrides: Record<string, string>,
+  ): Promise<CustomValues> {
     const url = `${path}${query({ ...overrides, metricLabelSelector: selectorText(selector) })}`;
     try {
       this.#version ??= await this.#customVersion();
-      return (await this.#transport.raw(`/apis/${CUSTOM}/${this.#version}/${url}`)) as CustomValues;
+      return (await this.#transport.raw(`/apis/${CUSTOM_METRICS_GROUP}/${this.#version}/${url}`)) as CustomValues;
     } catch (cause) {
       // The adapter may have been replaced by one with another version.
       this.#version = undefined;
@@ -128,8 +136,8 @@ export class RestMetricsClient implements MetricsClient {
 
   async #customVersion(): Promise<string> {
     const { groups = [] } = (await this.#transport.raw("/apis")) as Groups;
-    const group = groups.find((g) => g.name === CUSTOM);
-    if (!group) throw new Error(`no custom metrics API (${CUSTOM}) registered`);
+    const group = groups.find((g) => g.name === CUSTOM_METRICS_GROUP);
+    if (!group) throw new Error(`no custom metrics API (${CUSTOM_METRICS_GROUP}) registered`);
     const found = [group.preferredVersion, ...(group.versions ?? [])].find((v) => v && customVersions.includes(v.version));
     if (!found) throw new Error("no known available metric versions found");
     return found.version;

@@ -20,14 +20,18 @@ import {
 /** A client of the metrics APIs. Values are in milli-units, and each method throws if there are none. */
 export interface MetricsClient {
   /** Each pod's CPU or memory usage, in total or for one container. */
-  resource(namespace: string, selector: string, resource: string, container?: string): Promise<Map<string, Sample>>;
+  getResourceMetric(namespace: string, selector: string, resource: string, container?: string): Promise<Map<string, Sample>>;
   /** Each pod's value of a custom metric. */
-  pods(namespace: string, selector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>>;
-  object(namespace: string, object: autoscaling.CrossVersionObjectReference, metric: autoscaling.MetricIdentifier): Promise<number>;
-  external(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number>;
+  getPodsMetric(namespace: string, selector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>>;
+  getObjectMetric(
+    namespace: string,
+    object: autoscaling.CrossVersionObjectReference,
+    metric: autoscaling.MetricIdentifier,
+  ): Promise<number>;
+  getExternalMetric(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number>;
 }
 
-export interface Target {
+export interface ScaleTarget {
   namespace: string;
   /** The scale subresource's `status.selector`. */
   selector: string;
@@ -79,7 +83,7 @@ interface ResourceProposal {
 
 async function computeResourceMetric(
   source: MetricsClient,
-  target: Target,
+  target: ScaleTarget,
   spec: autoscaling.ResourceMetricSource & { container?: string },
 ): Promise<ResourceProposal> {
   const { averageValue, averageUtilization } = spec.target;
@@ -91,13 +95,13 @@ async function computeResourceMetric(
 
 async function getResourceReplicas(
   source: MetricsClient,
-  { namespace, selector, pods, replicas, tolerances, timing }: Target,
+  { namespace, selector, pods, replicas, tolerances, timing }: ScaleTarget,
   { name: resource, target, container }: autoscaling.ResourceMetricSource & { container?: string },
 ): Promise<ResourceProposal> {
   const calculate = async (overrides: Pick<Parameters<typeof calculateReplicas>[0], "ratio" | "fallbackValue">): Promise<Proposal> =>
     calculateReplicas({ current: replicas.spec, pods, samples, isCpu: resource === "cpu", tolerances, timing, ...overrides });
   const { averageValue, averageUtilization = 0 } = target;
-  const samples = await source.resource(namespace, selector, resource, container);
+  const samples = await source.getResourceMetric(namespace, selector, resource, container);
   if (averageValue !== undefined) {
     const targetUsage = toMilli(averageValue);
     const proposal = await calculate({ ratio: metricUsageRatio(targetUsage), fallbackValue: () => targetUsage });
@@ -117,7 +121,7 @@ async function getResourceReplicas(
 }
 
 /** Evaluates an object or external metric against a Value or AverageValue target. */
-function computeValueMetric(total: number, target: autoscaling.MetricTarget, { replicas, tolerances, pods }: Target, what: string) {
+function computeValueMetric(total: number, target: autoscaling.MetricTarget, { replicas, tolerances, pods }: ScaleTarget, what: string) {
   if (target.averageValue !== undefined) {
     const proposal = perPodMetricReplicas(replicas.status, total, toMilli(target.averageValue), tolerances);
     return { replicas: proposal.replicas, current: { averageValue: quantity(proposal.average) } };
@@ -132,7 +136,11 @@ function computeValueMetric(total: number, target: autoscaling.MetricTarget, { r
 
 const metricTypes: Record<
   string,
-  { reason: string; errorPrefix(spec: Spec): string; measure(source: MetricsClient, target: Target, spec: Spec): Promise<MetricProposal> }
+  {
+    reason: string;
+    errorPrefix(spec: Spec): string;
+    measure(source: MetricsClient, target: ScaleTarget, spec: Spec): Promise<MetricProposal>;
+  }
 > = {
   Resource: {
     reason: "FailedGetResourceMetric",
@@ -157,7 +165,7 @@ const metricTypes: Record<
     async measure(source, { namespace, selector, pods, replicas, tolerances, timing }, { type, pods: spec }) {
       const { metric, target } = spec!;
       const targetUsage = toMilli(target.averageValue ?? "0");
-      const samples = await wrapError(`unable to get metric ${metric.name}`, source.pods(namespace, selector, metric));
+      const samples = await wrapError(`unable to get metric ${metric.name}`, source.getPodsMetric(namespace, selector, metric));
       const overrides = { ratio: metricUsageRatio(targetUsage), fallbackValue: () => targetUsage, isCpu: false };
       const proposal = calculateReplicas({ current: replicas.spec, pods, samples, tolerances, timing, ...overrides });
       const current = { averageValue: quantity(proposal.average) };
@@ -171,7 +179,7 @@ const metricTypes: Record<
       const { metric, describedObject } = object!;
       const query = wrapError(
         `unable to get metric ${metric.name} of ${describedObject.kind} ${target.namespace}/${describedObject.name}`,
-        source.object(target.namespace, describedObject, metric),
+        source.getObjectMetric(target.namespace, describedObject, metric),
       );
       const total = await (object!.target.averageValue === undefined
         ? query
@@ -193,7 +201,7 @@ const metricTypes: Record<
       const query = `unable to get external metric ${target.namespace}/${metric.name}/${selectorText(metric.selector)}`;
       const total = await wrapError(
         `failed to get ${what}`,
-        wrapError(query, source.external(target.namespace, metric.name, metric.selector)),
+        wrapError(query, source.getExternalMetric(target.namespace, metric.name, metric.selector)),
       );
       const { replicas, current } = computeValueMetric(total, external!.target, target, "external");
       return { replicas, name: `external metric ${metric.name}`, status: { type, external: { metric, current } } };
@@ -202,7 +210,7 @@ const metricTypes: Record<
 };
 
 /** Throws MetricError. */
-export async function computeReplicasForMetric(source: MetricsClient, target: Target, spec: Spec): Promise<MetricProposal> {
+export async function computeReplicasForMetric(source: MetricsClient, target: ScaleTarget, spec: Spec): Promise<MetricProposal> {
   const kind = metricTypes[spec.type];
   if (!kind)
     throw new MetricError("InvalidMetricSourceType", "failed", new Error(`unknown metric source type ${JSON.stringify(spec.type)}`));

@@ -8,7 +8,7 @@ import { podRequests } from "../../api/rules/resources.ts";
 /** A pod's metric, in milli-units. Times are in milliseconds. */
 export interface Sample {
   value: number;
-  at: number;
+  timestamp: number;
   window: number;
 }
 
@@ -21,9 +21,9 @@ export interface Tolerances {
 export interface Timing {
   now: number;
   /** How long after a pod starts its CPU samples may be ignored. */
-  cpuInitialization: number;
+  cpuInitializationPeriod: number;
   /** A pod that became unready within this time of its start is treated as never ready. */
-  initialReadiness: number;
+  initialReadinessDelay: number;
 }
 
 /** Computes usage divided by the target. */
@@ -53,14 +53,14 @@ export const isWithinTolerance = (ratio: number, { down, up }: Tolerances): bool
 const time = (text: string | undefined): number => (text === undefined ? Number.NaN : Date.parse(text));
 
 /** Whether the CPU sample reflects the pod's startup instead of its load. */
-function isStarting(pod: core.Pod, sample: Sample, { now, cpuInitialization, initialReadiness }: Timing): boolean {
+function isStarting(pod: core.Pod, sample: Sample, { now, cpuInitializationPeriod, initialReadinessDelay }: Timing): boolean {
   const ready = condition(pod, "Ready");
   if (!ready || !pod.status?.startTime) return true;
   const started = time(pod.status.startTime);
   const changed = time(ready.lastTransitionTime);
   const isUnready = ready.status === "False";
-  if (started + cpuInitialization > now) return isUnready || sample.at < changed + sample.window;
-  return isUnready && started + initialReadiness > changed;
+  if (started + cpuInitializationPeriod > now) return isUnready || sample.timestamp < changed + sample.window;
+  return isUnready && started + initialReadinessDelay > changed;
 }
 
 export function calculateReplicas({ current, pods, samples, isCpu, ratio, fallbackValue, tolerances, timing }: ReplicaInput): Proposal {

@@ -6,7 +6,7 @@ import { nodes, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute } from "../framework/context.ts";
 import { patch, remove } from "../framework/write.ts";
-import { collect, type PodToDelete } from "./core.ts";
+import { type PodToDelete, selectPodsToDelete } from "./core.ts";
 
 const GC_CHECK_PERIOD = 20_000;
 
@@ -14,20 +14,20 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
   const sink = ctx.events("pod-garbage-collector");
   const allPods = ctx.informers.for(pods);
   const allNodes = ctx.informers.for(nodes);
-  const missing = new Map<string, number>();
+  const nodeMissingSince = new Map<string, number>();
 
   const queue = new WorkQueue(
     "podgc",
     async () => {
-      const { toDelete, check } = collect({
+      const { toDelete, nodesToVerify } = selectPodsToDelete({
         pods: allPods.lister.list(),
         nodes: allNodes.lister.list(),
         threshold,
-        missing,
+        nodeMissingSince,
         now: ctx.clock.elapsed(),
       });
       const exists = new Set<string>();
-      for (const name of check) if (await nodeExists(ctx, name)) exists.add(name);
+      for (const name of nodesToVerify) if (await nodeExists(ctx, name)) exists.add(name);
       await Promise.all(
         toDelete
           .filter((d) => d.reason !== "orphaned" || !exists.has(d.pod.spec.nodeName ?? ""))

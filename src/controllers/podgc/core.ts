@@ -8,8 +8,8 @@ export interface PodGcInput {
   nodes: readonly coreV1.Node[];
   /** Finished pods to keep; 0 keeps all. */
   threshold: number;
-  /** When each missing node was first noticed, in milliseconds. `collect` updates the map. */
-  missing: Map<string, number>;
+  /** When each missing node was first noticed, in milliseconds. `selectPodsToDelete` updates the map. */
+  nodeMissingSince: Map<string, number>;
   now: number;
 }
 
@@ -22,11 +22,11 @@ export interface PodToDelete {
   reason: "orphaned" | "terminated" | "unscheduled" | "out-of-service";
 }
 
-/** Selects the pods to delete. `check` lists the nodes whose absence must first be confirmed with the API server. */
-export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: string[] } {
+/** Selects the pods to delete. `nodesToVerify` lists the nodes whose absence must first be confirmed with the API server. */
+export function selectPodsToDelete(input: PodGcInput): { toDelete: PodToDelete[]; nodesToVerify: string[] } {
   const toDelete = new Map<coreV1.Pod, PodToDelete>();
   const nodes = new Map(input.nodes.map((n) => [n.metadata.name ?? "", n]));
-  const check = new Set<string>();
+  const nodesToVerify = new Set<string>();
   const missingNodes = new Set<string>();
   const finished: coreV1.Pod[] = [];
   for (const pod of input.pods) {
@@ -39,17 +39,17 @@ export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: st
     const node = nodes.get(nodeName);
     if (!node) {
       missingNodes.add(nodeName);
-      const since = input.missing.get(nodeName);
-      if (since === undefined) input.missing.set(nodeName, input.now);
+      const since = input.nodeMissingSince.get(nodeName);
+      if (since === undefined) input.nodeMissingSince.set(nodeName, input.now);
       else if (input.now - since >= QUARANTINE_TIME) {
-        check.add(nodeName);
+        nodesToVerify.add(nodeName);
         toDelete.set(pod, { pod, reason: "orphaned" });
       }
     } else if (pod.metadata.deletionTimestamp && !isReady(node) && node.spec?.taints?.some((t) => t.key === OUT_OF_SERVICE)) {
       toDelete.set(pod, { pod, reason: "out-of-service" });
     }
   }
-  for (const name of [...input.missing.keys()]) if (!missingNodes.has(name)) input.missing.delete(name);
+  for (const name of [...input.nodeMissingSince.keys()]) if (!missingNodes.has(name)) input.nodeMissingSince.delete(name);
   const excess = input.threshold > 0 ? finished.length - input.threshold : 0;
   if (excess > 0) {
     const createdAt = (p: coreV1.Pod) => Date.parse(p.metadata.creationTimestamp ?? "") || 0;
@@ -59,5 +59,5 @@ export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: st
     );
     for (const pod of finished.slice(0, excess)) if (!toDelete.has(pod)) toDelete.set(pod, { pod, reason: "terminated" });
   }
-  return { toDelete: [...toDelete.values()], check: [...check] };
+  return { toDelete: [...toDelete.values()], nodesToVerify: [...nodesToVerify] };
 }

@@ -16,9 +16,9 @@ import { updateStatus } from "../framework/write.ts";
 import { calculateStatus, manageReplicas, nextAvailabilityCheck, type ReplicaSpec, type ReplicaStatus } from "./core.ts";
 
 /** Adapts ReplicaSet or ReplicationController to the shared controller. */
-interface Flavor<T extends KubeObject> {
+interface KindAdapter<T extends KubeObject> {
   component: string;
-  of: Collection<T>;
+  collection: Collection<T>;
   spec(owner: T): Omit<ReplicaSpec, "reportsTerminating">;
   /** Whether the status has `terminatingReplicas`. */
   hasTerminating: boolean;
@@ -27,9 +27,9 @@ interface Flavor<T extends KubeObject> {
   status(owner: T): ReplicaStatus | undefined;
 }
 
-const replicaSetFlavor: Flavor<appsV1.ReplicaSet> = {
+const replicaSetAdapter: KindAdapter<appsV1.ReplicaSet> = {
   component: "replicaset-controller",
-  of: replicaSets,
+  collection: replicaSets,
   hasTerminating: true,
   spec: (rs) => ({
     replicas: rs.spec.replicas ?? 1,
@@ -42,9 +42,9 @@ const replicaSetFlavor: Flavor<appsV1.ReplicaSet> = {
   status: (rs) => rs.status,
 };
 
-const replicationControllerFlavor: Flavor<coreV1.ReplicationController> = {
+const replicationControllerAdapter: KindAdapter<coreV1.ReplicationController> = {
   component: "replication-controller",
-  of: replicationControllers,
+  collection: replicationControllers,
   hasTerminating: false,
   spec: (rc) => ({
     replicas: rc.spec?.replicas ?? 1,
@@ -58,28 +58,28 @@ const replicationControllerFlavor: Flavor<coreV1.ReplicationController> = {
 };
 
 export const replicaSetController = (ctx: ControllerContext, workers: number): Controller =>
-  new ReplicaController(ctx, replicaSetFlavor, workers);
+  new ReplicaController(ctx, replicaSetAdapter, workers);
 export const replicationController = (ctx: ControllerContext, workers: number): Controller =>
-  new ReplicaController(ctx, replicationControllerFlavor, workers);
+  new ReplicaController(ctx, replicationControllerAdapter, workers);
 
 class ReplicaController<T extends KubeObject> implements Controller {
   readonly #ctx: ControllerContext;
-  readonly #flavor: Flavor<T>;
+  readonly #adapter: KindAdapter<T>;
   readonly #events: EventSink;
   readonly #control: PodControl<T>;
   readonly #queue: WorkQueue;
   readonly #throttle: SyncThrottle;
 
-  constructor(ctx: ControllerContext, flavor: Flavor<T>, workers: number) {
+  constructor(ctx: ControllerContext, adapter: KindAdapter<T>, workers: number) {
     this.#ctx = ctx;
-    this.#flavor = flavor;
-    this.#events = ctx.events(flavor.component);
+    this.#adapter = adapter;
+    this.#events = ctx.events(adapter.component);
     this.#throttle = new SyncThrottle(ctx.clock);
-    this.#queue = new WorkQueue(flavor.of.resource.slice(0, -1), (key) => this.#reconcile(key), queueOptions(ctx, workers));
+    this.#queue = new WorkQueue(adapter.collection.resource.slice(0, -1), (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#control = new PodControl(ctx, {
-      of: flavor.of,
+      ownerCollection: adapter.collection,
       events: this.#events,
-      matcher: flavor.matcher,
+      matcher: adapter.matcher,
       enqueue: (key) => this.#queue.add(key),
     });
     const enqueue = (o: T) => this.#queue.add(keyOf(o));
@@ -101,18 +101,18 @@ class ReplicaController<T extends KubeObject> implements Controller {
       this.#throttle.forget(key);
       return;
     }
-    const wait = this.#throttle.wait(key);
+    const wait = this.#throttle.remainingDelay(key);
     if (wait !== undefined) return { requeueAfter: wait };
-    const reportsTerminating = this.#flavor.hasTerminating && this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas");
-    const spec = { ...this.#flavor.spec(owner), reportsTerminating };
+    const reportsTerminating = this.#adapter.hasTerminating && this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas");
+    const spec = { ...this.#adapter.spec(owner), reportsTerminating };
     const satisfied = await this.#control.satisfiedExpectations(key, owner);
     const owned = await this.#throttle.run(key, () => this.#control.claimPods(owner));
     // A status computed from a stale cache would mislead the Deployment controller.
     if (!satisfied) return { requeueAfter: RECHECK_INTERVAL };
     const failed = await this.#manageReplicas(key, owner, spec, owned);
     const now = this.#ctx.clock.now();
-    const status = calculateStatus(spec, owner.metadata.generation, this.#flavor.status(owner), owned, failed, now);
-    if (status) await execute(this.#ctx.transport, this.#events, updateStatus(this.#flavor.of, { ...owner, status }));
+    const status = calculateStatus(spec, owner.metadata.generation, this.#adapter.status(owner), owned, failed, now);
+    if (status) await execute(this.#ctx.transport, this.#events, updateStatus(this.#adapter.collection, { ...owner, status }));
     if (failed) throw failed.error;
     const requeueAfter = nextAvailabilityCheck(spec, owned, now);
     return requeueAfter === undefined ? undefined : { requeueAfter };
@@ -122,9 +122,9 @@ class ReplicaController<T extends KubeObject> implements Controller {
     const action = manageReplicas(spec, owned, () => this.#getIndirectlyRelatedPods(owner, owned), this.#ctx.clock.now());
     if (!action) return undefined;
     if ("remove" in action) return this.#control.remove(key, owner, action.remove);
-    const template = this.#flavor.template(owner);
+    const template = this.#adapter.template(owner);
     if (!template) return undefined;
-    const pod = podFromTemplate(this.#flavor.of, owner, template);
+    const pod = podFromTemplate(this.#adapter.collection, owner, template);
     return this.#control.create(key, owner, Array<coreV1.Pod>(action.create).fill(pod));
   }
 
@@ -133,6 +133,6 @@ class ReplicaController<T extends KubeObject> implements Controller {
     if (!controllerOf(owner)) return owned;
     return this.#control.owners.lister
       .byIndex(byController.name, byController.values(owner)[0]!)
-      .flatMap((o) => this.#control.pods.lister.byIndex(byController.name, byController.of(o)));
+      .flatMap((o) => this.#control.pods.lister.byIndex(byController.name, byController.ownerKey(o)));
   }
 }

@@ -4,7 +4,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { isActive, isTerminating } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { isAvailable, untilAvailable } from "../framework/pods.ts";
+import { isAvailable, timeUntilAvailable } from "../framework/pods.ts";
 import { podsToDelete } from "../framework/ranking.ts";
 
 /** The maximum number of pods that one sync creates or deletes. */
@@ -57,7 +57,7 @@ export interface Failure {
 export function calculateStatus(
   spec: ReplicaSpec,
   generation: number | undefined,
-  present: ReplicaStatus | undefined,
+  current: ReplicaStatus | undefined,
   owned: readonly coreV1.Pod[],
   failure: Failure | undefined,
   now: number,
@@ -77,16 +77,16 @@ export function calculateStatus(
     ready++;
     if (isAvailable(pod, spec.minReadySeconds, now)) available++;
   }
-  const conditions = failureCondition(present?.conditions, failure, now);
+  const conditions = failureCondition(current?.conditions, failure, now);
   if (
-    present &&
-    present.replicas === replicas &&
-    (present.fullyLabeledReplicas ?? 0) === labeled &&
-    (present.readyReplicas ?? 0) === ready &&
-    (present.availableReplicas ?? 0) === available &&
-    present.terminatingReplicas === (spec.reportsTerminating ? terminating : undefined) &&
-    present.observedGeneration === generation &&
-    conditions === present.conditions
+    current &&
+    current.replicas === replicas &&
+    (current.fullyLabeledReplicas ?? 0) === labeled &&
+    (current.readyReplicas ?? 0) === ready &&
+    (current.availableReplicas ?? 0) === available &&
+    current.terminatingReplicas === (spec.reportsTerminating ? terminating : undefined) &&
+    current.observedGeneration === generation &&
+    conditions === current.conditions
   )
     return undefined;
   return {
@@ -102,20 +102,20 @@ export function calculateStatus(
 
 /** Sets or removes the ReplicaFailure condition. Returns the same array if nothing changes. */
 function failureCondition(
-  present: appsV1.ReplicaSetCondition[] | undefined,
+  current: appsV1.ReplicaSetCondition[] | undefined,
   failure: Failure | undefined,
   now: number,
 ): appsV1.ReplicaSetCondition[] | undefined {
-  const before = present?.find((c) => c.type === "ReplicaFailure");
-  if (!failure) return before ? present?.filter((c) => c !== before) : present;
-  if (before) return present; // As upstream, later failures do not replace the first.
+  const before = current?.find((c) => c.type === "ReplicaFailure");
+  if (!failure) return before ? current?.filter((c) => c !== before) : current;
+  if (before) return current; // As upstream, later failures do not replace the first.
   return [
-    ...(present ?? []),
+    ...(current ?? []),
     { type: "ReplicaFailure", status: "True", lastTransitionTime: timestamp(now), reason: failure.reason, message: failure.message },
   ];
 }
 
 /** When a ready pod will have been ready for minReadySeconds, in milliseconds from now. */
 export function nextAvailabilityCheck(spec: ReplicaSpec, owned: readonly coreV1.Pod[], now: number): number | undefined {
-  return untilAvailable(owned.filter(isActive), spec.minReadySeconds, now);
+  return timeUntilAvailable(owned.filter(isActive), spec.minReadySeconds, now);
 }

@@ -10,7 +10,7 @@ import { type Controller, type ControllerContext, execute, queueOptions } from "
 import { byController } from "../framework/controller-ref-manager.ts";
 import { messageOf } from "../framework/pod-control.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
-import { claimName, FINALIZER, isForPod, isPodDone, newClaim, POD_CLAIM, removeConsumers, reserveForPod } from "./core.ts";
+import { claimName, FINALIZER, isForPod, isPodDone, newClaim, POD_CLAIM_ANNOTATION, removeConsumers, reserveForPod } from "./core.ts";
 
 const BY_CLAIM = "resource claims";
 
@@ -113,16 +113,16 @@ class ResourceClaimController implements Controller {
     if (present && isForPod(present, pod)) return nameInStatus;
     const earlier = this.#created.get(uid)?.get(name);
     const [found] = this.#claims.lister
-      .byIndex(byController.name, byController.of(pod))
-      .filter((c) => c.metadata.annotations?.[POD_CLAIM] === name);
+      .byIndex(byController.name, byController.ownerKey(pod))
+      .filter((c) => c.metadata.annotations?.[POD_CLAIM_ANNOTATION] === name);
     if (found) return found.metadata.name;
     if (earlier && (await this.#exists(namespace, earlier))) return earlier;
-    const of = this.#templates.lister.get(`${namespace}/${template}`);
-    if (!of)
+    const claimTemplate = this.#templates.lister.get(`${namespace}/${template}`);
+    if (!claimTemplate)
       throw new Error(
         `resource claim template ${JSON.stringify(template)}: resourceclaimtemplate.resource.k8s.io ${JSON.stringify(template)} not found`,
       );
-    const created = await execute(this.#ctx.transport, this.#events, create(resourceClaims, newClaim(pod, name, of)));
+    const created = await execute(this.#ctx.transport, this.#events, create(resourceClaims, newClaim(pod, name, claimTemplate)));
     const all = this.#created.get(uid) ?? new Map<string, string>();
     this.#created.set(uid, all.set(name, created!.metadata.name!));
     return created!.metadata.name;
@@ -132,8 +132,8 @@ class ResourceClaimController implements Controller {
     return (await this.#get(resourceClaims, namespace, name)) !== undefined;
   }
 
-  async #get<T>(of: { group: string; version: string; resource: string; item?: T }, namespace: string | undefined, name: string) {
-    const { group, version, resource: plural } = of;
+  async #get<T>(collection: { group: string; version: string; resource: string; item?: T }, namespace: string | undefined, name: string) {
+    const { group, version, resource: plural } = collection;
     try {
       return await this.#ctx.transport.get<T>({ group, version, resource: plural, namespace, name });
     } catch (error) {

@@ -7,7 +7,7 @@ import { pods, resourceClaims } from "../../client/resources.ts";
 import { controllerOf } from "../framework/controller-ref-manager.ts";
 
 /** The annotation that links a generated claim to an entry of the pod's `spec.resourceClaims`. */
-export const POD_CLAIM = "resource.kubernetes.io/pod-claim-name";
+export const POD_CLAIM_ANNOTATION = "resource.kubernetes.io/pod-claim-name";
 /** Protects a claim while it is allocated. */
 export const FINALIZER = "resource.kubernetes.io/delete-protection";
 const RESERVED_FOR_MAX_SIZE = 256;
@@ -37,7 +37,7 @@ export function newClaim(pod: core.Pod, name: string, { spec }: resource.Resourc
     metadata: {
       generateName: generateName.length > MAX_BASE_LENGTH ? `${truncate(podName)}-${truncate(name)}` : generateName,
       namespace,
-      annotations: { ...spec.metadata?.annotations, [POD_CLAIM]: name },
+      annotations: { ...spec.metadata?.annotations, [POD_CLAIM_ANNOTATION]: name },
       ...(spec.metadata?.labels ? { labels: spec.metadata.labels } : {}),
       ownerReferences: [{ apiVersion: "v1", kind: pods.kind, name: podName, uid, controller: true }],
     },

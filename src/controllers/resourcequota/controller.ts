@@ -2,7 +2,7 @@
 // quota when objects are deleted (k8s.io/kubernetes/pkg/controller/resourcequota).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { countName, type DeviceLookup, type GroupResource } from "../../api/rules/quota/mod.ts";
+import { type DeviceLookup, type GroupResource, objectCountQuotaName } from "../../api/rules/quota/mod.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, deviceClasses, keyOf, pods, resourceClaims, resourceQuotas } from "../../client/resources.ts";
@@ -10,7 +10,7 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import { type Controller, type ControllerContext, FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
-import { calculateUsage, isOutdated, isUncounted, limitedResources, nextStatus, syncDelay, usageChanged } from "./core.ts";
+import { calculateUsage, hardLimitsChanged, hasMissingUsage, limitedResources, nextStatus, syncDelay, usageChanged } from "./core.ts";
 
 /** Milliseconds until discovery is retried for a resource that is not served. */
 const DISCOVERY_RETRY_DELAY = 10_000;
@@ -35,9 +35,9 @@ class ResourceQuotaController implements Controller {
   readonly #ctx: ControllerContext;
   readonly #period: number;
   readonly #queue: WorkQueue;
-  /** The watched resources, by `countName`. */
-  readonly #watched = new Map<string, { informer: Informer<KubeObject>; off: () => void }>();
-  /** The resources from the last discovery, by countName. */
+  /** The watched resources, by `objectCountQuotaName`. */
+  readonly #watched = new Map<string, { informer: Informer<KubeObject>; unsubscribe: () => void }>();
+  /** The resources from the last discovery, by objectCountQuotaName. */
   #served: Promise<Map<string, Collection>> | undefined;
   /** The earliest time of each quota's next sync, in the clock's elapsed time. */
   readonly #notBefore = new Map<string, number>();
@@ -52,8 +52,8 @@ class ResourceQuotaController implements Controller {
     ctx.informers.for(resourceQuotas).on({
       add: (quota) => this.#queue.add(keyOf(quota)),
       update: (_, quota) => {
-        if (isOutdated(quota)) this.#queue.add(keyOf(quota));
-        else if (isUncounted(quota)) this.#replenishQuota(quota);
+        if (hardLimitsChanged(quota)) this.#queue.add(keyOf(quota));
+        else if (hasMissingUsage(quota)) this.#replenishQuota(quota);
       },
     });
   }
@@ -65,7 +65,7 @@ class ResourceQuotaController implements Controller {
 
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    for (const { off } of this.#watched.values()) off();
+    for (const { unsubscribe } of this.#watched.values()) unsubscribe();
     await this.#queue.stop();
   }
 
@@ -121,7 +121,7 @@ class ResourceQuotaController implements Controller {
     const status = nextStatus(quota, calculateUsage(quota, objects, clock.now(), this.#devices));
     if (status) await transport.update({ ...target, subresource: "status" }, { ...quota, status }, { fieldManager: FIELD_MANAGER });
     // Admission did not charge against the new limits until now, so the count may have missed an object.
-    if (status && isOutdated(quota)) return { requeueAfter: 0 };
+    if (status && hardLimitsChanged(quota)) return { requeueAfter: 0 };
     return complete ? undefined : { requeueAfter: DISCOVERY_RETRY_DELAY };
   }
 
@@ -130,12 +130,12 @@ class ResourceQuotaController implements Controller {
     const { namespace } = quota.metadata;
     const limited = limitedResources(quota, this.#devices);
     const objects = new Map<GroupResource, readonly KubeObject[]>();
-    for (const of of limited) {
-      const collection = await this.#collection(of);
+    for (const groupResource of limited) {
+      const collection = await this.#collection(groupResource);
       if (!collection) continue;
-      this.#watch(of, collection);
+      this.#watch(groupResource, collection);
       try {
-        objects.set(of, (await this.#ctx.transport.list({ ...collection, namespace })).items);
+        objects.set(groupResource, (await this.#ctx.transport.list({ ...collection, namespace })).items);
       } catch (error) {
         // The CRD may have been deleted, or may serve another version now.
         if (isNotFound(error)) this.#served = undefined;
@@ -145,12 +145,13 @@ class ResourceQuotaController implements Controller {
     return { objects, complete: objects.size === limited.length };
   }
 
-  async #collection(of: GroupResource): Promise<Collection | undefined> {
-    const name = countName(of);
+  async #collection(groupResource: GroupResource): Promise<Collection | undefined> {
+    const name = objectCountQuotaName(groupResource);
     const known = (await this.#served)?.get(name);
     if (known) return known;
     const served = discover(this.#ctx.transport).then(
-      ({ resources }) => new Map(resources.filter((r) => r.namespaced && r.verbs.includes("list")).map((r) => [countName(r), r])),
+      ({ resources }) =>
+        new Map(resources.filter((r) => r.namespaced && r.verbs.includes("list")).map((r) => [objectCountQuotaName(r), r])),
     );
     const found = (await served).get(name);
     this.#served = served;
@@ -158,23 +159,23 @@ class ResourceQuotaController implements Controller {
   }
 
   /** Replenishes quotas when an object is deleted or its usage changes. */
-  #watch(of: GroupResource, collection: Collection): void {
-    const name = countName(of);
+  #watch(groupResource: GroupResource, collection: Collection): void {
+    const name = objectCountQuotaName(groupResource);
     const informer = this.#ctx.informers.for<KubeObject>(collection);
     const known = this.#watched.get(name);
     if (known?.informer === informer) return;
-    known?.off();
+    known?.unsubscribe();
     const replenish = (namespace: string | undefined, isAffected: (quota: core.ResourceQuota) => boolean = () => true) => {
       for (const quota of this.#quotas(namespace))
-        if (limitedResources(quota, this.#devices).some((limited) => countName(limited) === name) && isAffected(quota))
+        if (limitedResources(quota, this.#devices).some((limited) => objectCountQuotaName(limited) === name) && isAffected(quota))
           this.#replenishQuota(quota);
     };
-    const off = informer.on({
+    const unsubscribe = informer.on({
       update: (before, after) =>
-        replenish(after.metadata.namespace, (quota) => usageChanged(quota, of, before, after, this.#ctx.clock.now())),
+        replenish(after.metadata.namespace, (quota) => usageChanged(quota, groupResource, before, after, this.#ctx.clock.now())),
       delete: ({ metadata }) => replenish(metadata.namespace),
     });
-    this.#watched.set(name, { informer, off });
+    this.#watched.set(name, { informer, unsubscribe });
     // Deletions before the informer's first list produce no events.
     void informer.synced.then(() => replenish(undefined));
   }

@@ -3,14 +3,14 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { compareQuantity, type Quantity, sumOf } from "../../api/quantity.ts";
 import {
-  countName,
   type DeviceLookup,
   type Evaluator,
   evaluatorOf,
   type GroupResource,
   inScopes,
-  limitedBy,
-  listOf,
+  objectCountQuotaName,
+  resourceForQuotaName,
+  toResourceList,
 } from "../../api/rules/quota/mod.ts";
 import type { Quantities } from "../../api/rules/resources.ts";
 
@@ -23,7 +23,7 @@ const usageCache = new WeakMap<KubeObject, Quantities>();
 
 function cachedUsage(evaluator: Evaluator, object: KubeObject, now: number): Quantities {
   // A terminating object's usage depends on the time.
-  if (object.metadata.deletionTimestamp || evaluator.dependsOnOthers) return evaluator.usage(object, now);
+  if (object.metadata.deletionTimestamp || evaluator.dependsOnOtherObjects) return evaluator.usage(object, now);
   let usage = usageCache.get(object);
   if (!usage) {
     usage = evaluator.usage(object, now);
@@ -35,10 +35,10 @@ function cachedUsage(evaluator: Evaluator, object: KubeObject, now: number): Qua
 /** The resources that a quota limits, each once. */
 export function limitedResources({ spec }: core.ResourceQuota, devices?: DeviceLookup): GroupResource[] {
   const names = Object.keys(spec.hard ?? {});
-  const found = names.flatMap((name) => limitedBy(name) ?? []);
+  const found = names.flatMap((name) => resourceForQuotaName(name) ?? []);
   const claims = { group: "resource.k8s.io", resource: "resourceclaims" };
-  if (names.some(evaluatorOf(claims, devices)!.counts)) found.push(claims);
-  return [...new Map(found.map((of) => [countName(of), of])).values()];
+  if (names.some(evaluatorOf(claims, devices)!.matchesResourceName)) found.push(claims);
+  return [...new Map(found.map((groupResource) => [objectCountQuotaName(groupResource), groupResource])).values()];
 }
 
 /**
@@ -52,10 +52,10 @@ export function calculateUsage(
   devices?: DeviceLookup,
 ): List {
   const used: Quantities = new Map();
-  for (const [of, all] of objects) {
-    const evaluator = evaluatorOf(of, devices);
+  for (const [groupResource, all] of objects) {
+    const evaluator = evaluatorOf(groupResource, devices);
     if (!evaluator) continue;
-    const names = Object.keys(spec.hard ?? {}).filter(evaluator.counts);
+    const names = Object.keys(spec.hard ?? {}).filter(evaluator.matchesResourceName);
     for (const name of names) if (!used.has(name)) used.set(name, zero);
     for (const object of all) {
       if (!inScopes(evaluator, spec, object)) continue;
@@ -63,7 +63,7 @@ export function calculateUsage(
       for (const name of names) if (usage.has(name)) used.set(name, sumOf(used.get(name)!, usage.get(name)!));
     }
   }
-  return listOf(used);
+  return toResourceList(used);
 }
 
 const isSame = (a: List = {}, b: List = {}): boolean =>
@@ -71,10 +71,10 @@ const isSame = (a: List = {}, b: List = {}): boolean =>
   Object.entries(a).every(([name, value]) => b[name] !== undefined && compareQuantity(value, b[name]) === 0);
 
 /** Whether `status.hard`, which admission enforces, differs from the spec. */
-export const isOutdated = ({ spec, status }: core.ResourceQuota): boolean => !status?.hard || !isSame(spec.hard, status.hard);
+export const hardLimitsChanged = ({ spec, status }: core.ResourceQuota): boolean => !status?.hard || !isSame(spec.hard, status.hard);
 
 /** Whether a resource in `status.hard` is missing from `status.used`. Admission rejects requests for it until it is counted. */
-export const isUncounted = ({ status }: core.ResourceQuota): boolean =>
+export const hasMissingUsage = ({ status }: core.ResourceQuota): boolean =>
   Object.keys(status?.hard ?? {}).some((name) => status?.used?.[name] === undefined);
 
 /** Returns undefined if the status is up to date. */
@@ -83,12 +83,18 @@ export function nextStatus(quota: core.ResourceQuota, used: List): core.Resource
   const hard = spec.hard ?? {};
   // Usage that could not be counted keeps its previous value.
   const all = Object.fromEntries(Object.entries({ ...status?.used, ...used }).filter(([name]) => hard[name] !== undefined));
-  return isOutdated(quota) || !status?.used || !isSame(all, status.used) ? { hard, used: all } : undefined;
+  return hardLimitsChanged(quota) || !status?.used || !isSame(all, status.used) ? { hard, used: all } : undefined;
 }
 
 /** Whether an object uses more or less of the quota than before. */
-export function usageChanged(quota: core.ResourceQuota, of: GroupResource, before: KubeObject, after: KubeObject, now: number): boolean {
-  const usage = (object: KubeObject) => calculateUsage(quota, new Map([[of, [object]]]), now);
+export function usageChanged(
+  quota: core.ResourceQuota,
+  groupResource: GroupResource,
+  before: KubeObject,
+  after: KubeObject,
+  now: number,
+): boolean {
+  const usage = (object: KubeObject) => calculateUsage(quota, new Map([[groupResource, [object]]]), now);
   return !isSame(usage(before), usage(after));
 }
 

@@ -1,7 +1,12 @@
 // Fills Secrets of the type kubernetes.io/service-account-token, and deletes them with their account.
 import { createPrivateKey } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
-import { ACCOUNT_NAME, ACCOUNT_TOKEN, SECRET_ISSUER, secretClaims } from "../../api/rules/account-secrets.ts";
+import {
+  LEGACY_TOKEN_ISSUER,
+  legacyTokenClaims,
+  SERVICE_ACCOUNT_NAME_KEY,
+  SERVICE_ACCOUNT_TOKEN_TYPE,
+} from "../../api/rules/account-secrets.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -21,20 +26,20 @@ export function serviceAccountTokenController(ctx: ControllerContext, settings: 
   const { tokenKeyPem, rootCaPem, workers } = settings;
   const sink = ctx.events("serviceaccount-token-controller");
   const accounts = ctx.informers.for(serviceAccounts);
-  const tokens = ctx.informers.for(secrets, { fieldSelector: `type=${ACCOUNT_TOKEN}` });
+  const tokens = ctx.informers.for(secrets, { fieldSelector: `type=${SERVICE_ACCOUNT_TOKEN_TYPE}` });
   const key = createPrivateKey(tokenKeyPem);
   const algorithm = signingAlgorithm(key);
 
   const sign = async (account: core.ServiceAccount, secret: string) => {
     const { SignJWT } = await import("jose/jwt/sign");
-    const token = new SignJWT(secretClaims(account, secret)).setProtectedHeader({ alg: algorithm });
-    return token.setIssuer(SECRET_ISSUER).sign(key);
+    const token = new SignJWT(legacyTokenClaims(account, secret)).setProtectedHeader({ alg: algorithm });
+    return token.setIssuer(LEGACY_TOKEN_ISSUER).sign(key);
   };
 
   /** Falls back to the API server, because the ServiceAccount may be too new for the cache. */
   const accountOf = async (secret: core.Secret): Promise<core.ServiceAccount | undefined> => {
     const { namespace = "", annotations } = secret.metadata;
-    const name = annotations?.[ACCOUNT_NAME] ?? "";
+    const name = annotations?.[SERVICE_ACCOUNT_NAME_KEY] ?? "";
     const known = accounts.lister.get(`${namespace}/${name}`);
     if (known && isServiceAccountToken(secret, known)) return known;
     try {
@@ -79,7 +84,7 @@ export function serviceAccountTokenController(ctx: ControllerContext, settings: 
   accounts.on({
     delete: ({ metadata }) => {
       for (const secret of tokens.lister.list(metadata.namespace ?? ""))
-        if (secret.metadata.annotations?.[ACCOUNT_NAME] === metadata.name) enqueue(secret);
+        if (secret.metadata.annotations?.[SERVICE_ACCOUNT_NAME_KEY] === metadata.name) enqueue(secret);
     },
   });
   return { start: () => queue.start(), stop: () => queue.stop() };

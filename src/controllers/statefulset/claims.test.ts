@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isClaimStale, ownership } from "./claims.ts";
+import { desiredClaimOwners, isClaimStale } from "./claims.ts";
 
 type Policy = appsV1.StatefulSetPersistentVolumeClaimRetentionPolicy;
 
@@ -39,9 +39,9 @@ test("a PVC's owner follows the retention policy", () => {
     for (const before of [claim(), claim(bySet), claim(byPod), claim({ ...bySet, controller: false })])
       expect(
         [true, false].map((stays) => {
-          const { owners } = ownership(set(policy), before, pod, stays);
+          const { owners } = desiredClaimOwners(set(policy), before, pod, stays);
           const next = { ...before, metadata: { ...before.metadata, ownerReferences: owners ?? before.metadata.ownerReferences } };
-          expect(ownership(set(policy), next, pod, stays)).toEqual({ isForeign: false });
+          expect(desiredClaimOwners(set(policy), next, pod, stays)).toEqual({ hasUnexpectedController: false });
           return next.metadata.ownerReferences!.map((o) => o.uid);
         }),
       ).toEqual(wanted);
@@ -49,11 +49,11 @@ test("a PVC's owner follows the retention policy", () => {
 
 test("a PVC of another controller or of an earlier pod is not adopted", () => {
   const all = set({ whenDeleted: "Delete", whenScaled: "Delete" });
-  expect(ownership(all, claim(byOther), pod, true)).toEqual({ isForeign: true });
-  expect(ownership(all, claim(byOther, bySet), pod, true)).toEqual({ isForeign: true, owners: [byOther] });
+  expect(desiredClaimOwners(all, claim(byOther), pod, true)).toEqual({ hasUnexpectedController: true });
+  expect(desiredClaimOwners(all, claim(byOther, bySet), pod, true)).toEqual({ hasUnexpectedController: true, owners: [byOther] });
   const left = claim({ ...byPod, uid: "before" });
-  expect([ownership(all, left, pod, true), isClaimStale(all, left, pod), isClaimStale(set(), left, pod)]).toEqual([
-    { isForeign: false },
+  expect([desiredClaimOwners(all, left, pod, true), isClaimStale(all, left, pod), isClaimStale(set(), left, pod)]).toEqual([
+    { hasUnexpectedController: false },
     true,
     false,
   ]);

@@ -11,10 +11,10 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
 import { HASH_LABEL, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
 import { messageOf, PodControl } from "../framework/pod-control.ts";
-import { untilAvailable } from "../framework/pods.ts";
+import { timeUntilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
-import { claimsOf, isClaimStale, ownership } from "./claims.ts";
+import { claimsOf, desiredClaimOwners, isClaimStale } from "./claims.ts";
 import { identityLabels, ordinalOf, POD_NAME_LABEL, podInOrdinalRange, reconcileStatefulSet, type StatefulPlan } from "./core.ts";
 
 export function statefulSetController(ctx: ControllerContext, workers: number): Controller {
@@ -35,7 +35,7 @@ class StatefulSetController implements Controller {
     this.#queue = new WorkQueue("statefulset", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     const enqueue = (s: appsV1.StatefulSet) => this.#queue.add(keyOf(s));
     this.#control = new PodControl(ctx, {
-      of: statefulSets,
+      ownerCollection: statefulSets,
       events: this.#events,
       matcher: (s) => labelMatcher(s.spec.selector),
       enqueue: (key) => this.#queue.add(key),
@@ -66,12 +66,12 @@ class StatefulSetController implements Controller {
     if (!set) return;
     const revisions = await this.#revisions.claim(set);
     const history = syncHistory({
-      of: statefulSets,
+      ownerCollection: statefulSets,
       owner: set,
       template: set.spec.template,
       labels: set.spec.template.metadata?.labels,
       hashLabel: HASH_LABEL,
-      collisions: set.status?.collisionCount || undefined,
+      collisionCount: set.status?.collisionCount || undefined,
       revisions,
     });
     if (!set.metadata.deletionTimestamp && (await this.#revisions.commit(set, history)) === "collision") {
@@ -100,7 +100,7 @@ class StatefulSetController implements Controller {
       this.#events,
       truncateHistory(history.old, liveRevisions, set.spec.revisionHistoryLimit ?? 10, "unused"),
     );
-    const requeueAfter = untilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
+    const requeueAfter = timeUntilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
@@ -154,9 +154,9 @@ class StatefulSetController implements Controller {
     if (pod.status?.phase === "Pending" && !pod.metadata.deletionTimestamp) await this.#createClaims(set, pod, claims);
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
-      const { owners, isForeign } = existing ? ownership(set, existing, pod, podInOrdinalRange(set, pod)) : {};
+      const { owners, hasUnexpectedController } = existing ? desiredClaimOwners(set, existing, pod, podInOrdinalRange(set, pod)) : {};
       if (!existing || !owners) continue;
-      if (isForeign) {
+      if (hasUnexpectedController) {
         const conflict =
           "has a conflicting OwnerReference that acts as a manging controller, the retention policy is ignored for this claim";
         this.#recordEvent(set, "Warning", "ConflictingController", `PersistentVolumeClaim ${claim.metadata.name} ${conflict}`);

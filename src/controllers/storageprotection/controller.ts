@@ -15,7 +15,7 @@ import {
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { update, updateStatus } from "../framework/write.ts";
-import { changedFinalizers, claimsInUse, protectedClaims, withUnused } from "./core.ts";
+import { changedFinalizers, claimsInUse, protectedClaims, withUnusedCondition } from "./core.ts";
 
 interface ProtectedResource<T> {
   readonly name: string;
@@ -72,7 +72,9 @@ export function pvcProtectionController(ctx: ControllerContext): Controller {
       return items.some((pod) => protectedClaims(pod).includes(key));
     },
     withStatus: (claim) =>
-      reportsUnused ? withUnused(claim, allPods.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
+      reportsUnused
+        ? withUnusedCondition(claim, allPods.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now())
+        : undefined,
     onRelease(enqueue) {
       const changed = (pod: core.Pod) => enqueue([...protectedClaims(pod), ...usedBy(pod)]);
       allPods.on({ add: (pod) => enqueue(usedBy(pod)), update: changed, delete: changed });

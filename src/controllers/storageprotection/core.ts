@@ -1,7 +1,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { claimOf } from "../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
@@ -13,7 +13,7 @@ export function protectedClaims({ metadata, spec }: core.Pod): string[] {
   if (!spec.nodeName) return [];
   const isShutDown = metadata.deletionTimestamp !== undefined && metadata.deletionGracePeriodSeconds === 0;
   const kept = (spec.volumes ?? []).filter((volume) => !(volume.ephemeral && isShutDown));
-  return kept.flatMap((volume) => claimOf({ metadata }, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
+  return kept.flatMap((volume) => pvcNameOf({ metadata }, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
 }
 
 /** Returns the new finalizers, or undefined if they are up to date. */
@@ -33,11 +33,15 @@ export function claimsInUse(pod: core.Pod): string[] {
     ...(status?.ephemeralContainerStatuses ?? []),
   ];
   if (isTerminal(pod) || (metadata.deletionTimestamp && containers.every(({ state }) => state?.terminated || state?.waiting))) return [];
-  return (spec.volumes ?? []).flatMap((volume) => claimOf(pod, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
+  return (spec.volumes ?? []).flatMap((volume) => pvcNameOf(pod, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
 }
 
 /** Updates the Unused condition of a bound PVC. Returns undefined if it is up to date. */
-export function withUnused(claim: core.PersistentVolumeClaim, isUsed: boolean, now: number): core.PersistentVolumeClaim | undefined {
+export function withUnusedCondition(
+  claim: core.PersistentVolumeClaim,
+  isUsed: boolean,
+  now: number,
+): core.PersistentVolumeClaim | undefined {
   const next = isUsed
     ? ({ status: "False", reason: "PodUsingPVC", message: "A pod is currently referencing this PVC" } as const)
     : ({ status: "True", reason: "NoPodsUsingPVC", message: "No pods are currently referencing this PVC" } as const);

@@ -7,7 +7,7 @@ import { keyOf, storageVersionMigrations, storageVersionMigrationsV1 } from "../
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, queueOptions } from "../framework/context.ts";
 import { type ApiResource, discover } from "../framework/discovery.ts";
-import { crdStatus, hasEnded, isOlder, withCondition } from "./core.ts";
+import { crdStatus, isMigrationFinished, predatesMigration, withCondition } from "./core.ts";
 
 const writeOptions = { fieldManager: "storage-version-migrator-controller" };
 /** Milliseconds to wait for a missing resource, whose CRD may have been created together with the migration. */
@@ -26,7 +26,7 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   const migrations = (
     gates.has("StorageVersionMigrationV1") ? storageVersionMigrationsV1 : storageVersionMigrations
   ) as typeof storageVersionMigrationsV1;
-  const all = ctx.informers.for(migrations);
+  const migrationInformer = ctx.informers.for(migrations);
   let stopped = false;
 
   const updateStatus = (migration: StorageVersionMigration) =>
@@ -53,9 +53,9 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   }
 
   /** Sends an empty patch with preconditions. A conflict means that another write has already migrated the object. */
-  async function rewrite(of: ApiResource, { metadata: { namespace, name, uid, resourceVersion } }: KubeObject): Promise<void> {
+  async function rewrite(apiResource: ApiResource, { metadata: { namespace, name, uid, resourceVersion } }: KubeObject): Promise<void> {
     try {
-      await transport.patch({ ...of, namespace, name: name! }, "merge", { metadata: { uid, resourceVersion } }, writeOptions);
+      await transport.patch({ ...apiResource, namespace, name: name! }, "merge", { metadata: { uid, resourceVersion } }, writeOptions);
     } catch (error) {
       if (isConflict(error) || isNotFound(error)) return;
       const isFinal = error instanceof StatusError && error.code < 500 && ![401, 408, 429].includes(error.code);
@@ -64,14 +64,14 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   }
 
   /** Rewrites all objects. If the continue token expires, the retry lists again and skips those that are already migrated. */
-  async function rewriteAll(of: ApiResource, startVersion: string, shouldContinue: () => boolean): Promise<boolean> {
+  async function rewriteAll(apiResource: ApiResource, startVersion: string, shouldContinue: () => boolean): Promise<boolean> {
     let next: string | undefined;
     do {
-      const page = await transport.list(of, { limit: PAGE_SIZE, continue: next });
-      const old = page.items.filter(({ metadata }) => isOlder(metadata.resourceVersion, startVersion));
+      const page = await transport.list(apiResource, { limit: PAGE_SIZE, continue: next });
+      const old = page.items.filter(({ metadata }) => predatesMigration(metadata.resourceVersion, startVersion));
       for (let i = 0; i < old.length; i += CONCURRENCY) {
         if (!shouldContinue()) return false;
-        await Promise.all(old.slice(i, i + CONCURRENCY).map((object) => rewrite(of, object)));
+        await Promise.all(old.slice(i, i + CONCURRENCY).map((object) => rewrite(apiResource, object)));
       }
       next = page.metadata.continue;
     } while (next);
@@ -79,25 +79,25 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   }
 
   async function sync(key: string): Promise<{ requeueAfter: number } | undefined> {
-    let migration = all.lister.get(key);
-    if (!migration || hasEnded(migration)) return undefined;
+    let migration = migrationInformer.lister.get(key);
+    if (!migration || isMigrationFinished(migration)) return undefined;
     const { uid, creationTimestamp = "" } = migration.metadata;
     const { group = "", resource } = migration.spec.resource;
-    const of = (await discover(transport)).resources.find((r) => r.group === group && r.resource === resource);
-    if (!of && clock.now() < Date.parse(creationTimestamp) + DISCOVERY_TIMEOUT) return { requeueAfter: RETRY_DELAY };
+    const apiResource = (await discover(transport)).resources.find((r) => r.group === group && r.resource === resource);
+    if (!apiResource && clock.now() < Date.parse(creationTimestamp) + DISCOVERY_TIMEOUT) return { requeueAfter: RETRY_DELAY };
     try {
-      if (!of) throw new PermanentError("resource does not exist in discovery");
-      if (!neededVerbs.every((verb) => of.verbs.includes(verb)))
+      if (!apiResource) throw new PermanentError("resource does not exist in discovery");
+      if (!neededVerbs.every((verb) => apiResource.verbs.includes(verb)))
         throw new PermanentError(
-          `resource "${group}/${of.version}, Resource=${resource}" does not support discovery operations: [${neededVerbs.join(" ")}]`,
+          `resource "${group}/${apiResource.version}, Resource=${resource}" does not support discovery operations: [${neededVerbs.join(" ")}]`,
         );
       if (!migration.status?.resourceVersion) await updateCrdStatus(migration, "Running");
-      const startVersion = migration.status?.resourceVersion || (await transport.list(of, { limit: 1 })).metadata.resourceVersion!;
+      const startVersion = migration.status?.resourceVersion || (await transport.list(apiResource, { limit: 1 })).metadata.resourceVersion!;
       if (!migration.status?.conditions?.some((c) => c.type === "Running"))
         migration = await updateStatus(
           withCondition({ ...migration, status: { ...migration.status, resourceVersion: startVersion } }, "Running", clock.now(), gates),
         );
-      const isDone = await rewriteAll(of, startVersion, () => !stopped && all.lister.get(key)?.metadata.uid === uid);
+      const isDone = await rewriteAll(apiResource, startVersion, () => !stopped && migrationInformer.lister.get(key)?.metadata.uid === uid);
       if (!isDone) return undefined;
       await updateCrdStatus(migration, "Succeeded");
       await updateStatus(withCondition(migration, "Succeeded", clock.now(), gates));
@@ -112,7 +112,7 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   const queue = new WorkQueue("storage_version_migrator", sync, queueOptions(ctx, workers));
   // Updates need no sync: the spec is immutable, and only this controller writes the status.
   const enqueue = (migration: StorageVersionMigration) => queue.add(keyOf(migration));
-  all.on({ add: enqueue, update: (old, updated) => old.metadata.uid !== updated.metadata.uid && enqueue(updated) });
+  migrationInformer.on({ add: enqueue, update: (old, updated) => old.metadata.uid !== updated.metadata.uid && enqueue(updated) });
   return {
     start: () => queue.start(),
     stop() {

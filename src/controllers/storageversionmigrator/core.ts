@@ -17,7 +17,7 @@ const explanations: Partial<Record<keyof typeof reasons | "Ended", { reason?: st
   Succeeded: { message: "Migration completed" },
 };
 
-export const hasEnded = ({ status }: StorageVersionMigration): boolean =>
+export const isMigrationFinished = ({ status }: StorageVersionMigration): boolean =>
   status?.conditions?.some((c) => (c.type === "Succeeded" || c.type === "Failed") && c.status === "True") ?? false;
 
 /** Sets the condition `type`. A terminal condition also sets Running to False. */
@@ -39,7 +39,7 @@ export function withCondition(
 }
 
 /** Whether an object was last written before a migration began. Uses BigInt, because resource versions can exceed 2^53. */
-export const isOlder = (resourceVersion: string | undefined, startVersion: string): boolean =>
+export const predatesMigration = (resourceVersion: string | undefined, startVersion: string): boolean =>
   BigInt(resourceVersion ?? 0) <= BigInt(startVersion);
 
 const MIGRATING = "StorageMigrating";

@@ -13,7 +13,7 @@ describe("a NoExecute taint", () => {
   const for300 = { key: "a", operator: "Exists" as const, tolerationSeconds: 300 };
   const seconds = (before: Eviction | undefined, p: coreV1.Pod, taints: coreV1.Taint[], at = 0) => {
     const next = nextEviction(before, p, taints, now + at * 1000);
-    return next && (next.at - now) / 1000;
+    return next && (next.fireAt - now) / 1000;
   };
 
   test("evicts a pod at once, after tolerationSeconds or never, depending on its tolerations", () => {
@@ -49,7 +49,7 @@ describe("syncing a pod", () => {
     metadata: { name: "p", namespace: "ns", uid: "u", ...overrides },
     spec: { containers: [], nodeName: "n", tolerations: [{ key: "a", operator: "Exists", tolerationSeconds: seconds }] },
   });
-  const due = (at: number): Eviction => ({ uid: "u", at });
+  const due = (fireAt: number): Eviction => ({ uid: "u", fireAt });
   const terminating = (reason: string): coreV1.Pod => ({
     ...pod({ deletionTimestamp: "t" }),
     status: { conditions: [{ type: "DisruptionTarget", status: "True", reason }] },

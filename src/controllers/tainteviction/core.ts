@@ -10,7 +10,7 @@ export interface Eviction {
   /** The pod's UID, because it may be recreated under the same name. */
   readonly uid: string;
   /** When the pod is evicted, in milliseconds of the clock's elapsed time. */
-  readonly at: number;
+  readonly fireAt: number;
 }
 
 /**
@@ -29,13 +29,13 @@ export function nextEviction(
     if (taint.effect !== "NoExecute") continue;
     // Only the first toleration that matches counts.
     const toleration = pod.spec.tolerations?.find((t) => tolerates(t, taint));
-    if (!toleration) return { uid, at: now };
+    if (!toleration) return { uid, fireAt: now };
     const limit = toleration.tolerationSeconds;
     if (limit !== undefined) seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, limit));
   }
   if (seconds === undefined) return undefined;
   // As upstream, an eviction that is already scheduled keeps its time, even if tolerationSeconds has changed since.
-  return before?.uid === uid ? before : { uid, at: now + seconds * 1000 };
+  return before?.uid === uid ? before : { uid, fireAt: now + seconds * 1000 };
 }
 
 export interface PodInput {
@@ -62,7 +62,7 @@ export function processPodOnNode(due: Eviction | undefined, { pod, node, elapsed
   const evictionEvent = (message: string) => event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
   const eviction = nextEviction(due, pod, node.spec?.taints ?? [], elapsed);
   if (!eviction) return { due: undefined, writes: due ? [evictionEvent("Cancelling deletion of")] : [] };
-  if (eviction.at > elapsed) return { due: eviction, writes: [], requeueAfter: eviction.at - elapsed };
+  if (eviction.fireAt > elapsed) return { due: eviction, writes: [], requeueAfter: eviction.fireAt - elapsed };
   const condition = disruptionTarget(pod, REASON, "Taint manager: deleting due to NoExecute taint", now);
   const body = { metadata: { uid: pod.metadata.uid }, status: { conditions: [condition] } };
   return {

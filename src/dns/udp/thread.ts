@@ -4,7 +4,7 @@ import { closeSync } from "node:fs";
 import { type Address, bytesOf, formatAddress } from "../../api/rules/ip.ts";
 import { sendDatagram } from "../../platform/linux/datagram-batch.ts";
 import { openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
-import { Wake } from "../../platform/linux/wake.ts";
+import { Waker } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Answer } from "../model/answer.ts";
@@ -31,7 +31,7 @@ export class UdpThread implements UdpServer {
   readonly #options: UdpOptions;
   readonly #log: Logger;
   readonly #socket: number;
-  readonly #wake = new Wake();
+  readonly #wake = new Waker();
   readonly #ended = Promise.withResolvers<void>();
   #posted = new Int32Array(new SharedArrayBuffer(4));
   #worker: Worker;

@@ -80,8 +80,8 @@ class UdpWorker {
     const poll = new Poll([socket, wake]);
     while (!this.#ended) {
       poll.wait();
-      if (poll.has(0)) this.#answer();
-      if (poll.has(1)) {
+      if (poll.hasEvent(0)) this.#answer();
+      if (poll.hasEvent(1)) {
         readSync(wake, new Uint8Array(8));
         // Messages are delivered only while this loop yields.
         while (this.#received < Atomics.load(posted, 0)) await new Promise((resolve) => setImmediate(resolve));

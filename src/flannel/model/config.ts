@@ -4,6 +4,7 @@
 
 import { JsonSyntaxError, parseJsonStrict } from "../../api/codec/strict.ts";
 import {
+  addressBits,
   contains,
   type Family,
   formatAddress,
@@ -11,7 +12,6 @@ import {
   type Network,
   parseAddress,
   parseNetwork,
-  widthOf,
 } from "../../api/rules/ip.ts";
 import { KEY } from "../../network/wireguard/keys.ts";
 import type { BackendConfig, NetworkConfig, SubnetRange } from "./types.ts";
@@ -54,9 +54,9 @@ function parseJson(text: string): unknown {
     return parseJsonStrict(text).value;
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
-    const before = text.slice(0, error.at).split("\n");
+    const before = text.slice(0, error.offset).split("\n");
     throw new NetworkConfigError(
-      `line ${before.length}, column ${before.at(-1)!.length + 1}: ${error.message}${syntaxHint(text, error.at)}`,
+      `line ${before.length}, column ${before.at(-1)!.length + 1}: ${error.message}${syntaxHint(text, error.offset)}`,
       {
         cause: error,
       },
@@ -149,7 +149,7 @@ const ipv6: FamilyRules = { family: "IPv6", prefix: "IPv6", defaultLen: 64 };
 
 function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules, from: SubnetsFrom): SubnetRange {
   const name = (field: string) => `${prefix}${field}`;
-  const width = widthOf(family);
+  const width = addressBits(family);
   const network = fields.network(name("Network"), family);
   if (!network) return fail(`please define a correct ${name("Network")} parameter in the flannel config`);
   const lastSubnet = (len: number) => network.base + (1n << BigInt(width - network.prefix)) - (1n << BigInt(width - len));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { formatAddress, formatNetwork, overlaps, parseNetwork, sizeOf } from "../../api/rules/ip.ts";
+import { addressCount, formatAddress, formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { parseNetworkConfig } from "../model/config.ts";
 import { type Choice, chooseSubnet, freeSubnets, type StoredLease } from "./choose.ts";
 
@@ -90,5 +90,5 @@ test("a free subnet of a large IPv6 network is found past many that are taken", 
   const range = dual.ipv6!;
   const taken = Array.from({ length: 5000 }, (_, i) => ({ ...range.network, prefix: 64, base: range.subnetMin + BigInt(i) * (1n << 64n) }));
   const [free] = freeSubnets(range, taken, 100);
-  expect(free).toBe(range.subnetMin + 5000n * sizeOf(taken[0]!));
+  expect(free).toBe(range.subnetMin + 5000n * addressCount(taken[0]!));
 });

@@ -1,5 +1,5 @@
 // Chooses a host's subnet: its current one, its previous one, or a random free one.
-import { type Network, overlaps, parseNetwork, sizeOf, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, addressCount, type Network, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import type { NetworkConfig, SubnetRange } from "../model/types.ts";
 import type { SubnetPair } from "./keys.ts";
 
@@ -84,7 +84,7 @@ const within = (range: SubnetRange | undefined, subnet: Network | undefined): bo
 
 /** The first `limit` subnets of the range that overlap none of `taken`. */
 export function freeSubnets(range: SubnetRange, taken: readonly (Network | undefined)[], limit: number): bigint[] {
-  const size = 1n << BigInt(widthOf(range.network.family) - range.subnetLen);
+  const size = 1n << BigInt(addressBits(range.network.family) - range.subnetLen);
   const blocks = taken.filter((n) => n !== undefined).sort((a, b) => (a.base < b.base ? -1 : a.base > b.base ? 1 : 0));
   const free: bigint[] = [];
   let at = range.subnetMin;
@@ -93,7 +93,7 @@ export function freeSubnets(range: SubnetRange, taken: readonly (Network | undef
   };
   for (const block of blocks) {
     fillUpTo(block.base);
-    const end = block.base + sizeOf(block);
+    const end = block.base + addressCount(block);
     // Round up, because the block may be larger than a subnet, or unaligned.
     if (end > at) at = ((end + size - 1n) / size) * size;
   }

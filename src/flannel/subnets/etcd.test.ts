@@ -110,7 +110,7 @@ test("a lease lasts while its host runs, and expires a day after its last renewa
 
 test("a lease is renewed soon after the machine has slept", async () => {
   const a = await run(1);
-  clock.set(23.5 * HOUR);
+  clock.stepWallClock(23.5 * HOUR);
   let renewed = false;
   const renew = store.leaseKeepAlive.bind(store);
   store.leaseKeepAlive = (id) => {

@@ -60,7 +60,7 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   while (waiting > 0) {
     await new Promise((resolve) => setImmediate(resolve));
     // No work is pending, so advance to the next timer.
-    clock.advance(Math.min(clock.next ?? 0, 10_000));
+    clock.advance(Math.min(clock.nextTimerDelay ?? 0, 10_000));
   }
   await failed;
   const leases = await Promise.all(acquisitions);

@@ -110,7 +110,7 @@ async function history(seed: number): Promise<void> {
       const left = end - clock.elapsed();
       if (left <= 0) return;
       // Take large steps, to skip most retries during a long outage.
-      clock.advance(Math.min(Math.max(clock.next ?? left, ms / 100), left));
+      clock.advance(Math.min(Math.max(clock.nextTimerDelay ?? left, ms / 100), left));
     }
   };
   const crash = (n: number) => {
@@ -144,7 +144,7 @@ async function history(seed: number): Promise<void> {
       const { revision } = await store.txn([], [{ type: "put", key: Buffer.from("/other"), value: new Uint8Array() }]);
       await store.compact(revision);
     },
-    sleep: () => clock.set(random.below(30) * HOUR),
+    sleep: () => clock.stepWallClock(random.below(30) * HOUR),
     minutes: () => pass(random.below(10 * MINUTE)),
     hours: () => pass(random.below(30) * HOUR),
   };

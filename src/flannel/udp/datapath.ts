@@ -1,6 +1,6 @@
 // Starts and stops the worker thread that forwards packets.
 
-import { Wake } from "../../platform/linux/wake.ts";
+import { Waker } from "../../platform/linux/wake.ts";
 import { logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { OverlayMemory } from "./memory.ts";
@@ -10,7 +10,7 @@ const log = logger("flannel");
 
 export class DataPath {
   readonly #memory: OverlayMemory;
-  readonly #wake = new Wake();
+  readonly #wake = new Waker();
   readonly #ended: Promise<void>;
   #running = true;
 

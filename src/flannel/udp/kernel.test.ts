@@ -3,7 +3,7 @@ import fc from "fast-check";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { socketAddress } from "../../platform/linux/datagram-socket.ts";
-import { firstSupported } from "../../platform/wasm-kernel.ts";
+import { compileFirstSupported } from "../../platform/wasm-kernel.ts";
 import { rounds } from "../../testing/seed.ts";
 import builds from "./gen/kernel.ts";
 import { loadKernel } from "./kernel.ts";
@@ -42,7 +42,7 @@ describe.each([
   ["fastest", builds],
   ["scalar", builds.slice(-1)],
 ])("the %s build of the overlay's kernel", (_, candidates) => {
-  const kernel = loadKernel(ours.memory, firstSupported(candidates));
+  const kernel = loadKernel(ours.memory, compileFirstSupported(candidates));
 
   test("sends and answers the same as its twin in TypeScript, for any packets of the TUN device", () => {
     fc.assert(

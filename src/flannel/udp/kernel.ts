@@ -1,5 +1,5 @@
 // Instantiates the overlay's WebAssembly kernel on the shared memory.
-import { firstSupported } from "../../platform/wasm-kernel.ts";
+import { compileFirstSupported } from "../../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
 /** Offsets are those of wasm/overlay/layout.ts; the functions are described in wasm/overlay. */
@@ -19,7 +19,7 @@ export interface Kernel {
 
 let compiled: WebAssembly.Module | undefined;
 
-const compiledModule = (): WebAssembly.Module => (compiled ??= firstSupported(builds));
+const compiledModule = (): WebAssembly.Module => (compiled ??= compileFirstSupported(builds));
 
 export function loadKernel(memory: WebAssembly.Memory, module = compiledModule()): Kernel {
   return new WebAssembly.Instance(module, { env: { memory } }).exports as unknown as Kernel;

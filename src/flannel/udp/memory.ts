@@ -1,13 +1,13 @@
 // The memory that the backend shares with its worker: see wasm/overlay/layout.ts.
 import { setTimeout as delay } from "node:timers/promises";
 import * as L from "../../../wasm/overlay/layout.ts";
-import { type Address, type Family, type Network, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, type Family, type Network } from "../../api/rules/ip.ts";
 import { addressOf } from "../../platform/ffi.ts";
 import { type HopNetwork, toBuckets, toRanges } from "./routes.ts";
 
 const u64 = (n: bigint) => BigInt.asUintN(64, n);
 const maskOf = (family: Family, prefix: number) => {
-  const width = widthOf(family);
+  const width = addressBits(family);
   return BigInt.asUintN(width, -1n << BigInt(width - prefix));
 };
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import * as L from "../../../wasm/overlay/layout.ts";
-import { contains, type Family, type Network, networkOf, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, contains, type Family, type Network, networkOf } from "../../api/rules/ip.ts";
 import { loadKernel } from "./kernel.ts";
 import { twin } from "./kernel-twin.ts";
 import { OverlayMemory } from "./memory.ts";
@@ -10,7 +10,7 @@ const HOPS = 300;
 
 /** Generates similar networks, so that many are nested. */
 const networksOf = (family: Family): fc.Arbitrary<Network[]> => {
-  const width = widthOf(family);
+  const width = addressBits(family);
   const value = fc.oneof(fc.bigInt(0n, 1023n), fc.bigInt(0n, 2n ** BigInt(width) - 1n), fc.constantFrom(2n ** BigInt(width) - 1n));
   const prefix = fc.oneof(fc.integer({ min: width - 10, max: width }), fc.integer({ min: 0, max: width }));
   return fc.array(
@@ -33,11 +33,11 @@ for (const family of ["IPv4", "IPv6"] as const)
         await memory.setRoutes(routes, Array<Uint8Array>(HOPS).fill(name));
         const table = new Int32Array(memory.memory.buffer)[L.TABLE / 4]!;
         const edges = networks.flatMap(({ base, prefix }) => {
-          const end = base + 2n ** BigInt(widthOf(family) - prefix);
+          const end = base + 2n ** BigInt(addressBits(family) - prefix);
           return [base - 1n, base, end - 1n, end];
         });
         for (const value of [0n, ...others, ...edges]) {
-          if (value < 0n || value >= 2n ** BigInt(widthOf(family))) continue;
+          if (value < 0n || value >= 2n ** BigInt(addressBits(family))) continue;
           const containing = routes.filter(({ network }) => contains(network, { family, value }));
           const longest = Math.max(...containing.map((r) => r.network.prefix));
           const wanted = containing.findLast((r) => r.network.prefix === longest)?.hop ?? -1;

@@ -1,5 +1,5 @@
 // Flattens nested CIDRs into disjoint ranges, so that a longest-prefix match becomes a binary search.
-import { type Family, type Network, sizeOf, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, addressCount, type Family, type Network } from "../../api/rules/ip.ts";
 
 export interface Range {
   /** The range's first address. A range ends where the next one starts. */
@@ -36,12 +36,12 @@ export function toRanges(family: Family, networks: readonly HopNetwork[]): Range
   };
   for (const { network, hop } of sorted) {
     closeNetworks(network.base);
-    enclosing.push({ end: network.base + sizeOf(network), hop });
+    enclosing.push({ end: network.base + addressCount(network), hop });
     startRange(network.base, hop);
   }
-  closeNetworks(1n << BigInt(widthOf(family)));
+  closeNetworks(1n << BigInt(addressBits(family)));
   // Drop a range that would start past the last address.
-  if (ranges.length > 1 && ranges.at(-1)!.start === 1n << BigInt(widthOf(family))) ranges.pop();
+  if (ranges.length > 1 && ranges.at(-1)!.start === 1n << BigInt(addressBits(family))) ranges.pop();
   return ranges;
 }
 

@@ -2,7 +2,7 @@
 // device exists only while this process runs.
 import { closeSync, writeFileSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
-import { type Address, type Family, parseAddress, widthOf } from "../../api/rules/ip.ts";
+import { type Address, addressBits, type Family, parseAddress } from "../../api/rules/ip.ts";
 import { runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
 import { addressChanges, blackholeChanges, type ListedAddresses, type ListedRoute, routeChanges } from "../../network/kernel/mod.ts";
@@ -39,7 +39,7 @@ export interface UdpOptions {
 }
 
 const bytesOf = ({ family, value }: Address) => {
-  const width = widthOf(family);
+  const width = addressBits(family);
   return Uint8Array.from({ length: width / 8 }, (_, i) => Number((value >> BigInt(width - 8 - 8 * i)) & 255n));
 };
 
@@ -186,7 +186,7 @@ export class Udp implements Backend {
     };
     const { tun, socket } = namespace === undefined ? open() : inNamespace("net", namespace, open);
     this.#memory.offload =
-      (tun.segments ? L.OFFLOAD_HEADER : 0) | (tun.datagrams ? L.OFFLOAD_DATAGRAMS : 0) | (socket.segments ? L.OFFLOAD_SEGMENT : 0);
+      (tun.tcpOffload ? L.OFFLOAD_HEADER : 0) | (tun.udpOffload ? L.OFFLOAD_DATAGRAMS : 0) | (socket.supportsGso ? L.OFFLOAD_SEGMENT : 0);
     return { tun, socket, path: new DataPath(this.#memory, tun.fd, socket.fd) };
   }
 }

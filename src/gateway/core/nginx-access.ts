@@ -1,6 +1,6 @@
 // The annotations of ingress-nginx that restrict access. They fail closed: an invalid one makes the Ingress respond with 503.
 import type * as core from "../../api/gen/core/v1.ts";
-import { type Network, networkOf, parseAddress, parseNetwork, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, type Network, networkOf, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { UnsupportedValue } from "../model/errors.ts";
 import { isLocalhost, isLocalName } from "../model/local-addresses.ts";
 import { passwordCheck, SUPPORTED_HASHES } from "../model/passwords.ts";
@@ -24,7 +24,7 @@ const REDUNDANT_SNIPPET = /^proxy_set_header\s+X-Forwarded-Host\s+\$(http_)?host
 const network: Parser<Network> = (text) => {
   const address = parseAddress(text);
   try {
-    return address ? networkOf(address, widthOf(address.family)) : parseNetwork(text);
+    return address ? networkOf(address, addressBits(address.family)) : parseNetwork(text);
   } catch {
     throw new UnsupportedValue(`${JSON.stringify(text)} is not an IP address or a CIDR`);
   }

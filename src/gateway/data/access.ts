@@ -63,10 +63,10 @@ function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, route }: 
       http2: false,
       policy: {},
       bodyTimeout: 0,
-      pick: (failed) => pool.pick(undefined, failed),
-      respond: (fields) => fields,
+      pickOrigin: (failed) => pool.pick(undefined, failed),
+      rewriteResponseHeaders: (fields) => fields,
       fail: (_, error) => exchange.fail(error),
-      done() {},
+      onComplete() {},
     }),
   );
 }

@@ -1,6 +1,6 @@
 // Handles one request: routes it, applies filters, and then forwards it to a backend or responds directly.
 import type { Network } from "../../api/rules/ip.ts";
-import { reasons } from "../../rpc/http1/exchange.ts";
+import { reasonPhrases } from "../../rpc/http1/exchange.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
@@ -160,7 +160,7 @@ export class Call implements Destination, Outcome {
     };
     const held = new HeldRequest((error) => {
       context.subrequest?.fail(error);
-      this.done(0, error);
+      this.onComplete(0, error);
     });
     void authorize(access, context).then((denial) =>
       held.release(() => {
@@ -201,25 +201,25 @@ export class Call implements Destination, Outcome {
     return new Mirror(end, {
       request,
       http2: this.#subject!.grpc || usesHttp2(backend),
-      pick: (failed) => pool.pick(backend.affinity ? this.#client.ip : undefined, failed),
+      pickOrigin: (failed) => pool.pick(backend.affinity ? this.#client.ip : undefined, failed),
     });
   }
 
   #sendContinue(): void {
     // The HTTP/1.1 layer knows whether the client waits for 100 (Continue).
-    if (this.#exchange.proceed) this.#exchange.proceed();
+    if (this.#exchange.sendContinue) this.#exchange.sendContinue();
     else if (fieldValue(this.#fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
   }
 
   // The methods below implement Destination.
 
-  pick(failed: Origin | undefined): Origin | undefined {
+  pickOrigin(failed: Origin | undefined): Origin | undefined {
     if (failed) this.#port.telemetry.retried(this.source);
     this.#origin = this.#session ? this.#session.pick(this.#pool!, failed) : this.#pool!.pick(this.#hashKey, failed);
     return this.#origin;
   }
 
-  respond(responseFields: readonly string[]): readonly string[] {
+  rewriteResponseHeaders(responseFields: readonly string[]): readonly string[] {
     this.status = Number(responseFields[1]);
     const fields = this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, withDate(responseFields)) : withDate(responseFields);
     if (!this.#session && !this.#auth) return fields;
@@ -232,7 +232,7 @@ export class Call implements Destination, Outcome {
     this.#refuse(status, status === 503 ? "the Service has no ready endpoints" : undefined, error);
   }
 
-  done(bytes: number, error?: Error): void {
+  onComplete(bytes: number, error?: Error): void {
     const { telemetry } = this.#port;
     telemetry.active--;
     telemetry.record(this, bytes, error);
@@ -245,12 +245,12 @@ export class Call implements Destination, Outcome {
   }
 
   #respondDirectly(fields: readonly string[]): undefined {
-    this.#exchange.sendHeaders(this.respond(fields), true);
-    this.done(0);
+    this.#exchange.sendHeaders(this.rewriteResponseHeaders(fields), true);
+    this.onComplete(0);
   }
 
   #refuse(status: number, detail?: string, error?: Error, headers = noFields): undefined {
-    const text = `${status} ${reasons[status]}${detail ? `: ${detail}` : ""}`;
+    const text = `${status} ${reasonPhrases[status]}${detail ? `: ${detail}` : ""}`;
     const exchange = this.#exchange;
     if (this.#subject?.grpc) {
       exchange.sendHeaders(
@@ -258,12 +258,12 @@ export class Call implements Destination, Outcome {
         true,
       );
       this.status = status;
-      return void this.done(0, error);
+      return void this.onComplete(0, error);
     }
     const body = Buffer.from(`${text}\n`);
     const isHead = this.request.method === "HEAD";
     exchange.sendHeaders(
-      this.respond([
+      this.rewriteResponseHeaders([
         ":status",
         String(status),
         "content-type",
@@ -275,6 +275,6 @@ export class Call implements Destination, Outcome {
       isHead,
     );
     if (!isHead) exchange.sendData(body, true);
-    this.done(isHead ? 0 : body.length, error);
+    this.onComplete(isHead ? 0 : body.length, error);
   }
 }

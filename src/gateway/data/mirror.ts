@@ -13,14 +13,14 @@ export class Mirror implements Exchange {
   readonly listener: StreamListener;
   #lag = 0;
 
-  constructor(end: boolean, to: Pick<Destination, "request" | "http2" | "pick">) {
+  constructor(end: boolean, to: Pick<Destination, "request" | "http2" | "pickOrigin">) {
     this.listener = forward(this, end, {
       ...to,
       policy: { timeout: TIMEOUT },
       bodyTimeout: 0,
-      respond: (fields) => fields,
+      rewriteResponseHeaders: (fields) => fields,
       fail: ignore,
-      done: ignore,
+      onComplete: ignore,
     });
   }
 

@@ -1,7 +1,7 @@
 // A listening port of the gateway. Its routes and certificates change without closing connections.
 import { createSecureContext, type SecureContext } from "node:tls";
 import type { Network } from "../../api/rules/ip.ts";
-import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
@@ -42,7 +42,7 @@ let selfSigned: KeyPair | undefined;
 /** A self-signed certificate for clients whose SNI name matches no configured certificate. */
 function defaultCertificate(): KeyPair {
   const now = Date.now();
-  selfSigned ??= issue({
+  selfSigned ??= issueCertificate({
     commonName: "kubun default certificate",
     hosts: ["localhost"],
     notBefore: new Date(now - DAY),
@@ -147,9 +147,9 @@ export class Port implements PortContext {
       request: (stream, fields, end, peer) => request(stream, fields, end, peer) ?? discard,
       request1: request,
       upgrades: {
-        takes: (protocol) => !HTTP_UPGRADE.test(protocol),
-        accept(socket, fields, head, peer, spellings) {
-          const exchange = new UpgradeExchange(socket, head, spellings);
+        supports: (protocol) => !HTTP_UPGRADE.test(protocol),
+        accept(socket, fields, head, peer, headerCasing) {
+          const exchange = new UpgradeExchange(socket, head, headerCasing);
           exchange.start(request(exchange, fields, false, peer), Number(fieldValue(fields, "content-length") ?? 0));
         },
       },

@@ -1,5 +1,5 @@
 // Normalizes a request before it is routed. Pure.
-import { contains, type Network, parseAddress, unmapped } from "../../api/rules/ip.ts";
+import { contains, type Network, parseAddress, unmapIPv4 } from "../../api/rules/ip.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
 import { canonicalPath } from "../model/paths.ts";
@@ -64,7 +64,7 @@ export interface Arrival {
 
 export function isWithin(ip: string, networks: readonly Network[]): boolean {
   const address = networks.length > 0 ? parseAddress(ip) : undefined;
-  return address !== undefined && networks.some((network) => contains(network, unmapped(address)));
+  return address !== undefined && networks.some((network) => contains(network, unmapIPv4(address)));
 }
 
 /**

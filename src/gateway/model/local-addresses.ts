@@ -1,6 +1,6 @@
 // SSRF protection. The gateway runs in the host network, so a backend must not point to a host-only address, such as
 // loopback or a cloud metadata service. The API server refuses such addresses in EndpointSlices.
-import { contains, parseAddress, parseNetwork, unmapped } from "../../api/rules/ip.ts";
+import { contains, parseAddress, parseNetwork, unmapIPv4 } from "../../api/rules/ip.ts";
 
 const localNetworks = [
   ["0.0.0.0/8", "127.0.0.0/8", "::/96"],
@@ -13,7 +13,7 @@ const localNetworks = [
 /** Whether an address is in `localNetworks`. Also true if the text is not a plain IP address, such as "fe80::1%eth0". */
 export function isLocalAddress(text: string): boolean {
   const address = parseAddress(text);
-  return !address || localNetworks.some((network) => contains(network, unmapped(address)));
+  return !address || localNetworks.some((network) => contains(network, unmapIPv4(address)));
 }
 
 export const isLocalhost = (host: string): boolean => /(^|\.)localhost$/.test(host);

@@ -4,7 +4,7 @@ import { certificateSigningRequests, resource } from "../../client/resources.ts"
 import type { ApiTransport } from "../../client/transport.ts";
 import { waitFor } from "../../client/wait-for.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
-import { newRequest } from "../../platform/crypto/certificate-request.ts";
+import { generateCsr } from "../../platform/crypto/certificate-request.ts";
 import { logger } from "../../platform/log.ts";
 
 /** Milliseconds to wait for the request's approval. */
@@ -45,7 +45,7 @@ export async function requestCertificate(
   { subject, signerName, hosts, labels }: CertificateRequest,
   signal: AbortSignal,
 ): Promise<KeyPair> {
-  const { request, key } = newRequest(subject, hosts);
+  const { request, key } = generateCsr(subject, hosts);
   const { metadata } = await resource(transport, certificateSigningRequests).create({
     metadata: { generateName: "csr-", ...(labels ? { labels } : {}) },
     spec: { request: btoa(request), signerName, usages: ["digital signature", hosts ? "server auth" : "client auth"] },

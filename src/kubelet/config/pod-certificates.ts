@@ -151,8 +151,8 @@ export class PodCertificates {
       transport.get<coreV1.ServiceAccount>({ ...serviceAccounts, namespace, name: serviceAccountName }),
       transport.get<coreV1.Node>({ ...nodes, name: nodeName }),
     ]);
-    const { newStubRequest } = await import("../../platform/crypto/certificate-request.ts");
-    const { key, request } = await newStubRequest(projection.keyType!);
+    const { generateStubCsr } = await import("../../platform/crypto/certificate-request.ts");
+    const { key, request } = await generateStubCsr(projection.keyType!);
     const created = await transport.create<certificatesV1.PodCertificateRequest>(
       { ...podCertificateRequests, namespace },
       {

@@ -4,7 +4,7 @@
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import { resolve } from "node:path";
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { containerInfo } from "../../pod/labels.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { openLog } from "./log-file.ts";
@@ -19,7 +19,7 @@ const openMessageFile = (path: string) => open(path, constants.O_RDONLY | consta
 
 async function tail(path: string, size: number, openFile = openMessageFile): Promise<string> {
   try {
-    await checkResponsive(path);
+    await checkMountResponsive(path);
     await using file = await openFile(path);
     const { size: length } = await file.stat();
     const buffer = Buffer.alloc(Math.min(size, length));

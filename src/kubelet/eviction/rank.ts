@@ -1,7 +1,7 @@
 // Ranks pods for eviction and formats eviction messages (upstream's pkg/kubelet/eviction/helpers.go). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity } from "../../api/quantity.ts";
-import { amount, podRequests } from "../../api/rules/resources.ts";
+import { podRequests, resourceAmount } from "../../api/rules/resources.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { amountOf, formatAmount, type Observations, type Signal, signals, type Threshold } from "../model/thresholds.ts";
 
@@ -86,7 +86,7 @@ export function evictionMessage({ pod, containers, memory }: PodUsage, threshold
     const used = resource === "memory" ? usage.memory : resource === "ephemeral-storage" ? usage.storage : undefined;
     if (!spec || used === undefined) continue;
     const request = spec.resources?.requests?.[resource] ?? "0";
-    if (used <= amount(resource, request)) continue;
+    if (used <= resourceAmount(resource, request)) continue;
     offending.push([name, formatAmount(resource, used)]);
     addUsageMessage(`Container ${name}`, formatAmount(resource, used), canonicalQuantity(request));
   }

@@ -52,7 +52,10 @@ export function checkedImage(image: string): string {
   } catch (error) {
     if (!(error instanceof InvalidReference)) throw error;
     const name = JSON.stringify(image);
-    throw new WaitError("InvalidImageName", `Failed to apply default image tag ${name}: couldn't parse image name ${name}: ${error.why}`);
+    throw new WaitError(
+      "InvalidImageName",
+      `Failed to apply default image tag ${name}: couldn't parse image name ${name}: ${error.reason}`,
+    );
   }
   return withDefaultTag(image);
 }

@@ -3,7 +3,7 @@ import { accessSync, constants, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
 import { parseDocument } from "../../api/config/documents.ts";
-import { conform, type Shape } from "../../api/config/shape.ts";
+import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 
@@ -78,7 +78,7 @@ export function readProviders(path: string, binDir: string): Provider[] {
   return filesOf(path).flatMap((file) => {
     try {
       const document = parseDocument(readTextFile(file), { allowDuplicates: true }) ?? {};
-      const { kind, providers } = conform<{ kind?: string; providers?: ProviderEntry[] }>(document, configShape, "ignore");
+      const { kind, providers } = validateShape<{ kind?: string; providers?: ProviderEntry[] }>(document, configShape, "ignore");
       if (kind !== "CredentialProviderConfig" || !Array.isArray(providers))
         throw new Error("not a CredentialProviderConfig with providers");
       return providers.map((entry) => providerOf(entry, binDir));

@@ -5,7 +5,7 @@ import { toBytes } from "../../api/quantity.ts";
 import { podQos } from "../../api/rules/qos.ts";
 import { type HugePages, hugePageLimits } from "../../pod/huge-pages.ts";
 import { isCritical } from "../../pod/labels.ts";
-import { PAGE } from "../../pod/resources.ts";
+import { PAGE_SIZE } from "../../pod/resources.ts";
 
 export interface NodeMemory {
   /** The node's memory, in bytes. */
@@ -31,7 +31,8 @@ export function swapLimit(pod: coreV1.Pod, { resources }: coreV1.Container, node
 function memoryHigh({ resources }: coreV1.Container, limit: number, { memoryThrottling }: NodeMemory): number | undefined {
   if (!memoryThrottling) return undefined;
   const request = toBytes(resources?.requests?.memory ?? "0");
-  const high = Math.floor((request + ((limit || memoryThrottling.allocatable) - request) * memoryThrottling.factor) / PAGE) * PAGE;
+  const high =
+    Math.floor((request + ((limit || memoryThrottling.allocatable) - request) * memoryThrottling.factor) / PAGE_SIZE) * PAGE_SIZE;
   return high > request ? high : undefined;
 }
 

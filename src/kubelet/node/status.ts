@@ -3,7 +3,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { fromValue } from "../../api/quantity.ts";
-import { isNative } from "../../api/rules/resources.ts";
+import { isNativeResource } from "../../api/rules/resources.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import type { Machine } from "./machine.ts";
 
@@ -101,8 +101,10 @@ export function conditions(input: NodeInput, before: readonly coreV1.NodeConditi
 
 export function nodeStatus(input: NodeInput, before: coreV1.NodeStatus = {}): coreV1.NodeStatus {
   // Users advertise an extended resource by adding it to the capacity.
-  const extended = Object.fromEntries(Object.entries(before.capacity ?? {}).filter(([name]) => !isNative(name)));
-  const removed = Object.fromEntries(Object.keys(before.allocatable ?? {}).flatMap((name) => (isNative(name) ? [] : [[name, "0"]])));
+  const extended = Object.fromEntries(Object.entries(before.capacity ?? {}).filter(([name]) => !isNativeResource(name)));
+  const removed = Object.fromEntries(
+    Object.keys(before.allocatable ?? {}).flatMap((name) => (isNativeResource(name) ? [] : [[name, "0"]])),
+  );
   return {
     ...before,
     capacity: { ...extended, ...capacity(input), ...input.devices },

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toValue } from "../../api/quantity.ts";
-import { comesFromClaim } from "../../api/rules/extended-resources.ts";
+import { isBackedByResourceClaim } from "../../api/rules/extended-resources.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
-import { isNative } from "../../api/rules/resources.ts";
+import { isNativeResource } from "../../api/rules/resources.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { DeviceIds } from "../../pod/labels.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
@@ -167,7 +167,7 @@ export class Devices implements PluginHandler {
       throw new Error(
         `requested API version ${JSON.stringify(versions.join())} is not supported by kubelet. Supported version is ${VERSION}`,
       );
-    if (isNative(name)) throw new Error(`the ResourceName ${JSON.stringify(name)} is invalid`);
+    if (isNativeResource(name)) throw new Error(`the ResourceName ${JSON.stringify(name)} is invalid`);
     const { connect, createClient } = await import("../../rpc/client.ts");
     const channel = connect({ unix: endpoint });
     const client = createClient(DevicePlugin, channel);
@@ -272,7 +272,7 @@ export class Devices implements PluginHandler {
 
   #requestsOf(pod: coreV1.Pod, { name, resources }: coreV1.Container): Request[] {
     return Object.entries(resources?.limits ?? {})
-      .filter(([resource, quantity]) => this.manages(resource) && !comesFromClaim(pod, resource) && toValue(quantity) > 0)
+      .filter(([resource, quantity]) => this.manages(resource) && !isBackedByResourceClaim(pod, resource) && toValue(quantity) > 0)
       .map(([resource, quantity]) => ({
         pod,
         count: toValue(quantity),

@@ -163,7 +163,7 @@ export class PodManager {
   #forget(uid: string): void {
     this.#workers.delete(uid);
     this.#pendingResizes.delete(uid);
-    this.#allocations.forget(uid);
+    this.#allocations.removePod(uid);
     this.#changed();
     this.#retryResizes();
   }
@@ -268,7 +268,7 @@ export class PodManager {
     this.#timer = setInterval(() => {
       void this.#removeOrphans();
       if (!this.#schedulerPreempts) return;
-      this.#allocations.forgetDisputes();
+      this.#allocations.clearReevaluationRequests();
       this.#retryResizes();
     }, HOUSEKEEPING_PERIOD);
     this.#timer.unref?.();

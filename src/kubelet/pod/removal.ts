@@ -4,7 +4,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { podTitle } from "../../pod/title.ts";
+import { formatPod } from "../../pod/title.ts";
 import { podLogDirectory } from "./config.ts";
 import type { PodContext } from "./context.ts";
 import { removePod } from "./killer.ts";
@@ -39,7 +39,7 @@ export async function removeRemains(ctx: PodContext, pod: coreV1.Pod): Promise<v
   await removePod(ctx, ctx.pleg.get(uid));
   await ctx.volumes.tearDown(uid, false);
   await ctx.pleg.refresh(uid);
-  ctx.backoff.forget(podTitle(pod));
+  ctx.backoff.resetByPrefix(formatPod(pod));
   ctx.statuses.forget(uid);
 }
 

@@ -31,9 +31,9 @@ test("a running container is resized once, between the updates of the pod's cgro
   const rt = runtime(running("a", cpu("100m")), running("b", cpu("100m")));
   const wanted = pod({ name: "a", resources: cpu("200m") }, { name: "b", resources: cpu("100m") });
   expect(resizes.resourcesOf(rt.containers[0]!)).toEqual(cpu("100m"));
-  expect(resizes.isInProgress(wanted, rt)).toBe(true);
+  expect(resizes.isResizeInProgress(wanted, rt)).toBe(true);
   expect(await resizes.actuate(ctx, wanted, rt)).toBe(true);
-  expect(resizes.isInProgress(wanted, rt)).toBe(false);
+  expect(resizes.isResizeInProgress(wanted, rt)).toBe(false);
   expect(done).toEqual(["pod more", "id-a 20000", "pod all"]);
   expect(resizes.resourcesOf(rt.containers[0]!)).toEqual(cpu("200m"));
   expect(await resizes.actuate(ctx, wanted, rt)).toBe(false);
@@ -63,9 +63,9 @@ test("a container without recorded resources is assumed to match the spec", asyn
 test("RestartContainer restarts a container only for the named resource", () => {
   const resizePolicy: coreV1.ContainerResizePolicy[] = [{ resourceName: "cpu", restartPolicy: "RestartContainer" }];
   const restarts = (resources: coreV1.ResourceRequirements) => {
-    const actions = { killPod: false, kill: [], containers: [], initContainers: [] } as unknown as PodActions;
+    const actions = { killPod: false, containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions;
     new Resizes().addRestarts(actions, pod({ name: "a", resizePolicy, resources }), runtime(running("a", cpu("100m"))));
-    return [actions.kill.map((k) => (k.container as RuntimeContainer).name), actions.containers.map((c) => c.name)];
+    return [actions.containersToKill.map((k) => (k.container as RuntimeContainer).name), actions.containers.map((c) => c.name)];
   };
   expect(restarts(cpu("200m"))).toEqual([["a"], ["a"]]);
   expect(restarts({ ...cpu("100m"), limits: { cpu: "100m", memory: "1Gi" } })).toEqual([[], []]);
@@ -75,9 +75,9 @@ test("a resize that restarts a container is in progress until the next one exist
   const resizes = new Resizes();
   const wanted = pod({ name: "a", resources: cpu("200m"), resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }] });
   const old = running("a", cpu("100m"));
-  resizes.addRestarts({ kill: [], containers: [], initContainers: [] } as unknown as PodActions, wanted, runtime(old));
-  expect(resizes.isInProgress(wanted, runtime({ ...old, state: "exited" }))).toBe(true);
-  expect(resizes.isInProgress(wanted, runtime({ ...running("a", cpu("200m")), id: "next" }))).toBe(false);
+  resizes.addRestarts({ containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions, wanted, runtime(old));
+  expect(resizes.isResizeInProgress(wanted, runtime({ ...old, state: "exited" }))).toBe(true);
+  expect(resizes.isResizeInProgress(wanted, runtime({ ...running("a", cpu("200m")), id: "next" }))).toBe(false);
 });
 
 test("a pod-level limit is applied to the containers that have none of their own, and to a running init container", async () => {
@@ -93,10 +93,10 @@ test("a pod-level limit is applied to the containers that have none of their own
   });
   const rt = runtime(running("init", cpu("100m")), running("a", {}), running("b", cpu("100m")));
   expect(await resizes.actuate(ctx, limited("1"), rt)).toBe(false);
-  expect(resizes.isInProgress(limited("2"), rt)).toBe(true);
+  expect(resizes.isResizeInProgress(limited("2"), rt)).toBe(true);
   await resizes.actuate(ctx, limited("2", "300m"), rt);
   expect(done).toEqual(["pod more", "id-init 30000", "id-a 200000", "pod all"]);
-  expect(resizes.isInProgress(limited("2", "300m"), rt)).toBe(false);
+  expect(resizes.isResizeInProgress(limited("2", "300m"), rt)).toBe(false);
 });
 
 test("volumes shrink before the cgroups change and grow after, and one that cannot shrink stops the resize", async () => {
@@ -120,7 +120,7 @@ test("volumes shrink before the cgroups change and grow after, and one that cann
   isFull = false;
   await resizes.actuate(ctx, wanted, rt);
   expect(done).toEqual(["down", "pod more", "id-a 20000", "pod all", "up"]);
-  expect(resizes.isInProgress(wanted, rt)).toBe(false);
+  expect(resizes.isResizeInProgress(wanted, rt)).toBe(false);
   due = [{ name: "up", from: 2, to: 3 }];
-  expect(resizes.isInProgress(wanted, rt)).toBe(true);
+  expect(resizes.isResizeInProgress(wanted, rt)).toBe(true);
 });

@@ -30,8 +30,8 @@ export class Resizes extends ActuatedResources {
   }
 
   /** Whether a container or a volume does not yet have the resources that the pod was granted. */
-  override isInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
-    return Boolean(this.#volumes?.due(pod).length) || this.#isApplying || super.isInProgress(pod, rt);
+  override isResizeInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
+    return Boolean(this.#volumes?.due(pod).length) || this.#isApplying || super.isResizeInProgress(pod, rt);
   }
 
   /** The error of the last attempt, if it failed. */
@@ -81,7 +81,7 @@ export class Resizes extends ActuatedResources {
     const isPodLevel = !deepEqual(this.podSpec.resources, pod.spec.resources);
     const volumes = this.#volumes?.due(pod) ?? [];
     const isResize = due.length > 0 || isPodLevel || volumes.length > 0;
-    if (!isResize && !this.isPodDue(pod)) return false;
+    if (!isResize && !this.needsPodCgroupUpdate(pod)) return false;
     this.#isApplying = due.length > 0;
     await this.#checkMemory(ctx, pod, due);
     // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume never exceeds the pod's memory limit.
@@ -90,7 +90,7 @@ export class Resizes extends ActuatedResources {
     for (const { container, spec } of due) {
       const linux = linuxResources(pod, spec, ctx.node);
       await ctx.cri.runtime.updateContainerResources({ containerId: container.id, linux });
-      this.applied(pod, container, spec);
+      this.markApplied(pod, container, spec);
     }
     await ctx.cgroups.resize(pod, "all");
     this.podSpec = pod.spec;

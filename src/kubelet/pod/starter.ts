@@ -3,11 +3,11 @@
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { withPathInside } from "../../platform/linux/secure-join.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { ConfigError } from "../../pod/config-error.ts";
-import { environment } from "../../pod/env.ts";
+import { makeEnvironmentVariables } from "../../pod/env.ts";
 import { crashLoopWait, nextRestartCount } from "../../pod/restarts.ts";
 import { findContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { utf8 } from "../../pod/utf8.ts";
@@ -117,8 +117,8 @@ export async function writeHosts(ctx: PodContext, pod: coreV1.Pod, ips: readonly
 export function checkCrashLoop(ctx: PodContext, pod: coreV1.Pod, container: coreV1.Container, rt: RuntimePod, now: number): void {
   const wait = crashLoopWait(ctx.backoff, pod, container, rt, now);
   if (!wait) return;
-  recorder(ctx, pod, container)("Warning", "BackOff", wait.event);
-  throw new WaitError(wait.reason, wait.message, { retryAfter: wait.left });
+  recorder(ctx, pod, container)("Warning", "BackOff", wait.eventMessage);
+  throw new WaitError(wait.reason, wait.message, { retryAfter: wait.remainingMs });
 }
 
 /** The image of a container, pulled if need be. */
@@ -238,7 +238,7 @@ const MAX_ENV_FILE = 2 ** 20;
 /** Reads an env file from a volume. Throws ConfigError. */
 async function readEnvFile(volume: string, path: string): Promise<string> {
   try {
-    await checkResponsive(join(volume, path));
+    await checkMountResponsive(join(volume, path));
     return await withPathInside(volume, path, async (at) => {
       const found = await stat(at);
       if (!found.isFile() || found.size > MAX_ENV_FILE) throw new Error(`not a regular file of at most ${MAX_ENV_FILE} bytes`);
@@ -266,7 +266,7 @@ interface ConfigInput extends StartInput {
 async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFound, restartCount: number, targetId: string | undefined) {
   const { pod, container, sandbox } = input;
   const podIPs = pod.spec.hostNetwork ? ctx.hostIPs : sandbox.ips;
-  const env = await environment(pod, container, {
+  const env = await makeEnvironmentVariables(pod, container, {
     configMap: (name) => ctx.objects.configMap(pod, name),
     secret: (name) => ctx.objects.secret(pod, name),
     file: (volume, path) => readEnvFile(ctx.volumes.volume(pod, volume).path, path),

@@ -33,7 +33,7 @@ function flakyNode() {
     cgroups: { account: async () => {}, remove: async () => {} },
     claims: { unprepare: () => step("unprepare") },
     objects: { release() {} },
-    backoff: { forget() {} },
+    backoff: { resetByPrefix() {} },
     events: { event() {} },
     log: logger("worker-test"),
     runtimeName: "test",

@@ -3,18 +3,18 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { evaluationOf } from "../../api/rules/deferred-resize.ts";
+import { resizeEvaluationOf } from "../../api/rules/deferred-resize.ts";
 import { initAndRegularContainers, isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { computePodActions, type Kill, type PodActions } from "../../pod/actions.ts";
+import { type ContainerToKill, computePodActions, type PodActions } from "../../pod/actions.ts";
 import type { PendingResize } from "../../pod/allocations.ts";
-import { asksRecursiveReadOnly } from "../../pod/container-status.ts";
-import { type Effect, type Stage, type Step, step, type TerminationCause, timeLeft } from "../../pod/lifecycle.ts";
+import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
+import { type Effect, nextStep, type Stage, type Step, type TerminationCause, timeUntilActiveDeadline } from "../../pod/lifecycle.ts";
 import { isLive, type RuntimeContainer } from "../../pod/runtime-pod.ts";
-import { isOwn, podStatus } from "../../pod/status.ts";
-import { foreignFields } from "../../pod/status-patch.ts";
-import { podTitle } from "../../pod/title.ts";
+import { isKubeletCondition, podStatus } from "../../pod/status.ts";
+import { nonKubeletFields } from "../../pod/status-patch.ts";
+import { formatPod } from "../../pod/title.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
@@ -244,13 +244,13 @@ export class PodWorker {
       hostIPs: this.#ctx.hostIPs,
       terminal: !isActive,
       ...(isActive
-        ? { pendingResize: this.pendingResize, resizing: this.#resizes.isInProgress(pod, rt), failedResize: this.#resizes.failure }
+        ? { pendingResize: this.pendingResize, resizing: this.#resizes.isResizeInProgress(pod, rt), failedResize: this.#resizes.failure }
         : {}),
       // A terminal status frees the pod's resources, so it is withheld while containers may run.
       ...(this.#termination && (!isActive || this.#termination.rejected) ? { termination: this.#termination } : {}),
       terminating: this.#termination !== undefined,
       statusAtDeletion: this.#statusAtDeletion,
-      replacing: this.#replacingContainers,
+      containersBeingReplaced: this.#replacingContainers,
     });
     // The phase must not become terminal while the pod is still terminating.
     if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
@@ -265,16 +265,16 @@ export class PodWorker {
   }
 
   #dropsEvaluation(isActive: boolean): boolean {
-    if (!evaluationOf(this.#pod) || !this.#ctx.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")) return false;
+    if (!resizeEvaluationOf(this.#pod) || !this.#ctx.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")) return false;
     return this.disputesEvaluation || !isActive || this.pendingResize?.reason !== "Deferred";
   }
 
   /** The pod with the last status computed here, and with other writers' fields and conditions from the API server. */
   #withStatus(): coreV1.Pod {
     if (!this.#status) return this.#pod;
-    const own = (this.#status.conditions ?? []).filter(isOwn);
-    const foreign = (this.#pod.status?.conditions ?? []).filter((c) => !isOwn(c) && !own.some((o) => o.type === c.type));
-    const status = { ...foreignFields(this.#pod.status), ...this.#status, conditions: [...own, ...foreign] };
+    const own = (this.#status.conditions ?? []).filter(isKubeletCondition);
+    const foreign = (this.#pod.status?.conditions ?? []).filter((c) => !isKubeletCondition(c) && !own.some((o) => o.type === c.type));
+    const status = { ...nonKubeletFields(this.#pod.status), ...this.#status, conditions: [...own, ...foreign] };
     return { ...this.#pod, status };
   }
 
@@ -293,9 +293,9 @@ export class PodWorker {
           if (error instanceof AttachLimitError) this.terminate({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
           // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's events have the cause.
           if (error instanceof VolumesNotReady)
-            this.#ctx.log.info("Waiting for the volumes of a pod", { pod: podTitle(this.#pod), err: error.message });
+            this.#ctx.log.info("Waiting for the volumes of a pod", { pod: formatPod(this.#pod), err: error.message });
           else if (!this.#abort.signal.aborted || this.#stage !== "running")
-            this.#ctx.log.error("Error syncing pod, skipping", rpcMessage(error), { pod: podTitle(this.#pod) });
+            this.#ctx.log.error("Error syncing pod, skipping", rpcMessage(error), { pod: formatPod(this.#pod) });
           this.#wakeIn(this.#retry.next());
         }
       }
@@ -319,13 +319,13 @@ export class PodWorker {
   }
 
   #next(): Step {
-    return step(this.#stage, { pod: this.#pod, removed: this.#removed, termination: this.#termination, phase: this.#status?.phase });
+    return nextStep(this.#stage, { pod: this.#pod, removed: this.#removed, termination: this.#termination, phase: this.#status?.phase });
   }
 
   /** Advances the state machine until it has to wait. */
   async #sync(): Promise<void> {
     // The status reports recursiveReadOnly even for a terminated pod. Errors are ignored here, because starting the pod reports them.
-    if (initAndRegularContainers(this.#pod.spec).some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
+    if (initAndRegularContainers(this.#pod.spec).some((c) => c.volumeMounts?.some(requestsRecursiveReadOnly)))
       this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(this.#ctx, this.#pod).catch(() => undefined);
     if (this.#stage === "running" || this.#stage === "terminating") {
       this.#checkDeadline();
@@ -359,18 +359,18 @@ export class PodWorker {
           this.#replacingContainers = [];
           if (this.#isReplacing) this.#replaced();
         }
-      case "end containers":
+      case "killPod":
         return this.#stopContainers();
-      case "tell the end":
+      case "publishFinalStatus":
         this.publish();
         this.#isFinal = true;
         return ctx.probes.remove(this.uid);
-      case "clean up":
-      case "clean up, keeping data":
-        return cleanUp(ctx, pod, effect !== "clean up");
-      case "delete the object":
+      case "cleanUp":
+      case "cleanUpKeepingData":
+        return cleanUp(ctx, pod, effect !== "cleanUp");
+      case "deleteFromApi":
         return deleteObject(ctx, pod);
-      case "remove what is left":
+      case "removeLocalState":
         return removeRemains(ctx, pod);
     }
   }
@@ -383,7 +383,7 @@ export class PodWorker {
   }
 
   #checkDeadline(): void {
-    const left = timeLeft(this.#pod, this.status, Date.now());
+    const left = timeUntilActiveDeadline(this.#pod, this.status, Date.now());
     if (left === undefined) return;
     if (left > 0) return this.#wakeByClock(left);
     const message = "Pod was active on the node longer than the specified deadline";
@@ -398,7 +398,7 @@ export class PodWorker {
     let rt = ctx.pleg.get(this.uid);
     let acted = false;
 
-    if (actions.reset) return this.#reset(pod, actions.reset);
+    if (actions.containersToReset) return this.#reset(pod, actions.containersToReset);
     if (actions.killPod) {
       if (rt.sandboxes.length > 0 || rt.containers.some(isLive)) {
         if (actions.createSandbox && actions.sandboxId)
@@ -412,12 +412,12 @@ export class PodWorker {
         if (acted || this.#next().stage === "terminating") this.#dirty = true;
         return;
       }
-    } else if (actions.kill.length > 0) {
+    } else if (actions.containersToKill.length > 0) {
       this.#isReplacing = true;
       this.#replacingContainers = actions.containers
         .map(({ name }) => name)
-        .filter((name) => actions.kill.some((k) => k.container.name === name));
-      await allDone(actions.kill.map((k) => this.#killOne(pod, k)));
+        .filter((name) => actions.containersToKill.some((k) => k.container.name === name));
+      await allDone(actions.containersToKill.map((k) => this.#killOne(pod, k)));
       rt = await ctx.pleg.refresh(this.uid);
       acted = true;
     }
@@ -455,7 +455,7 @@ export class PodWorker {
     this.#dirty = true;
   }
 
-  /** Tracks the grace period during `kill`, so that a deletion can shorten it. */
+  /** Tracks the grace period during `containersToKill`, so that a deletion can shorten it. */
   async #kill(seconds: number, kill: (grace: GracePeriod) => Promise<void>): Promise<void> {
     const grace = new GracePeriod(seconds);
     this.#gracePeriods.add(grace);
@@ -466,7 +466,7 @@ export class PodWorker {
     }
   }
 
-  #killOne(pod: coreV1.Pod, k: Kill): Promise<void> {
+  #killOne(pod: coreV1.Pod, k: ContainerToKill): Promise<void> {
     const probe = k.reason === "LivenessProbe" ? k.spec?.livenessProbe : k.reason === "StartupProbe" ? k.spec?.startupProbe : undefined;
     const seconds = probe?.terminationGracePeriodSeconds ?? gracePeriod(pod);
     const podIP = this.#ctx.pleg.get(this.uid).sandboxes[0]?.ips[0];

@@ -1,7 +1,7 @@
 // A GET in HTTP/2 without TLS, with prior knowledge (RFC 9113, section 3.3), on a connection of its own.
 import { Readable } from "node:stream";
 import { dial } from "../../rpc/transport/client.ts";
-import { fieldOf } from "../../rpc/web/base.ts";
+import { headerValue } from "../../rpc/web/base.ts";
 
 /** Headers that are not sent: HTTP/2 forbids connection-specific headers (RFC 9113, section 8.2.2), and :authority replaces Host. */
 const omitted = new Set(["connection", "host", "keep-alive", "proxy-connection", "upgrade"]);
@@ -38,8 +38,8 @@ export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
     connection.request(fieldsOf(request), true, {
       headers(fields, end) {
         // Trailers have no status.
-        const statusCode = Number(fieldOf(fields, ":status"));
-        if (statusCode >= 200) resolve(Object.assign(body, { statusCode, headers: { location: fieldOf(fields, "location") } }));
+        const statusCode = Number(headerValue(fields, ":status"));
+        if (statusCode >= 200) resolve(Object.assign(body, { statusCode, headers: { location: headerValue(fields, "location") } }));
         if (end) body.push(null);
       },
       data(data, end) {

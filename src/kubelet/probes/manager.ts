@@ -3,7 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
-import { defaultBounds, Series } from "../../platform/metrics.ts";
+import { defaultBuckets, Series } from "../../platform/metrics.ts";
 import { NativeBuckets } from "../../platform/native-buckets.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import type { ProbeResults } from "../../pod/probe-results.ts";
@@ -49,7 +49,7 @@ class Worker {
   readonly type: ProbeType;
   /** Counts by result. */
   readonly results = { successful: 0, failed: 0, unknown: 0 };
-  readonly duration = new Series(defaultBounds);
+  readonly duration = new Series(defaultBuckets);
   readonly #manager: ProbeManagerOptions;
   readonly #probe: coreV1.Probe;
   readonly #mayRun: () => boolean;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { issue } from "../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { container, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { service } from "../../rpc/model/service.ts";
@@ -111,7 +111,7 @@ describe("probe actions", () => {
   });
 
   test("grpc with the mode TLS accepts any certificate", async () => {
-    const tls = issue({ commonName: "self-signed", notBefore: new Date(0), notAfter: new Date(1000) });
+    const tls = issueCertificate({ commonName: "self-signed", notBefore: new Date(0), notAfter: new Date(1000) });
     const rpc = createRpcServer({ services: [service(Health, { check: () => ({ status: Serving.SERVING }) })], tls });
     const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
     try {

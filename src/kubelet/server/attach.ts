@@ -32,14 +32,14 @@ export interface AttachInput {
 
 /** Serves an attach with all of the container's output, until it exits. Throws HttpError before the upgrade is accepted. */
 export async function attachFromStart(input: AttachInput): Promise<void> {
-  const { acceptExec, execStreams, failureStatus, success } = await import("../../rpc/remotecommand/mod.ts");
+  const { acceptExec, execStreams, failureStatus, successStatus } = await import("../../rpc/remotecommand/mod.ts");
   const streams = execStreams(new URL(input.upgrade.request.url ?? "/", "http://localhost").searchParams);
   const url = await runtimeAttach(input);
   const session = await acceptExec(input.upgrade, streams);
   if (!session) return;
   try {
     await new Attachment(input, session).run(url);
-    session.finish(success);
+    session.finish(successStatus);
   } catch (error) {
     session.finish(failureStatus(error instanceof Error ? error.message : String(error)));
   }

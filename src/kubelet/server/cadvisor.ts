@@ -3,7 +3,7 @@
 import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { cgroupPids, cgroupThrottling, oomKills } from "../../platform/linux/cgroup.ts";
-import { family, type Labels, type Sample } from "../../platform/metrics.ts";
+import { type Labels, metricFamily, type Sample } from "../../platform/metrics.ts";
 import { containerResources } from "../../pod/resources.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
 import type { PodContext } from "../pod/context.ts";
@@ -164,7 +164,7 @@ function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels,
       const value = read(item);
       return value === undefined ? [] : [[{ ...labels, ...extraLabels }, Number(value), usage.time]];
     });
-    return family(name, help, type, samples);
+    return metricFamily(name, help, type, samples);
   });
 }
 
@@ -191,7 +191,7 @@ export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1
     ...families(pressureMetrics, pressures),
     ...families(networkMetrics, links),
     ...families(diskMetrics, devices),
-    family("machine_cpu_cores", "Number of logical CPU cores.", "gauge", [[{}, availableParallelism()]]),
-    family("machine_memory_bytes", "Amount of memory installed on the machine.", "gauge", [[{}, context.node.memory]]),
+    metricFamily("machine_cpu_cores", "Number of logical CPU cores.", "gauge", [[{}, availableParallelism()]]),
+    metricFamily("machine_memory_bytes", "Amount of memory installed on the machine.", "gauge", [[{}, context.node.memory]]),
   ].join("");
 }

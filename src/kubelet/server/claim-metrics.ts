@@ -1,7 +1,7 @@
 // PVC usage metrics (upstream's pkg/kubelet/metrics/collectors/volume_stats.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
-import { family } from "../../platform/metrics.ts";
+import { metricFamily } from "../../platform/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 
@@ -58,7 +58,7 @@ export class ClaimMetrics {
     const all = [...claims.values()];
     return metrics
       .map(([name, help, value]) =>
-        family(
+        metricFamily(
           name,
           help,
           "gauge",

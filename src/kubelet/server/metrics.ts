@@ -1,13 +1,13 @@
 // GET /metrics, /metrics/resource and /metrics/probes, with upstream's metric names.
 import { componentMetrics } from "../../api/features/component-metrics.ts";
-import { defaultBounds, family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
+import { defaultBuckets, type Labels, MetricSet, metricFamily, type Sample } from "../../platform/metrics.ts";
 import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import { recordedMetrics } from "../model/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { containerUsages, nodeUsage, podUsage } from "../stats/usage.ts";
 
-const counter = (name: string, help: string, value: number) => family(name, help, "counter", [[{}, value]]);
+const counter = (name: string, help: string, value: number) => metricFamily(name, help, "counter", [[{}, value]]);
 
 export interface NodeMetrics {
   evictions: ReadonlyMap<string, number>;
@@ -33,27 +33,27 @@ export function metricsText(context: PodContext, pods: PodManager, nodeName: str
   }
   const { pods: all, userNamespaced } = context.starts;
   return [
-    family("kubelet_node_name", "The node's name. The count is always 1.", "gauge", [[{ node: nodeName }, 1]]),
-    family("kubelet_running_pods", "Number of pods that have a running pod sandbox", "gauge", [[{}, running]]),
-    family(
+    metricFamily("kubelet_node_name", "The node's name. The count is always 1.", "gauge", [[{ node: nodeName }, 1]]),
+    metricFamily("kubelet_running_pods", "Number of pods that have a running pod sandbox", "gauge", [[{}, running]]),
+    metricFamily(
       "kubelet_running_containers",
       "Number of containers currently running",
       "gauge",
       [...states].map(([state, n]) => [{ container_state: state }, n]),
     ),
-    family("kubelet_desired_pods", "The number of pods the kubelet is being instructed to run.", "gauge", [
+    metricFamily("kubelet_desired_pods", "The number of pods the kubelet is being instructed to run.", "gauge", [
       [{ static: "" }, pods.pods.length],
     ]),
-    family(
+    metricFamily(
       "kubelet_evictions",
       "Cumulative number of pod evictions by eviction signal",
       "counter",
       Array.from(evictions, ([signal, n]) => [{ eviction_signal: signal }, n]),
     ),
-    family("kubelet_graceful_shutdown_start_time_seconds", "Last graceful shutdown start time since unix epoch in seconds", "gauge", [
+    metricFamily("kubelet_graceful_shutdown_start_time_seconds", "Last graceful shutdown start time since unix epoch in seconds", "gauge", [
       [{}, shutdown.start],
     ]),
-    family("kubelet_graceful_shutdown_end_time_seconds", "Last graceful shutdown end time since unix epoch in seconds", "gauge", [
+    metricFamily("kubelet_graceful_shutdown_end_time_seconds", "Last graceful shutdown end time since unix epoch in seconds", "gauge", [
       [{}, shutdown.end],
     ]),
     counter("kubelet_started_pods_total", "Attempts to start a pod's sandbox", all.tried),
@@ -64,10 +64,10 @@ export function metricsText(context: PodContext, pods: PodManager, nodeName: str
       "Failed attempts to start a pod sandbox with a user namespace, or its init containers",
       userNamespaced.failed,
     ),
-    family("kubelet_pleg_last_seen_seconds", "Timestamp in seconds when PLEG was last seen active.", "gauge", [
+    metricFamily("kubelet_pleg_last_seen_seconds", "Timestamp in seconds when PLEG was last seen active.", "gauge", [
       [{}, context.pleg.lastList / 1000],
     ]),
-    family(
+    metricFamily(
       "volume_manager_total_volumes",
       "Number of volumes that pods should have and that they have, by plugin.",
       "gauge",
@@ -87,60 +87,60 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
     return usage ? [[{ namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" }, usage] as const] : [];
   });
   return [
-    family(
+    metricFamily(
       "container_cpu_usage_seconds_total",
       "Cumulative cpu time consumed by the container in core-seconds",
       "counter",
       containers.map((c) => [labelsOf(c), c.cpu, c.time]),
     ),
-    family(
+    metricFamily(
       "container_memory_working_set_bytes",
       "Current working set of the container in bytes",
       "gauge",
       containers.map((c) => [labelsOf(c), c.workingSet, c.time]),
     ),
-    family(
+    metricFamily(
       "container_start_time_seconds",
       "Start time of the container since unix epoch in seconds",
       "gauge",
       containers.map((c) => [labelsOf(c), c.startedAt / 1000]),
     ),
-    family("node_cpu_usage_seconds_total", "Cumulative cpu time consumed by the node in core-seconds", "counter", [
+    metricFamily("node_cpu_usage_seconds_total", "Cumulative cpu time consumed by the node in core-seconds", "counter", [
       [{}, node.cpu, node.time],
     ]),
-    family("node_memory_working_set_bytes", "Current working set of the node in bytes", "gauge", [[{}, node.workingSet, node.time]]),
-    family(
+    metricFamily("node_memory_working_set_bytes", "Current working set of the node in bytes", "gauge", [[{}, node.workingSet, node.time]]),
+    metricFamily(
       "pod_cpu_usage_seconds_total",
       "Cumulative cpu time consumed by the pod in core-seconds",
       "counter",
       byPod.map(([labels, u]) => [labels, u.cpu, u.time]),
     ),
-    family(
+    metricFamily(
       "pod_memory_working_set_bytes",
       "Current working set of the pod in bytes",
       "gauge",
       byPod.map(([labels, u]) => [labels, u.workingSet, u.time]),
     ),
-    family("node_swap_usage_bytes", "Current swap usage of the node in bytes", "gauge", [[{}, node.swap ?? 0, node.time]]),
-    family(
+    metricFamily("node_swap_usage_bytes", "Current swap usage of the node in bytes", "gauge", [[{}, node.swap ?? 0, node.time]]),
+    metricFamily(
       "pod_swap_usage_bytes",
       "Current amount of the pod swap usage in bytes",
       "gauge",
       byPod.map(([labels, u]) => [labels, u.swap ?? 0, u.time]),
     ),
-    family(
+    metricFamily(
       "container_swap_usage_bytes",
       "Current amount of the container swap usage in bytes",
       "gauge",
       containers.flatMap((c) => (c.swap === undefined ? [] : [[labelsOf(c), c.swap, c.time]])),
     ),
-    family("resource_scrape_error", "1 if there was an error while getting container metrics, 0 otherwise", "gauge", [[{}, 0]]),
+    metricFamily("resource_scrape_error", "1 if there was an error while getting container metrics, 0 otherwise", "gauge", [[{}, 0]]),
   ].join("");
 }
 
 export function probeMetrics({ probes, node }: PodContext): MetricSource {
   const set = new MetricSet();
-  const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBounds);
+  const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBuckets);
   // Read the classic buckets lazily, at scrape time, so that they agree with the native buckets, which the probe workers keep updating.
   const read = () =>
     probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
@@ -149,6 +149,6 @@ export function probeMetrics({ probes, node }: PodContext): MetricSource {
       const labels = { container: container.name, namespace, pod: name, pod_uid: uid, probe_type: type };
       return Object.entries(results).flatMap(([result, n]): Sample[] => (n > 0 ? [[{ ...labels, result }, n]] : []));
     });
-  const text = () => family("prober_probe_total", "Cumulative number of container probes by result.", "counter", read()) + set.text();
+  const text = () => metricFamily("prober_probe_total", "Cumulative number of container probes by result.", "counter", read()) + set.text();
   return { text, native: node.gates.enabled("NativeHistograms") ? set.histograms : undefined };
 }

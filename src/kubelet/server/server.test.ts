@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe } from "../../api/features/z-pages.ts";
+import { componentInfo } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { Pki } from "../../cluster/certificates/pki.ts";
 import { logger } from "../../platform/log.ts";
@@ -42,7 +42,7 @@ beforeAll(async () => {
     nodeName: "node",
     settings: withDefaults(serverOptions, {}),
     configz: () => ({ maxPods: 110 }),
-    described: describe("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
+    described: componentInfo("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
     healthError: () => undefined,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);

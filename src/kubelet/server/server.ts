@@ -1,10 +1,10 @@
 // The kubelet API (HTTPS): logs, exec, attach, port-forward, stats and metrics.
 
 import type { Duplex } from "node:stream";
-import { type ComponentInfo, zPage, zPaths } from "../../api/features/z-pages.ts";
+import { type ComponentInfo, enabledZPagePaths, renderZPage } from "../../api/features/z-pages.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { errorFromText } from "../../api/status.ts";
-import type { RequestMeter } from "../../client/request-metrics.ts";
+import type { RestClientMetrics } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
@@ -38,7 +38,7 @@ export interface KubeletServerOptions {
   nodeName: string;
   configz(): Record<string, unknown>;
   described: ComponentInfo;
-  requests: RequestMeter;
+  requests: RestClientMetrics;
   nativeHistograms?: readonly Histogram[] | undefined;
   /** Returns the eviction counts and shutdown times for the metrics. */
   nodeMetrics(): NodeMetrics;
@@ -181,7 +181,7 @@ export class KubeletServer {
         request,
         request1: request,
         upgrades: {
-          takes: (protocol) => protocols.has(protocol),
+          supports: (protocol) => protocols.has(protocol),
           accept: (socket, fields, head, peer) => void this.#upgrade(requestHead(fields), socket, head, peer),
         },
       },
@@ -224,8 +224,8 @@ export class KubeletServer {
       await this.#authorize(peer, head, url.pathname);
       this.#checkEnabled(parts[0]);
       const { described } = this.options;
-      if (zPaths(described.gates).includes(url.pathname)) {
-        const page = await zPage(described, url.pathname, head.headers.accept);
+      if (enabledZPagePaths(described.gates).includes(url.pathname)) {
+        const page = await renderZPage(described, url.pathname, head.headers.accept);
         return reply.text(page.status, page.body, page.headers["content-type"]);
       }
       const verb = parts.shift() ?? "";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
-import { systemBus } from "../../platform/linux/dbus/bus.ts";
+import { systemBusPath } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import type { AdmissionFailure } from "../../pod/admission.ts";
@@ -81,7 +81,7 @@ export class NodeShutdown {
     const totalGraceMs = groups.reduce((sum, { seconds }) => sum + seconds, 0) * 1000;
     for (let wasConnected = false; !signal.aborted; ) {
       try {
-        using logind = await Logind.connect(systemBus());
+        using logind = await Logind.connect(systemBusPath());
         await logind.inhibit(totalGraceMs);
         wasConnected = true;
         for await (const isShuttingDown of logind.shutdowns(signal)) {

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { namesIn } from "../../platform/files.ts";
+import { readdirOrEmpty } from "../../platform/files.ts";
 import { type DiskUsage, diskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { podLogDirectory } from "../pod/config.ts";
 import type { PodContext } from "../pod/context.ts";
@@ -28,7 +28,7 @@ export async function podStorage({ node, volumes: manager }: StorageContext, pod
   const dir = manager.podDir(pod.metadata.uid!);
   const [volumes, logs, own] = await Promise.all([
     manager.usage(pod),
-    namesIn(logDir).then((found) => Promise.all(found.map(async (name) => [name, await diskUsage(join(logDir, name))] as const))),
+    readdirOrEmpty(logDir).then((found) => Promise.all(found.map(async (name) => [name, await diskUsage(join(logDir, name))] as const))),
     Promise.all(["etc-hosts", "containers"].map((name) => diskUsage(join(dir, name)))),
   ]);
   const local = (pod.spec.volumes ?? []).filter(isLocalEphemeral).flatMap(({ name }) => volumes.get(name)?.used ?? []);

@@ -3,8 +3,8 @@ import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { tryLock } from "../../platform/ffi.ts";
-import { Bus, type Received } from "../../platform/linux/dbus/bus.ts";
-import type { Outgoing } from "../../platform/linux/dbus/messages.ts";
+import { Bus, type ReceivedMessage } from "../../platform/linux/dbus/bus.ts";
+import type { OutgoingMessage } from "../../platform/linux/dbus/messages.ts";
 import { eventually } from "./node.ts";
 
 const MANAGER = "org.freedesktop.login1.Manager";
@@ -47,8 +47,8 @@ export class TestLogind implements AsyncDisposable {
     for (const call of this.#bus?.received() ?? []) if (call.type === "call") this.#reply(call);
   }
 
-  #reply({ serial, sender, member }: Received): void {
-    const reply: Outgoing = { type: "return", replySerial: serial, destination: sender! };
+  #reply({ serial, sender, member }: ReceivedMessage): void {
+    const reply: OutgoingMessage = { type: "return", replySerial: serial, destination: sender! };
     if (member === "Inhibit") {
       // The lock is held while the client keeps the passed file descriptor open.
       const path = join(this.#dir, `lock-${this.#locks.length}`);

@@ -2,7 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
-import { amount, isNative } from "../../api/rules/resources.ts";
+import { isNativeResource, resourceAmount } from "../../api/rules/resources.ts";
 import { plus, subsetsOf, takeFromNodes, total } from "./amounts.ts";
 import { fullCoreCpus, take, threadsPerCore } from "./cpus.ts";
 import type { Amounts, Cpu } from "./machine.ts";
@@ -59,7 +59,7 @@ interface Pool {
   amounts: Amounts;
 }
 
-const isMemory = (resource: string) => resource !== "cpu" && isNative(resource);
+const isMemory = (resource: string) => resource !== "cpu" && isNativeResource(resource);
 const filterDemand = (demand: Demand, which: (resource: string) => boolean): Demand =>
   new Map([...demand].filter(([resource]) => which(resource)));
 
@@ -98,7 +98,7 @@ class Assigner {
   demand({ resources }: coreV1.Container): Demand {
     const isGuaranteed = qosClass(this.#spec) === "Guaranteed" && !this.#spec.resources;
     const requested = Object.entries({ ...resources?.limits, ...resources?.requests }).map(
-      ([resource, quantity]) => [resource, amount(resource, quantity) / (resource === "cpu" ? 1000 : 1)] as const,
+      ([resource, quantity]) => [resource, resourceAmount(resource, quantity) / (resource === "cpu" ? 1000 : 1)] as const,
     );
     const isManaged = ([resource, n]: readonly [string, number]) =>
       resource === "cpu"

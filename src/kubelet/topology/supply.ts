@@ -1,7 +1,7 @@
 // Computes the assignable CPUs and memory from the kubelet's settings. Pure.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { fromValue } from "../../api/quantity.ts";
-import { amount } from "../../api/rules/resources.ts";
+import { resourceAmount } from "../../api/rules/resources.ts";
 import type { ResourceList } from "../node/reserved.ts";
 import { plus, total } from "./amounts.ts";
 import type { Supply } from "./assign.ts";
@@ -24,7 +24,7 @@ function reservedCpus(all: readonly Cpu[], { reservedSystemCPUs: named, systemRe
   const unknown = named.find((id) => !all.some((cpu) => cpu.id === id));
   if (unknown !== undefined) throw new UsageError(`--reserved-cpus: this machine has no CPU ${unknown}`);
   if (named.length > 0) return named;
-  const count = Math.ceil((amount("cpu", systemReserved.cpu ?? "0") + amount("cpu", kubeReserved.cpu ?? "0")) / 1000);
+  const count = Math.ceil((resourceAmount("cpu", systemReserved.cpu ?? "0") + resourceAmount("cpu", kubeReserved.cpu ?? "0")) / 1000);
   if (count === 0)
     throw new UsageError("--cpu-manager-policy=static needs --reserved-cpus, or cpu in --kube-reserved or --system-reserved");
   return take(all, count);

@@ -3,9 +3,9 @@
 import { stat } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { localPathOf } from "../../api/rules/local-volumes.ts";
-import { claimOf } from "../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { storageFinalizers } from "../../api/rules/well-known.ts";
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
 
 /** The fields of a PersistentVolume's spec that are not volume sources. */
@@ -33,7 +33,7 @@ async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: Vo
     ...source
   }: coreV1.PersistentVolumeSource & Partial<Pick<coreV1.PersistentVolumeSpec, NonSourceField>> = volume.spec;
   const local = recorded && { ...recorded, path: localPathOf(volume, localVolumesDir)! };
-  if (local) await checkResponsive(local.path);
+  if (local) await checkMountResponsive(local.path);
   if (local && volumeMode !== "Block" && (await isDevice(local.path))) return { localDevice: local };
   // The path must exist: creating it would hide that the data is missing.
   return local
@@ -75,7 +75,7 @@ export const ephemeral: ClaimPlugin<"ephemeral"> = {
   async resolve(source, pod, host) {
     const volume = (pod.spec.volumes ?? []).find((v) => v.ephemeral === source);
     if (!volume) throw new VolumeError("an ephemeral volume belongs to a pod");
-    const name = claimOf(pod, volume)!;
+    const name = pvcNameOf(pod, volume)!;
     const claim = await host.claim(pod.metadata.namespace!, name);
     if (!claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid))
       throw new VolumeError(`PVC ${pod.metadata.namespace}/${name} was not created for pod ${pod.metadata.name} (pod is not owner)`);

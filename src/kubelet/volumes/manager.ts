@@ -3,11 +3,11 @@
 import { lstat, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { claimOf } from "../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { allContainers } from "../../api/rules/pods.ts";
-import { namesIn } from "../../platform/files.ts";
+import { readdirOrEmpty } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { TokenManager } from "../config/tokens.ts";
@@ -79,7 +79,7 @@ function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
 
 /** Whether all of the pod's volumes that use the claim are read-only. They share one mount. */
 const isClaimReadOnly = (pod: coreV1.Pod, claim: string | undefined): boolean =>
-  (pod.spec.volumes ?? []).every((volume) => claimOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
+  (pod.spec.volumes ?? []).every((volume) => pvcNameOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
 
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
 
@@ -182,7 +182,7 @@ export class VolumeManager {
     for (const { name } of volumeMounts) {
       const resolved = this.#volumes.get(pod.metadata.uid!)?.get(name);
       if (!resolved) continue;
-      await checkResponsive(resolved.path).catch((error: Error) => {
+      await checkMountResponsive(resolved.path).catch((error: Error) => {
         throw new VolumeError(`volume ${JSON.stringify(name)}: ${error.message}`, { cause: error });
       });
     }
@@ -192,7 +192,7 @@ export class VolumeManager {
     await this.#call(resolved, async () => {
       this.#claimExclusive(resolved.target);
       // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
-      if (!resolved.plugin.tearDown) await checkResponsive(resolved.path);
+      if (!resolved.plugin.tearDown) await checkMountResponsive(resolved.path);
       await measure(resolved.plugin, "volume_mount", () => resolved.plugin.setUp(resolved.source as never, resolved.target));
     });
     if (resolved.fsGroup && !resolved.target.signal?.aborted) await this.#applyFsGroup(pod, name, resolved);
@@ -321,7 +321,7 @@ export class VolumeManager {
     for (const plugin of this.#plugins.values()) {
       if ("resolve" in plugin || !plugin.tearDown) continue;
       const pluginDir = this.#pluginDir(uid, plugin);
-      for (const name of await namesIn(pluginDir))
+      for (const name of await readdirOrEmpty(pluginDir))
         await measure(plugin, "volume_unmount", () => plugin.tearDown!(join(pluginDir, name, plugin.inner ?? ""), this.#options));
     }
     for (const [name, holder] of this.#holders) if (holder === uid) this.#holders.delete(name);
@@ -341,7 +341,7 @@ export class VolumeManager {
 
   /** The uids of the pods that have a directory. */
   async known(): Promise<string[]> {
-    return namesIn(join(this.#options.rootDir, "pods"));
+    return readdirOrEmpty(join(this.#options.rootDir, "pods"));
   }
 }
 

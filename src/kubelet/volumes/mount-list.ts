@@ -4,7 +4,7 @@ import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises"
 import { dirname, join, relative, resolve } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { mkdirInside, withPathInside } from "../../platform/linux/secure-join.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
@@ -85,7 +85,7 @@ function subPathRoot({ path, named }: Volume, subPath: string, paths: NodePaths 
 async function subPathMount(input: MountInput, volume: string, requested: string, index: number): Promise<string> {
   checkSubPath(requested);
   const [root, subPath] = subPathRoot(input.volume(volume), requested, input.paths);
-  await withRedactedError(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
+  await withRedactedError(input, volume, "reach subPath", () => checkMountResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
     await withRedactedError(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
   const target = join(

@@ -1,12 +1,12 @@
 // Applies a pod's fsGroup to a volume (upstream's pkg/volume/volume_linux.go).
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Ownership } from "./ownership-worker.ts";
 import { VolumeError } from "./plugin.ts";
 
 /** Changes ownership recursively, the root last. Never follows symbolic links, even if other pods modify the volume meanwhile. */
 export async function setVolumeOwnership(path: string, ownership: Ownership): Promise<void> {
-  await checkResponsive(path);
+  await checkMountResponsive(path);
   const worker = new Worker(threadFile("kubelet/volumes/ownership-worker.ts"), { name: "fsgroup" });
   const failure = await new Promise<string | null>((resolve) => {
     worker.onmessage = ({ data }: MessageEvent<string | null>) => resolve(data);

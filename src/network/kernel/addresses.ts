@@ -1,5 +1,5 @@
 // Computes the address changes for a tunnel device.
-import { formatAddress, type Network, widthOf } from "../../api/rules/ip.ts";
+import { addressBits, formatAddress, type Network } from "../../api/rules/ip.ts";
 
 /** The relevant fields of a row of `ip -json address show dev DEVICE`. */
 export interface ListedAddresses {
@@ -15,7 +15,7 @@ export function addressChanges(device: string, subnet: Network, found: ListedAdd
   const { family } = subnet;
   const desired = formatAddress({ family, value: subnet.base });
   // Use a host address, so that the kernel adds no subnet route.
-  const prefix = widthOf(family);
+  const prefix = addressBits(family);
   const addresses = (found?.addr_info ?? []).filter((a) => a.family === (family === "IPv4" ? "inet" : "inet6") && a.scope !== "link");
   const isDesired = (a: { local: string; prefixlen: number }) => a.local === desired && a.prefixlen === prefix;
   const commands = addresses.filter((a) => !isDesired(a)).map((a) => `address delete ${a.local}/${a.prefixlen} dev ${device}`);

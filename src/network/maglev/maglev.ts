@@ -1,5 +1,5 @@
 // Maglev consistent hashing tables, built by the WebAssembly module in wasm/proxy.
-import { firstSupported } from "../../platform/wasm-kernel.ts";
+import { compileFirstSupported } from "../../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
 /** Prime table sizes. About ten slots per backend keep their shares within 10% of each other. */
@@ -52,6 +52,6 @@ export class Maglev {
 let compiled: WebAssembly.Module | undefined;
 
 function loadKernel(memory: WebAssembly.Memory): Build {
-  compiled ??= firstSupported(builds);
+  compiled ??= compileFirstSupported(builds);
   return new WebAssembly.Instance(compiled, { env: { memory } }).exports.build as Build;
 }

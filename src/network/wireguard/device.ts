@@ -68,11 +68,11 @@ export class WireGuardDevice {
     using socket = this.#netns === undefined ? open() : inNamespace("net", this.#netns, open);
     const type = familyId(socket);
     const answers: Buffer[] = [];
-    socket.list({ type, flags: 0, body: getDevice(this.name) }, ({ body }) => void answers.push(Buffer.from(body)));
+    socket.dump({ type, flags: 0, body: getDevice(this.name) }, ({ body }) => void answers.push(Buffer.from(body)));
     const found = decodeDevice(answers);
     const config = { privateKey, port, peers: peers ?? [...found.peers.values()] };
     const changes = configChanges(this.name, config, found, this.#previous, Date.now() / 1000);
-    for (const [index, errno] of socket.change(changes.map(({ body }) => ({ type, flags: 0, body }))))
+    for (const [index, errno] of socket.applyBatch(changes.map(({ body }) => ({ type, flags: 0, body }))))
       throw new SystemError(changes[index]!.what, errno);
     this.#previous = peers ?? this.#previous;
     return changes.map(({ what }) => what);

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
-import { issue } from "./certificate.ts";
-import { readRequest, type SigningOptions, signRequest } from "./certificate-request.ts";
+import { issueCertificate } from "./certificate.ts";
+import { parseCsr, type SigningOptions, signCsr } from "./certificate-request.ts";
 
 const NAMES = "DNS:db.example,IP:10.0.0.7,IP:fd00::7,URI:spiffe://example/db,email:db@example.com";
 const granted: SigningOptions = {
@@ -14,7 +14,7 @@ const granted: SigningOptions = {
   notBefore: new Date(Date.now() - 60_000),
   notAfter: new Date(Date.now() + 86_400_000),
 };
-const ca = issue({ commonName: "signer", isCa: true, notBefore: granted.notBefore, notAfter: granted.notAfter });
+const ca = issueCertificate({ commonName: "signer", isCa: true, notBefore: granted.notBefore, notAfter: granted.notAfter });
 
 function openssl(dir: string, ...args: string[]): string {
   const { stdout, stderr } = Bun.spawnSync(["openssl", ...args], { cwd: dir, stdout: "pipe", stderr: "pipe" });
@@ -33,11 +33,11 @@ test.skipIf(lacks("openssl")).each(keys)("an OpenSSL CSR for %s is parsed and si
   try {
     const subject = ["-subj", "/O=système/O=people/CN=db", "-utf8"];
     const request = openssl(dir, "req", "-new", ...key, "-nodes", "-keyout", "key.pem", ...subject, "-addext", `subjectAltName=${NAMES}`);
-    expect(readRequest(request)).toEqual({
+    expect(parseCsr(request)).toEqual({
       ...{ commonName: "db", organizations: ["système", "people"], dnsNames: ["db.example"], emailAddresses: ["db@example.com"] },
       ...{ uris: ["spiffe://example/db"], ipAddresses: ["10.0.0.7", "fd00::7"] },
     });
-    const issued = signRequest(request, granted, ca);
+    const issued = signCsr(request, granted, ca);
     writeFileSync(join(dir, "ca.pem"), ca.cert);
     writeFileSync(join(dir, "made.pem"), issued);
     expect(openssl(dir, "verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", "ca.pem", "made.pem")).toBe("made.pem: OK\n");
@@ -57,8 +57,8 @@ test.skipIf(lacks("openssl"))("a modified, truncated or malformed CSR is rejecte
   const pem = (b: Buffer) => `-----BEGIN CERTIFICATE REQUEST-----\n${b.toString("base64")}\n-----END CERTIFICATE REQUEST-----\n`;
   const changed = Buffer.from(bytes);
   changed[changed.indexOf("me")]! ^= 1;
-  expect(() => signRequest(pem(changed), granted, ca)).toThrow("signature does not match");
-  expect(() => readRequest(pem(bytes.subarray(0, 90)))).toThrow("malformed DER");
-  expect(() => readRequest(pem(Buffer.alloc(0)))).toThrow();
-  expect(() => readRequest("nothing")).toThrow("CERTIFICATE REQUEST");
+  expect(() => signCsr(pem(changed), granted, ca)).toThrow("signature does not match");
+  expect(() => parseCsr(pem(bytes.subarray(0, 90)))).toThrow("malformed DER");
+  expect(() => parseCsr(pem(Buffer.alloc(0)))).toThrow();
+  expect(() => parseCsr("nothing")).toThrow("CERTIFICATE REQUEST");
 });

@@ -2,21 +2,21 @@
 
 import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, X509Certificate } from "node:crypto";
 import { promisify } from "node:util";
-import { type KeyPair, newKeys, privatePem } from "./certificate.ts";
+import { generateEcKeys, type KeyPair, privatePem } from "./certificate.ts";
 import { isSignedBy, requestSignerOf, signerOf } from "./x509/algorithms.ts";
 import {
-  extensionIn,
   extensions,
+  findExtension,
   issuerOf,
   type KeyUsage,
   SUBJECT_ALTERNATIVE_NAME,
   signCertificate,
-  signed,
+  signedDer,
   signedPem,
   spkiOf,
 } from "./x509/certificate.ts";
-import { constructedTag, der, type Element, elements, oid, oidOf, parts, sequence, Tag } from "./x509/der.ts";
-import { type AltNames, hostNames, readAltNames } from "./x509/names.ts";
+import { constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./x509/der.ts";
+import { type AltNames, encodeAltNames, readAltNames } from "./x509/names.ts";
 import { encodeSubject, issuedSubject, readSubject, type Subject } from "./x509/subject.ts";
 
 /** The subject and alternative names in a CSR. */
@@ -41,18 +41,18 @@ function parse(pem: string) {
 }
 
 function parseDer(bytes: Uint8Array) {
-  const [request, trailing] = elements(bytes);
+  const [request, trailing] = parseElements(bytes);
   if (!request || trailing) throw new Error("malformed DER: expected one certificate request");
-  const [info, algorithm, signature] = parts(request, 3) as [Element, Element, Element];
-  const [, name, publicKey, attributes] = parts(info, 3) as [Element, Element, Element, Element | undefined];
-  const [names, duplicate] = (attributes ? parts(attributes) : [])
-    .map((attribute) => parts(attribute, 2))
+  const [info, algorithm, signature] = parseChildren(request, 3) as [Element, Element, Element];
+  const [, name, publicKey, attributes] = parseChildren(info, 3) as [Element, Element, Element, Element | undefined];
+  const [names, duplicate] = (attributes ? parseChildren(attributes) : [])
+    .map((attribute) => parseChildren(attribute, 2))
     .filter(([type]) => oidOf(type!) === EXTENSION_REQUEST)
-    .flatMap(([, values]) => extensionIn(parts(values!, 1)[0], SUBJECT_ALTERNATIVE_NAME) ?? []);
+    .flatMap(([, values]) => findExtension(parseChildren(values!, 1)[0], SUBJECT_ALTERNATIVE_NAME) ?? []);
   if (duplicate) throw new Error(`duplicate extension ${SUBJECT_ALTERNATIVE_NAME}`);
   return {
     ...{ info, algorithm, signature, name, publicKey },
-    names: names ? readAltNames(names) : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], known: [] },
+    names: names ? readAltNames(names) : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], rawNames: [] },
   };
 }
 
@@ -60,10 +60,10 @@ function parseDer(bytes: Uint8Array) {
  * Generates a key and a CSR, both in PEM.
  * @param hosts a server's DNS names and IP addresses
  */
-export function newRequest(name: Subject, hosts: readonly string[] = []): { request: string; key: string } {
-  const { publicKey, privateKey } = newKeys();
+export function generateCsr(name: Subject, hosts: readonly string[] = []): { request: string; key: string } {
+  const { publicKey, privateKey } = generateEcKeys();
   const extensionRequest = () =>
-    sequence(oid(EXTENSION_REQUEST), der(Tag.set, sequence(extensions.subjectAlternativeName(hostNames(hosts)))));
+    sequence(oid(EXTENSION_REQUEST), der(Tag.set, sequence(extensions.subjectAlternativeName(encodeAltNames(hosts)))));
   const attributes = der(constructedTag(0), ...(hosts.length > 0 ? [extensionRequest()] : []));
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), encodeSubject(name), spkiOf(publicKey), attributes);
   return { request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)), key: privatePem(privateKey) };
@@ -82,22 +82,22 @@ const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObjec
 };
 
 /** Generates a private key (PKCS #8 PEM) and a CSR (DER) with an empty subject, which only proves possession of the key. */
-export async function newStubRequest(keyType: string): Promise<{ key: string; request: Buffer }> {
+export async function generateStubCsr(keyType: string): Promise<{ key: string; request: Buffer }> {
   if (!Object.hasOwn(keyGenerators, keyType)) throw new Error(`unknown key type ${JSON.stringify(keyType)}`);
   const { publicKey, privateKey } = await keyGenerators[keyType]!();
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), sequence(), spkiOf(publicKey), der(constructedTag(0)));
-  return { key: String(privateKey.export({ type: "pkcs8", format: "pem" })), request: signed(info, requestSignerOf(privateKey)) };
+  return { key: String(privateKey.export({ type: "pkcs8", format: "pem" })), request: signedDer(info, requestSignerOf(privateKey)) };
 }
 
 /** Returns the key of a CSR in DER, and a check of its signature. Throws if the CSR is malformed. */
-export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(): boolean } {
+export function publicKeyOfCsr(bytes: Uint8Array): { key: KeyObject; isSelfSigned(): boolean } {
   const { info, algorithm, signature, publicKey } = parseDer(bytes);
-  const key = createPublicKey({ key: Buffer.from(publicKey.whole), format: "der", type: "spki" });
+  const key = createPublicKey({ key: Buffer.from(publicKey.fullBytes), format: "der", type: "spki" });
   return {
     key,
     isSelfSigned() {
       try {
-        return isSignedBy(key, info.whole, algorithm, signature);
+        return isSignedBy(key, info.fullBytes, algorithm, signature);
       } catch {
         // The algorithm is unknown, or does not match the key.
         return false;
@@ -107,9 +107,9 @@ export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(
 }
 
 /** Parses a CSR in PEM. Throws if it is malformed. */
-export function readRequest(pem: string): CsrIdentity {
+export function parseCsr(pem: string): CsrIdentity {
   const { name, names } = parse(pem);
-  const { known: _, ...others } = names;
+  const { rawNames: _, ...others } = names;
   return { ...readSubject(name), ...others };
 }
 
@@ -117,21 +117,21 @@ export function readRequest(pem: string): CsrIdentity {
  * Signs a CSR and returns the certificate in PEM. It expires no later than the CA. Throws if the CSR's signature is
  * invalid or the CA has expired.
  */
-export function signRequest(pem: string, options: SigningOptions, issuer: KeyPair): string {
+export function signCsr(pem: string, options: SigningOptions, issuer: KeyPair): string {
   const { info, algorithm, signature, name, publicKey, names } = parse(pem);
-  const key = createPublicKey({ key: Buffer.from(publicKey.whole), format: "der", type: "spki" });
-  if (!isSignedBy(key, info.whole, algorithm, signature)) throw new Error("the request's signature does not match its key");
+  const key = createPublicKey({ key: Buffer.from(publicKey.fullBytes), format: "der", type: "spki" });
+  if (!isSignedBy(key, info.fullBytes, algorithm, signature)) throw new Error("the request's signature does not match its key");
   const parent = issuerOf(issuer.cert);
   if (parent.notAfter <= new Date()) throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
   const contents = {
-    ...{ subject: issuedSubject(name), issuer: parent.name, publicKey: publicKey.whole, notBefore: options.notBefore },
+    ...{ subject: issuedSubject(name), issuer: parent.name, publicKey: publicKey.fullBytes, notBefore: options.notBefore },
     notAfter: new Date(Math.min(options.notAfter.getTime(), parent.notAfter.getTime())),
     extensions: [
       ...(options.keyUsages.length ? [extensions.keyUsage(options.keyUsages)] : []),
       ...(options.extendedUsages.length ? [extensions.extendedKeyUsage(options.extendedUsages)] : []),
       extensions.basicConstraints(false),
       extensions.authorityKeyIdentifier(parent.keyIdentifier),
-      ...(names.known.length ? [extensions.subjectAlternativeName(names.known)] : []),
+      ...(names.rawNames.length ? [extensions.subjectAlternativeName(names.rawNames)] : []),
     ],
   };
   return signCertificate(contents, createPrivateKey(issuer.key));

@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
-import { type CertificateSpec, issue, type KeyPair } from "./certificate.ts";
+import { type CertificateSpec, issueCertificate, type KeyPair } from "./certificate.ts";
 
 const DAY = 86_400_000;
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 30 * DAY) };
-const newCa = () => issue({ commonName: "kubernetes", isCa: true, hosts: ["kubernetes"], ...times });
+const newCa = () => issueCertificate({ commonName: "kubernetes", isCa: true, hosts: ["kubernetes"], ...times });
 const leafSpec: CertificateSpec = {
   commonName: "system:node:a",
   organizations: ["system:nodes", "Straße"],
@@ -30,7 +30,7 @@ function openssl(files: Record<string, string>, ...args: string[]): { code: numb
 
 test("a leaf matches its spec, and the CA's key verifies it", async () => {
   const ca = await newCa();
-  const leaf = issue(leafSpec, ca);
+  const leaf = issueCertificate(leafSpec, ca);
   const [parsed, parent] = [new X509Certificate(leaf.cert), new X509Certificate(ca.cert)];
   expect(parsed.verify(parent.publicKey)).toBe(true);
   expect(parsed.checkIssued(parent)).toBe(true);
@@ -51,7 +51,7 @@ test.skipIf(lacks("openssl"))(
   "OpenSSL verifies the chain in its strict mode, for the purpose that was asked for and no other",
   async () => {
     const ca = await newCa();
-    const files = { "ca.pem": ca.cert, "leaf.pem": issue(leafSpec, ca).cert };
+    const files = { "ca.pem": ca.cert, "leaf.pem": issueCertificate(leafSpec, ca).cert };
     const verify = (purpose: string) => openssl(files, "verify", "-x509_strict", "-purpose", purpose, "-CAfile", "ca.pem", "leaf.pem");
     expect(verify("sslserver")).toEqual({ code: 0, out: "leaf.pem: OK\n" });
     expect(verify("sslclient").code).not.toBe(0);
@@ -67,7 +67,7 @@ test.skipIf(lacks("openssl"))("an external RSA CA can sign", async () => {
   const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
   const created = openssl({ "ca.key": key }, "req", "-x509", "-new", "-key", "ca.key", "-subj", "/O=elsewhere/CN=own ca", "-days", "3");
   const ca: KeyPair = { cert: created.out.slice(created.out.indexOf("-----BEGIN")), key };
-  const leaf = issue(leafSpec, ca);
+  const leaf = issueCertificate(leafSpec, ca);
   expect(openssl({ "ca.pem": ca.cert, "leaf.pem": leaf.cert }, "verify", "-CAfile", "ca.pem", "leaf.pem").out).toBe("leaf.pem: OK\n");
 });
 
@@ -76,7 +76,7 @@ test("a TLS client that trusts the CA accepts the server under the certificate's
   using server = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",
-    tls: issue({ ...leafSpec, hosts: ["127.0.0.1"] }, ca),
+    tls: issueCertificate({ ...leafSpec, hosts: ["127.0.0.1"] }, ca),
     fetch: () => new Response("ok"),
   });
   expect(await (await fetch(`https://127.0.0.1:${server.port}`, { tls: { ca: ca.cert } })).text()).toBe("ok");
@@ -84,7 +84,7 @@ test("a TLS client that trusts the CA accepts the server under the certificate's
 });
 
 test("a key is written as Java's clients read it: SEC 1, with the curve's name and the public point", async () => {
-  const { key } = issue({ ...leafSpec, usages: ["clientAuth"], hosts: [] }, await newCa());
+  const { key } = issueCertificate({ ...leafSpec, usages: ["clientAuth"], hosts: [] }, await newCa());
   const [, label, body] = /^-----BEGIN (.+)-----\n([\s\S]+)-----END \1-----\n$/.exec(key)!;
   expect(label).toBe("EC PRIVATE KEY");
   const der = Buffer.from(body!, "base64");

@@ -1,7 +1,7 @@
 // Generates keys and issues X.509 certificates.
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from "node:crypto";
 import { extensions, issuerOf, keyIdentifier, signCertificate, spkiOf } from "./x509/certificate.ts";
-import { hostNames } from "./x509/names.ts";
+import { encodeAltNames } from "./x509/names.ts";
 import { encodeSubject } from "./x509/subject.ts";
 
 /** A certificate and its private key, both in PEM. The key has the format of `privatePem`. */
@@ -28,7 +28,7 @@ export interface CertificateSpec {
 const usageIds = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
 
 /** A new P-256 key pair. */
-export const newKeys = (): { privateKey: KeyObject; publicKey: KeyObject } => generateKeyPairSync("ec", { namedCurve: "P-256" });
+export const generateEcKeys = (): { privateKey: KeyObject; publicKey: KeyObject } => generateKeyPairSync("ec", { namedCurve: "P-256" });
 
 const keyFormats: Readonly<Record<string, string>> = { ec: "sec1", rsa: "pkcs1" };
 
@@ -45,11 +45,11 @@ export const certificatesIn = (bundle: string): string[] =>
   bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 
 /** The first CA of a bundle that has signed any of the certificates. */
-export const issuerIn = (bundle: string, ...certificates: string[]): string | undefined =>
+export const findIssuer = (bundle: string, ...certificates: string[]): string | undefined =>
   certificatesIn(bundle).find((ca) => certificates.some((cert) => new X509Certificate(cert).verify(new X509Certificate(ca).publicKey)));
 
 /** Generates a key and a certificate. Without an issuer, it is self-signed. */
-export function issue(spec: CertificateSpec, issuer?: KeyPair, keys = newKeys()): KeyPair {
+export function issueCertificate(spec: CertificateSpec, issuer?: KeyPair, keys = generateEcKeys()): KeyPair {
   const { commonName, organizations = [], uids, isCa = false, usages = [], hosts = [], notBefore, notAfter } = spec;
   const publicKey = spkiOf(keys.publicKey);
   const name = encodeSubject({ commonName, organizations, uids });
@@ -62,7 +62,7 @@ export function issue(spec: CertificateSpec, issuer?: KeyPair, keys = newKeys())
       ...(usages.length ? [extensions.extendedKeyUsage(usages.map((usage) => usageIds[usage]))] : []),
       extensions.subjectKeyIdentifier(keyIdentifier(publicKey)),
       ...(parent ? [extensions.authorityKeyIdentifier(parent.keyIdentifier)] : []),
-      ...(hosts.length ? [extensions.subjectAlternativeName(hostNames(hosts))] : []),
+      ...(hosts.length ? [extensions.subjectAlternativeName(encodeAltNames(hosts))] : []),
     ],
   };
   return { cert: signCertificate(contents, issuer ? createPrivateKey(issuer.key) : keys.privateKey), key: privatePem(keys.privateKey) };

@@ -5,21 +5,21 @@ import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { HttpTransport } from "../../client/http.ts";
 import { startApiServer } from "../../testing/api-server.ts";
-import { outsideFetch } from "../outside-fetch.ts";
+import { externalFetch } from "../outside-fetch.ts";
 import { directFetch } from "../runtime/direct-fetch.ts";
 import { connectTls } from "../sockets.ts";
-import { issue } from "./certificate.ts";
+import { issueCertificate } from "./certificate.ts";
 import { systemCAs, tlsTrustOptions } from "./trust.ts";
 
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
 
 test("a cluster CA may be an intermediate, and clients do not need its root", async () => {
-  const company = issue({ commonName: "company", isCa: true, ...times });
-  const clusterCa = issue({ commonName: "cluster", isCa: true, ...times }, company);
+  const company = issueCertificate({ commonName: "company", isCa: true, ...times });
+  const clusterCa = issueCertificate({ commonName: "cluster", isCa: true, ...times }, company);
   const [serving, admin, other] = await Promise.all([
-    issue({ commonName: "apiserver", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, clusterCa),
-    issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, clusterCa),
-    issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, company),
+    issueCertificate({ commonName: "apiserver", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, clusterCa),
+    issueCertificate({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, clusterCa),
+    issueCertificate({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, company),
   ]);
   await using s = await startApiServer({ tls: { ...serving, clientCa: clusterCa.cert } });
   const namespaces = { group: "", version: "v1", resource: "namespaces" };
@@ -38,7 +38,7 @@ test("a cluster CA may be an intermediate, and clients do not need its root", as
 });
 
 describe("the machine's CAs", () => {
-  const newCA = (commonName: string) => issue({ commonName, isCa: true, ...times });
+  const newCA = (commonName: string) => issueCertificate({ commonName, isCa: true, ...times });
   const [a, b, c] = [newCA("a"), newCA("b"), newCA("c")];
   let undo: DisposableStack;
   beforeEach(() => {
@@ -67,7 +67,7 @@ describe("the machine's CAs", () => {
     Bun.serve({
       hostname: "127.0.0.1",
       port: 0,
-      tls: issue({ commonName: "server", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca),
+      tls: issueCertificate({ commonName: "server", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca),
       fetch: () => Response.json({ items: [], metadata: {} }),
     });
 
@@ -107,7 +107,7 @@ describe("the machine's CAs", () => {
     await using ofA = serve(a);
     await using ofB = serve(b);
     await using ofC = serve(c);
-    const status = async (url: URL) => (await outsideFetch(url, { hop: () => ({ tls: { ca: [b.cert] } }) })).status;
+    const status = async (url: URL) => (await externalFetch(url, { optionsForUrl: () => ({ tls: { ca: [b.cert] } }) })).status;
     expect([await status(ofA.url), await status(ofB.url)]).toEqual([200, 200]);
     await expect(status(ofC.url)).rejects.toThrow("unable to");
     renameSync(at("later"), at("installed"));

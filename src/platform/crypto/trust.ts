@@ -60,7 +60,7 @@ export function systemCAs(env: Environment = process.env): string {
   return cached.pem;
 }
 
-export interface Trust {
+export interface TlsTrustOptions {
   ca?: string;
   allowPartialTrustChain?: true;
   rejectUnauthorized: boolean;
@@ -70,7 +70,7 @@ export interface Trust {
  * TLS options that verify the peer against `ca` (PEM), or against the machine's CAs without one.
  * As in Go, every certificate is a trust anchor by itself: a root, an intermediate CA or the server's own.
  */
-export function tlsTrustOptions(ca: string | undefined, insecureSkipVerify = false): Trust {
+export function tlsTrustOptions(ca: string | undefined, insecureSkipVerify = false): TlsTrustOptions {
   if (insecureSkipVerify) return { rejectUnauthorized: false };
   return { ca: ca || systemCAs(), allowPartialTrustChain: true, rejectUnauthorized: true };
 }

@@ -55,7 +55,7 @@ const calls = {
 };
 
 /** Returns an implementation of each named libc function. Functions that are not emulated fail with ENOSYS. */
-export const linuxCalls = (names: readonly string[]): object => ({
+export const emulatedLibc = (names: readonly string[]): object => ({
   ...Object.fromEntries(names.map((name) => [name, () => fail(ENOSYS)])),
   ...calls,
 });

@@ -65,7 +65,7 @@ export function argsAndEnvOf(pid: number): { args: string[]; env: string[] } | u
 const SIG_IGN = 1n;
 
 /** Whether this process ignores a signal. */
-export function ignores(signal: number): boolean {
+export function ignoresSignal(signal: number): boolean {
   // struct sigaction, which begins with the handler.
   const action = new BigUint64Array(2);
   return libSystem().sigaction(signal, null, ptr(action)) === 0 && action[0] === SIG_IGN;

@@ -1,6 +1,6 @@
 // Uses POSIX ACLs to share a file with exactly one user besides its owner (acl(5)).
 import { chmodSync, chownSync, statSync } from "node:fs";
-import { check, cstring, Errno, errno, getXattr, libc, listXattrs, ptr } from "../ffi.ts";
+import { checkSyscall, cstring, Errno, errno, getXattr, libc, listXattrs, ptr } from "../ffi.ts";
 
 /** From linux/posix_acl.h and posix_acl_xattr.h. */
 const Tag = { owner: 0x01, user: 0x02, group: 0x04, mask: 0x10, other: 0x20 } as const;
@@ -36,7 +36,7 @@ function setAttribute(handle: string, attribute: string, value: Uint8Array): num
 export function copyXattrs(from: string, handle: string): void {
   for (const name of listXattrs(from)) {
     const value = getXattr(from, name);
-    if (value) check(setAttribute(handle, name, value), `setting ${name}`);
+    if (value) checkSyscall(setAttribute(handle, name, value), `setting ${name}`);
   }
 }
 
@@ -50,7 +50,7 @@ export function allowUser(handle: string, uid: number, permissions: number): voi
   const { mode, uid: owner } = statSync(handle);
   if (owner === uid) return;
   const result = setAttribute(handle, ACCESS, encodeAcl((mode >> 6) & 7, uid, permissions));
-  if (result === 0 || errno() !== Errno.ENOTSUP) return void check(result, "setting an ACL");
+  if (result === 0 || errno() !== Errno.ENOTSUP) return void checkSyscall(result, "setting an ACL");
   chmodSync(handle, mode & 0o1700);
   chownSync(handle, uid, -1);
 }

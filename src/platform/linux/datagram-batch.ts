@@ -59,7 +59,7 @@ class MessageVector {
   }
 
   /** A pointer to the header of slot `i`. */
-  from(i: number) {
+  headerPointer(i: number) {
     return ptr(i === 0 ? this.#headers : this.#headers.subarray(i * MMSGHDR_SIZE));
   }
 }
@@ -82,7 +82,7 @@ export class DatagramBatch {
 
   /** Receives without blocking, and returns the number of datagrams. */
   receive(fd: number): number {
-    return Math.max(0, libc().recvmmsg(fd, this.#in.from(0), this.#count, MSG_DONTWAIT, null));
+    return Math.max(0, libc().recvmmsg(fd, this.#in.headerPointer(0), this.#count, MSG_DONTWAIT, null));
   }
 
   /** A received datagram, valid until the next `receive`. */
@@ -117,7 +117,7 @@ export class DatagramBatch {
     const count = this.#replies;
     this.#replies = 0;
     for (let sent = 0, tries = 0; sent < count; ) {
-      const n = libc().sendmmsg(fd, this.#out.from(sent), count - sent, 0);
+      const n = libc().sendmmsg(fd, this.#out.headerPointer(sent), count - sent, 0);
       if (n > 0) {
         sent += n;
         tries = 0;
@@ -138,7 +138,7 @@ export function sendDatagram(fd: number, to: Uint8Array, bytes: Uint8Array): boo
   single.addresses.set(to);
   single.setLengths(0, bytes.length, to.length);
   for (let tries = 0; tries < TRIES; tries++) {
-    if (libc().sendmmsg(fd, single.from(0), 1, MSG_DONTWAIT) === 1) return true;
+    if (libc().sendmmsg(fd, single.headerPointer(0), 1, MSG_DONTWAIT) === 1) return true;
     if (errno() === Errno.EAGAIN) return false;
   }
   return true;
@@ -160,7 +160,7 @@ export class Poll {
   }
 
   /** Whether descriptor `i` had an event in the last `wait`. */
-  has(i: number): boolean {
+  hasEvent(i: number): boolean {
     return this.#entries[2 * i + 1]! >> 16 !== 0;
   }
 }

@@ -1,6 +1,6 @@
 // UDP sockets as raw descriptors, for batched system calls.
 import { closeSync } from "node:fs";
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -28,7 +28,7 @@ export interface DatagramSocket {
   fd: number;
   port: number;
   /** Whether the socket supports UDP_SEGMENT (GSO). */
-  segments: boolean;
+  supportsGso: boolean;
 }
 
 /**
@@ -37,11 +37,11 @@ export interface DatagramSocket {
  * @param offload enable GSO and GRO if the kernel supports them
  */
 export function openDatagramSocket(address: Buffer, buffer: number, offload: boolean): DatagramSocket {
-  const fd = check(libc().socket(address.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");
+  const fd = checkSyscall(libc().socket(address.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");
   const set = (level: number, option: number, value: number) => libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4) === 0;
   try {
     for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, buffer);
-    const segments = offload && set(SOL_UDP, UDP_SEGMENT, 0);
+    const supportsGso = offload && set(SOL_UDP, UDP_SEGMENT, 0);
     if (offload) set(SOL_UDP, UDP_GRO, 1);
     if (libc().bind(fd, ptr(address), address.length) === -1) {
       const [code, port] = [errno(), address.readUInt16BE(2)];
@@ -50,8 +50,8 @@ export function openDatagramSocket(address: Buffer, buffer: number, offload: boo
       throw new SystemError(`bind to UDP port ${port}`, code);
     }
     const bound = Buffer.alloc(28);
-    check(libc().getsockname(fd, ptr(bound), ptr(Uint32Array.of(bound.length))), "getsockname");
-    return { fd, port: bound.readUInt16BE(2), segments };
+    checkSyscall(libc().getsockname(fd, ptr(bound), ptr(Uint32Array.of(bound.length))), "getsockname");
+    return { fd, port: bound.readUInt16BE(2), supportsGso };
   } catch (error) {
     closeSync(fd);
     throw error;

@@ -1,6 +1,6 @@
 // Single-hop UDP with the Generalized TTL Security Mechanism (RFC 5082): datagrams are sent with a TTL of 255, and
 // dropped if they arrive with less.
-import { check, libc, ptr } from "../ffi.ts";
+import { checkSyscall, libc, ptr } from "../ffi.ts";
 import { bindUdp, type HostPort, type UdpHandler, type UdpSocket } from "../sockets.ts";
 import { sendWithMaxTtl } from "./tcp-peers.ts";
 
@@ -46,7 +46,7 @@ export async function bindGtsmUdp(at: HostPort, handler: UdpHandler): Promise<Ud
   fprog.writeUInt16LE(ttlFilter.length, 0);
   fprog.writeBigUInt64LE(BigInt(ptr(program)), 8);
   try {
-    check(libc().setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, ptr(fprog), fprog.length), "SO_ATTACH_FILTER");
+    checkSyscall(libc().setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, ptr(fprog), fprog.length), "SO_ATTACH_FILTER");
     sendWithMaxTtl({ fd }, at.host.includes(":") ? 16 : 4);
     return socket;
   } catch (error) {

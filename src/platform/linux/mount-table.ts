@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 
 /** Decodes the octal escapes in a mountinfo field. */
-export const unescaped = (field: string): string =>
+export const unescapeMountField = (field: string): string =>
   field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 
 export interface MountInfo {
@@ -28,7 +28,7 @@ export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinf
       const [left = "", right = ""] = line.split(" - ");
       const [, , , , mountPoint = "", , ...tags] = left.split(" ");
       const [type = "", device = ""] = right.split(" ");
-      return { device: unescaped(device), type, mountPoint: unescaped(mountPoint), propagation: propagationOf(tags) };
+      return { device: unescapeMountField(device), type, mountPoint: unescapeMountField(mountPoint), propagation: propagationOf(tags) };
     });
 }
 

@@ -2,11 +2,11 @@
 
 import { closeSync, openSync, readFileSync, readlinkSync } from "node:fs";
 import { resolve } from "node:path";
-import { check, cstring, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, cstring, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { O_PATH } from "../files.ts";
 import { runSync } from "../process.ts";
 import { realPath } from "../real-path.ts";
-import { unescaped } from "./mount-table.ts";
+import { unescapeMountField } from "./mount-table.ts";
 import { isInUserNamespace } from "./own-user-namespace.ts";
 import { isRemoteMountPoint, remoteMountPoints } from "./remote-mounts.ts";
 
@@ -32,7 +32,7 @@ const UMOUNT_NOFOLLOW = 8;
 export function mount(source: string | null, target: string, type: string | null, flags: number, data: string | null = null): void {
   const texts = [source, target, type, data].map((t) => (t === null ? null : cstring(t)));
   const [s, t, f, d] = texts.map((b) => (b === null ? null : ptr(b!)));
-  check(libc().mount(s ?? null, t ?? null, f ?? null, BigInt(flags), d ?? null), `mount ${type ?? source ?? ""} on ${target}`);
+  checkSyscall(libc().mount(s ?? null, t ?? null, f ?? null, BigInt(flags), d ?? null), `mount ${type ?? source ?? ""} on ${target}`);
 }
 
 /** Bind-mounts a file or directory. */
@@ -111,13 +111,13 @@ export function detachMount(target: string | Buffer): boolean {
 }
 
 /** The mount points at or below a path, oldest first, in Latin-1. */
-function pointsUnder(path: string): string[] {
+function mountPointsUnder(path: string): string[] {
   const directory = Buffer.from(isRemoteMountPoint(path) ? path : realPath(path)).toString("latin1");
   const points: string[] = [];
   for (const line of readFileSync("/proc/self/mountinfo", "latin1").split("\n")) {
     const raw = line.split(" ")[4];
     if (raw === undefined) continue;
-    const point = unescaped(raw);
+    const point = unescapeMountField(raw);
     if (point === directory || point.startsWith(directory === "/" ? directory : `${directory}/`)) points.push(point);
   }
   return points;
@@ -125,12 +125,12 @@ function pointsUnder(path: string): string[] {
 
 /** The mount points at or below a path, newest first. */
 export const mountsUnder = (path: string): string[] =>
-  pointsUnder(path)
+  mountPointsUnder(path)
     .map((point) => Buffer.from(point, "latin1").toString())
     .reverse();
 
 /** How long to poll for umount(8) to remove a mount from the table, in milliseconds. */
-const unmounting = { timeout: 5000, pause: 2 };
+const unmountPoll = { timeout: 5000, interval: 2 };
 
 const isRemote = (point: string): boolean => remoteMountPoints().has(point);
 
@@ -138,8 +138,9 @@ const isRemote = (point: string): boolean => remoteMountPoints().has(point);
 function detachRemote(point: string): boolean {
   const path = Buffer.from(point, "latin1").toString();
   runSync(["sh", "-c", 'umount --lazy --internal-only --no-canonicalize "$0" >/dev/null 2>&1 &', path]);
-  const deadline = performance.now() + unmounting.timeout;
-  while (isRemote(point) && performance.now() < deadline) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, unmounting.pause);
+  const deadline = performance.now() + unmountPoll.timeout;
+  while (isRemote(point) && performance.now() < deadline)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, unmountPoll.interval);
   return !isRemote(point);
 }
 
@@ -159,8 +160,8 @@ function detachTree(point: string): boolean {
  * stay mounted in their original location.
  */
 export function detachAllUnder(path: string): number {
-  const found = pointsUnder(path);
-  for (let remaining = found; remaining.length > 0; remaining = pointsUnder(path)) {
+  const found = mountPointsUnder(path);
+  for (let remaining = found; remaining.length > 0; remaining = mountPointsUnder(path)) {
     // Only the outermost mounts need unmounting, which takes their submounts along.
     const outermost = [...new Set(remaining)]
       .sort((a, b) => a.length - b.length)

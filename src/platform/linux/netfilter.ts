@@ -2,7 +2,7 @@
 // can take tens of milliseconds and blocks all nftables changes in the namespace. So sockets are reused, and closed on
 // the thread pool.
 import { close, readlinkSync } from "node:fs";
-import { check, libc } from "../ffi.ts";
+import { checkSyscall, libc } from "../ffi.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW = 3;
@@ -25,7 +25,7 @@ interface Socket {
 const sockets = new Map<string, Socket>();
 
 function open(namespace: string): Socket {
-  const fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
+  const fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
   const socket = { fd, idle: setTimeout(() => drop(namespace), IDLE_TIMEOUT) };
   socket.idle.unref();
   sockets.set(namespace, socket);

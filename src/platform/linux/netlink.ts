@@ -1,6 +1,6 @@
 // An rtnetlink(7) client. It makes thousands of changes in one system call, without running `ip`.
 import { closeSync } from "node:fs";
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW = 3;
@@ -55,7 +55,7 @@ export class Netlink implements Disposable {
 
   /** Opens a socket in the calling thread's network namespace. */
   constructor(protocol: number = NETLINK_ROUTE) {
-    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), "socket");
+    this.#fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), "socket");
     const set = (level: number, option: number, value: number) => libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
     // Older kernels ignore dump filters, so callers must filter too.
     set(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
@@ -63,9 +63,9 @@ export class Netlink implements Disposable {
   }
 
   /** The netlink port ID, which identifies this socket's changes in notifications. */
-  get port(): number {
+  get portId(): number {
     const address = Buffer.alloc(12);
-    check(libc().getsockname(this.#fd, ptr(address), ptr(Uint32Array.of(address.length))), "getsockname");
+    checkSyscall(libc().getsockname(this.#fd, ptr(address), ptr(Uint32Array.of(address.length))), "getsockname");
     return address.readUInt32LE(4);
   }
 
@@ -73,7 +73,7 @@ export class Netlink implements Disposable {
    * Applies independent changes, up to a few megabytes in total.
    * @returns the errno of each failed request, by index
    */
-  change(requests: readonly Request[]): Map<number, number> {
+  applyBatch(requests: readonly Request[]): Map<number, number> {
     const failed = new Map<number, number>();
     if (requests.length === 0) return failed;
     const first = this.#sequence + 1;
@@ -101,7 +101,7 @@ export class Netlink implements Disposable {
   }
 
   /** Dumps objects. Each body is valid only during the callback. */
-  list(request: Request, handle: (reply: Reply) => void): void {
+  dump(request: Request, handle: (reply: Reply) => void): void {
     this.#send([{ ...request, flags: request.flags | NLM_F_DUMP }]);
     this.#receive((type, sequence, body) => {
       if (sequence !== this.#sequence) return false;
@@ -124,7 +124,7 @@ export class Netlink implements Disposable {
       messages.set(body, at + HEADER_SIZE);
       at += (HEADER_SIZE + body.length + 3) & ~3;
     }
-    check(libc().write(this.#fd, ptr(messages), BigInt(messages.length)), "write to rtnetlink");
+    checkSyscall(libc().write(this.#fd, ptr(messages), BigInt(messages.length)), "write to rtnetlink");
   }
 
   /** Reads replies until `handle` returns true. */

@@ -76,10 +76,10 @@ test.skipIf(lacks("root"))("a socket made inside a namespace reaches its loopbac
   removeNamespace(pin);
 });
 
-test.skipIf(lacks("root"))("renameHost affects the process and its children, but not the machine", () => {
+test.skipIf(lacks("root"))("unshareHostname affects the process and its children, but not the machine", () => {
   const before = hostname();
-  const code = `import { renameHost } from "${join(import.meta.dirname, "netns.ts")}";
-    renameHost("another");
+  const code = `import { unshareHostname } from "${join(import.meta.dirname, "netns.ts")}";
+    unshareHostname("another");
     console.log(require("node:os").hostname(), Bun.spawnSync(["hostname"]).stdout.toString().trim());`;
   const child = Bun.spawnSync([process.execPath, "-e", code], { stderr: "inherit" });
   expect(child.stdout.toString().trim()).toBe("another another");

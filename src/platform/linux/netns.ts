@@ -3,7 +3,7 @@
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { dottedSysctl } from "../sysctl-name.ts";
 import { bindMount, detachMount } from "./mount.ts";
 import { checkSysctls, sysctlFile } from "./sysctl.ts";
@@ -21,29 +21,32 @@ function restoreNamespace(fd: number, kind: NamespaceKind): void {
 }
 
 /**
- * Creates namespaces and pins each to a new file. The `inside` callback runs in the new namespaces before they are pinned,
+ * Creates namespaces and pins each to a new file. The `setup` callback runs in the new namespaces before they are pinned,
  * for example to set the host name. Its argument lists the namespace kinds that were created; all other kinds are still the host's.
  */
-export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, inside?: (own: ReadonlySet<NamespaceKind>) => void): void {
-  const kinds = (Object.keys(flags) as NamespaceKind[]).filter((k) => pins[k] !== undefined);
+export function createNamespaces(
+  pinPaths: Partial<Record<NamespaceKind, string>>,
+  setup?: (privateKinds: ReadonlySet<NamespaceKind>) => void,
+): void {
+  const kinds = (Object.keys(flags) as NamespaceKind[]).filter((k) => pinPaths[k] !== undefined);
   const original = kinds.map((kind) => [kind, openSync(currentNamespacePath(kind), "r")] as const);
   const created: string[] = [];
   try {
-    check(libc().unshare(kinds.reduce((bits, k) => bits | flags[k], 0)), "unshare");
+    checkSyscall(libc().unshare(kinds.reduce((bits, k) => bits | flags[k], 0)), "unshare");
     try {
-      inside?.(new Set(kinds));
+      setup?.(new Set(kinds));
       for (const kind of kinds) {
-        const pin = pins[kind]!;
-        mkdirSync(dirname(pin), { recursive: true });
-        writeFileSync(pin, "");
-        bindMount(currentNamespacePath(kind), pin);
-        created.push(pin);
+        const pinPath = pinPaths[kind]!;
+        mkdirSync(dirname(pinPath), { recursive: true });
+        writeFileSync(pinPath, "");
+        bindMount(currentNamespacePath(kind), pinPath);
+        created.push(pinPath);
       }
     } finally {
       for (const [kind, fd] of original) restoreNamespace(fd, kind);
     }
   } catch (error) {
-    for (const pin of created) removeNamespace(pin);
+    for (const pinPath of created) removeNamespace(pinPath);
     throw error;
   } finally {
     for (const [, fd] of original) closeSync(fd);
@@ -51,18 +54,18 @@ export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, i
 }
 
 /** Unpins a namespace. Idempotent. */
-export function removeNamespace(pin: string): void {
-  detachMount(pin);
-  rmSync(pin, { force: true });
+export function removeNamespace(pinPath: string): void {
+  detachMount(pinPath);
+  rmSync(pinPath, { force: true });
 }
 
 /** Runs a synchronous function inside a pinned namespace. */
-export function inNamespace<R>(kind: NamespaceKind, pin: string, visit: () => R): R {
+export function inNamespace<R>(kind: NamespaceKind, pinPath: string, visit: () => R): R {
   const original = openSync(currentNamespacePath(kind), "r");
   try {
-    const target = openSync(pin, "r");
+    const target = openSync(pinPath, "r");
     try {
-      check(libc().setns(target, flags[kind]), `setns ${pin}`);
+      checkSyscall(libc().setns(target, flags[kind]), `setns ${pinPath}`);
     } finally {
       closeSync(target);
     }
@@ -79,12 +82,12 @@ export function inNamespace<R>(kind: NamespaceKind, pin: string, visit: () => R)
 /** Sets the host name of the UTS namespace this is called in. */
 export function setHostname(name: string): void {
   const bytes = Buffer.from(name);
-  if (bytes.length > 0) check(libc().sethostname(ptr(bytes), BigInt(bytes.length)), "sethostname");
+  if (bytes.length > 0) checkSyscall(libc().sethostname(ptr(bytes), BigInt(bytes.length)), "sethostname");
 }
 
 /** Moves this process and its future children to a new UTS namespace with the given host name. */
-export function renameHost(name: string): void {
-  check(libc().unshare(flags.uts), "unshare");
+export function unshareHostname(name: string): void {
+  checkSyscall(libc().unshare(flags.uts), "unshare");
   setHostname(name);
 }
 
@@ -100,13 +103,13 @@ const IFF_UP = 1;
 
 /** Brings a link up in the current network namespace (netdevice(7)). */
 export function linkUp(name: string): void {
-  const fd = check(libc().socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");
+  const fd = checkSyscall(libc().socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");
   try {
     const request = Buffer.alloc(40);
     request.write(name, 0, 15);
-    check(libc().ioctl(fd, SIOCGIFFLAGS, ptr(request)), `SIOCGIFFLAGS ${name}`);
+    checkSyscall(libc().ioctl(fd, SIOCGIFFLAGS, ptr(request)), `SIOCGIFFLAGS ${name}`);
     request.writeUInt16LE(request.readUInt16LE(16) | IFF_UP, 16);
-    check(libc().ioctl(fd, SIOCSIFFLAGS, ptr(request)), `SIOCSIFFLAGS ${name}`);
+    checkSyscall(libc().ioctl(fd, SIOCSIFFLAGS, ptr(request)), `SIOCSIFFLAGS ${name}`);
   } finally {
     closeSync(fd);
   }
@@ -136,9 +139,9 @@ const CONNECT_POLL = 5;
  * non-blocking descriptor that the caller owns; rejects with the errno, or
  * after `timeout` milliseconds.
  */
-export async function connectLoopback(pin: string, family: 4 | 6, port: number, timeout = 10_000): Promise<number> {
-  const fd = inNamespace("net", pin, () =>
-    check(libc().socket(family === 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket"),
+export async function connectLoopback(pinPath: string, family: 4 | 6, port: number, timeout = 10_000): Promise<number> {
+  const fd = inNamespace("net", pinPath, () =>
+    checkSyscall(libc().socket(family === 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket"),
   );
   const address = loopbackAddress(family, port);
   const deadline = Date.now() + timeout;
@@ -166,8 +169,8 @@ export interface LinkCounters {
 }
 
 /** Traffic of each link in a namespace, loopback left out (proc(5), /proc/net/dev). */
-export function linkCounters(pin: string): LinkCounters[] {
-  const text = inNamespace("net", pin, () => readFileSync("/proc/thread-self/net/dev", "utf8"));
+export function linkCounters(pinPath: string): LinkCounters[] {
+  const text = inNamespace("net", pinPath, () => readFileSync("/proc/thread-self/net/dev", "utf8"));
   const links: LinkCounters[] = [];
   for (const line of text.split("\n").slice(2)) {
     const [name, rest] = line.split(":");
@@ -187,10 +190,10 @@ export function linkCounters(pin: string): LinkCounters[] {
 
 /**
  * Sets sysctls such as {"net.core.somaxconn": "128"} in the current namespaces. Throws before writing anything if one
- * is outside the namespaces in `own`.
+ * is outside the namespaces in `privateKinds`.
  */
-export function setSysctls(values: Readonly<Record<string, string>>, own: ReadonlySet<NamespaceKind>): void {
-  checkSysctls(Object.keys(values), own);
+export function setSysctls(values: Readonly<Record<string, string>>, privateKinds: ReadonlySet<NamespaceKind>): void {
+  checkSysctls(Object.keys(values), privateKinds);
   for (const [name, value] of Object.entries(values)) {
     try {
       writeFileSync(sysctlFile(name), value);

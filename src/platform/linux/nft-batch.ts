@@ -1,5 +1,5 @@
 // Sends nftables changes over netlink. A batch is an atomic transaction (linux/netfilter/nfnetlink.h).
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { withNetfilter } from "./netfilter.ts";
 
 const SOL_SOCKET = 1;
@@ -31,15 +31,15 @@ export interface NftMessage {
 }
 
 /** Why a batch was rejected. */
-export interface NftRefusal {
+export interface NftBatchError {
   errno: number;
   /** The index of the first rejected message; undefined if the error concerns the whole batch. */
-  message: number | undefined;
+  messageIndex: number | undefined;
   /** The offset of the offending attribute in that message's body, if the kernel reports it. */
   offset: number | undefined;
 }
 
-function write(messages: readonly NftMessage[]): Buffer {
+function encodeBatch(messages: readonly NftMessage[]): Buffer {
   const begin = { type: BATCH_BEGIN, flags: 0, body: Uint8Array.of(0, 0, 0, NFTABLES) };
   const all = [begin, ...messages.map((m) => ({ ...m, type: (NFTABLES << 8) | m.type })), { ...begin, type: BATCH_END }];
   const batch = Buffer.allocUnsafe(all.reduce((sum, m) => sum + HEADER + m.body.length, 0));
@@ -67,9 +67,9 @@ function offsetIn(response: Buffer): number | undefined {
 }
 
 /** Reads the replies to a batch, which are all available once the write returns. */
-function readRefusal(fd: number, changes: number): NftRefusal | undefined {
+function readBatchError(fd: number, changes: number): NftBatchError | undefined {
   const buffer = Buffer.allocUnsafe(1 << 16);
-  let first: NftRefusal | undefined;
+  let first: NftBatchError | undefined;
   let answered = false;
   for (;;) {
     const length = libc().read(fd, ptr(buffer), BigInt(buffer.length));
@@ -89,7 +89,7 @@ function readRefusal(fd: number, changes: number): NftRefusal | undefined {
       const offset = offsetIn(response);
       first = {
         errno: code,
-        message: message >= 0 && message < changes ? message : undefined,
+        messageIndex: message >= 0 && message < changes ? message : undefined,
         offset: offset === undefined ? undefined : offset - HEADER,
       };
     }
@@ -100,16 +100,16 @@ function readRefusal(fd: number, changes: number): NftRefusal | undefined {
  * Applies the changes atomically in the calling thread's network namespace. Throws a SystemError if the netlink call
  * itself fails, for example without privileges.
  */
-export function changeNftables(messages: readonly NftMessage[]): NftRefusal | undefined {
+export function applyNftBatch(messages: readonly NftMessage[]): NftBatchError | undefined {
   if (messages.length === 0) return undefined;
   return withNetfilter((fd) => {
-    const batch = write(messages);
+    const batch = encodeBatch(messages);
     const set = (level: number, option: number, value: number) => libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4);
     set(SOL_SOCKET, SO_SNDBUFFORCE, batch.length + BUFFER_OVERHEAD);
     // Older kernels ignore these options: they echo the whole message, and report no offset.
     set(SOL_NETLINK, NETLINK_CAP_ACK, 1);
     set(SOL_NETLINK, NETLINK_EXT_ACK, 1);
-    check(libc().write(fd, ptr(batch), BigInt(batch.length)), "change of nftables");
-    return readRefusal(fd, messages.length);
+    checkSyscall(libc().write(fd, ptr(batch), BigInt(batch.length)), "change of nftables");
+    return readBatchError(fd, messages.length);
   });
 }

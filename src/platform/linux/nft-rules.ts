@@ -24,12 +24,12 @@ export function countRules(family: keyof typeof families, table: string, chain: 
   return withNetfilter((fd) => {
     writeSync(fd, request);
     // The kernel sends a dump in parts of up to this size.
-    const answer = Buffer.allocUnsafe(32_768);
+    const response = Buffer.allocUnsafe(32_768);
     for (let count = 0, flags = 0; ; ) {
-      const length = readSync(fd, answer);
-      for (let at = 0; at < length; at += (answer.readUInt32LE(at) + 3) & ~3, count++) {
-        const type = answer.readUInt16LE(at + 4);
-        flags |= answer.readUInt16LE(at + 6);
+      const length = readSync(fd, response);
+      for (let at = 0; at < length; at += (response.readUInt32LE(at) + 3) & ~3, count++) {
+        const type = response.readUInt16LE(at + 4);
+        flags |= response.readUInt16LE(at + 6);
         if (type !== NEW_RULE) return type === DONE && !(flags & DUMP_INTERRUPTED) ? count : undefined;
       }
     }

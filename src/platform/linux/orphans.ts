@@ -2,7 +2,7 @@
 // zombie prevents its PID namespace from exiting (pid_namespaces(7)).
 import { closeSync } from "node:fs";
 import { setImmediate as turn } from "node:timers/promises";
-import { check, libc, ptr } from "../ffi.ts";
+import { checkSyscall, libc, ptr } from "../ffi.ts";
 
 const PR_SET_CHILD_SUBREAPER = 36;
 const SYS_PIDFD_OPEN = 434;
@@ -55,7 +55,7 @@ let adopting = false;
 /** Makes this process adopt and reap its orphaned descendants (prctl(2)). Call it on the main thread. */
 export function adoptOrphans(): void {
   if (adopting || !hasPidfds()) return;
-  check(libc().prctl(PR_SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n), "prctl");
+  checkSyscall(libc().prctl(PR_SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n), "prctl");
   process.on("SIGCHLD", () => void reap());
   // On exit, reap everything: the zombies would go to PID 1, and exit codes no longer matter.
   process.on("exit", () => {

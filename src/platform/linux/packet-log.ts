@@ -1,6 +1,6 @@
 // Receives the packets of an nftables `log group N` rule (nfnetlink_log).
 import { close } from "node:fs";
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { attribute } from "./netlink.ts";
 
 const AF_NETLINK = 16;
@@ -45,7 +45,7 @@ export class PacketLog implements Disposable {
 
   /** Listens in the network namespace of the calling thread. Throws a SystemError without CONFIG_NETFILTER_NETLINK_LOG. */
   constructor() {
-    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
+    this.#fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
     // SO_RCVBUFFORCE fails in a user namespace.
     for (const option of [SO_RCVBUF, SO_RCVBUFFORCE])
       libc().setsockopt(this.#fd, SOL_SOCKET, option, ptr(Int32Array.of(RECEIVE_BUFFER)), 4);

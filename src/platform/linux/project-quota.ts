@@ -1,6 +1,6 @@
 // Limits the size of directories with ext4 and XFS project quotas (quotactl(2), ioctl_fsgetxattr(2)).
 import { closeSync, openSync } from "node:fs";
-import { check, cstring, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, cstring, libc, ptr, SystemError } from "../ffi.ts";
 import { realPath } from "../real-path.ts";
 import { mountOf } from "./mount-table.ts";
 
@@ -25,7 +25,7 @@ const FS_XFLAG_PROJINHERIT = 0x200;
 function quota(call: number, device: string, project: number, limits: Buffer): void {
   const special = cstring(device);
   // The ID is passed as an int, which the kernel reads as unsigned.
-  check(libc().quotactl(call, ptr(special), project | 0, ptr(limits)), `quotactl ${device}`);
+  checkSyscall(libc().quotactl(call, ptr(special), project | 0, ptr(limits)), `quotactl ${device}`);
 }
 
 const hardLimit = (device: string, project: number): bigint => {
@@ -39,10 +39,10 @@ function setProject(path: string, project: number): void {
   const fd = openSync(path, "r");
   try {
     const attributes = Buffer.alloc(FSXATTR_SIZE);
-    check(libc().ioctl(fd, FS_IOC_FSGETXATTR, ptr(attributes)), `read the project of ${path}`);
+    checkSyscall(libc().ioctl(fd, FS_IOC_FSGETXATTR, ptr(attributes)), `read the project of ${path}`);
     attributes.writeUInt32LE(attributes.readUInt32LE(0) | FS_XFLAG_PROJINHERIT, 0);
     attributes.writeUInt32LE(project, PROJECT_ID_OFFSET);
-    check(libc().ioctl(fd, FS_IOC_FSSETXATTR, ptr(attributes)), `set the project of ${path}`);
+    checkSyscall(libc().ioctl(fd, FS_IOC_FSSETXATTR, ptr(attributes)), `set the project of ${path}`);
   } finally {
     closeSync(fd);
   }
@@ -54,7 +54,7 @@ const supportedTypes = ["ext4", "xfs"];
  * Limits a directory to `bytes`; 0 is unlimited. `project` must be unique on the file system. Returns the reason if the
  * limit cannot be enforced.
  */
-export function limitDirectory(path: string, project: number, bytes: number): string | undefined {
+export function setDirectoryQuota(path: string, project: number, bytes: number): string | undefined {
   const real = realPath(path);
   const mounted = mountOf(real);
   if (mounted === undefined || !supportedTypes.includes(mounted.type)) return `${mounted?.type ?? "its file system"} has no project quotas`;

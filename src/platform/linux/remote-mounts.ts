@@ -93,7 +93,7 @@ function probe(path: string): Promise<FileSystemStats> {
 export const fileSystemStats = (path: string): Promise<FileSystemStats> => (isRemote(path) ? probe(path) : statfs(path));
 
 /** Rejects if a path is on a mount whose server does not answer. Call it before touching a path that a pod controls. */
-export async function checkResponsive(path: string): Promise<void> {
+export async function checkMountResponsive(path: string): Promise<void> {
   if (!isRemote(path)) return;
   await probe(path).catch((error: unknown) => {
     // Any other error means that the server responded.

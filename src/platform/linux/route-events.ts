@@ -1,7 +1,7 @@
 // Detects changes to links, addresses, routes and permanent neighbors (rtnetlink(7)). Checking costs one system call,
 // so reconcilers can skip listing them.
 import { closeSync } from "node:fs";
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW = 3;
@@ -38,16 +38,16 @@ export class RouteEvents implements Disposable {
 
   /**
    * Listens in the calling thread's network namespace.
-   * @param own the port ID of a netlink socket whose changes are ignored
+   * @param ignoredPortId the port ID of a netlink socket whose changes are ignored
    */
-  constructor(own?: number) {
-    this.#ignoredPortId = own;
-    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE), "socket");
+  constructor(ignoredPortId?: number) {
+    this.#ignoredPortId = ignoredPortId;
+    this.#fd = checkSyscall(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE), "socket");
     const address = Buffer.alloc(12);
     address.writeUInt16LE(AF_NETLINK, 0);
     address.writeUInt32LE(GROUPS, 8);
     try {
-      check(libc().bind(this.#fd, ptr(address), address.length), "bind to rtnetlink");
+      checkSyscall(libc().bind(this.#fd, ptr(address), address.length), "bind to rtnetlink");
     } catch (error) {
       closeSync(this.#fd);
       throw error;

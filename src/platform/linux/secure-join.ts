@@ -2,7 +2,7 @@
 // time by descriptor, so that no symbolic link can escape, even one that is created concurrently.
 import { closeSync, constants, fchmodSync, fstatSync, mkdirSync, openSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { pathOfOpen, pathOnly } from "../files.ts";
+import { pathOfFd, pathOnlyFlag } from "../files.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW } = constants;
 
@@ -16,8 +16,8 @@ export class PathHandle implements Disposable {
 
   /** Throws if the last component is a symbolic link. */
   constructor(path: string) {
-    this.#fd = openSync(path, pathOnly | O_NOFOLLOW);
-    this.path = pathOfOpen(this.#fd, path);
+    this.#fd = openSync(path, pathOnlyFlag | O_NOFOLLOW);
+    this.path = pathOfFd(this.#fd, path);
     if (!fstatSync(this.#fd).isSymbolicLink()) return;
     closeSync(this.#fd);
     throw new Error(`unexpected symlink found ${path}`);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { listenDatagrams } from "../../testing/datagrams.ts";
 import { setLogWriter } from "../log.ts";
-import { notify } from "./systemd.ts";
+import { sdNotify } from "./systemd.ts";
 
 test("a state is sent to NOTIFY_SOCKET, as a path or an abstract name", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-systemd-"));
@@ -15,8 +15,8 @@ test("a state is sent to NOTIFY_SOCKET, as a path or an abstract name", () => {
       [`\0${abstract}`, `@${abstract}`],
     ] as const) {
       using socket = listenDatagrams(bound);
-      notify("READY=1", named);
-      notify("STOPPING=1", named);
+      sdNotify("READY=1", named);
+      sdNotify("STOPPING=1", named);
       expect([socket.next(), socket.next(), socket.next()]).toEqual(["READY=1", "STOPPING=1", undefined]);
     }
   } finally {
@@ -28,8 +28,8 @@ test("a missing listener is logged, and is not fatal", () => {
   const lines: string[] = [];
   const restore = setLogWriter((line) => lines.push(line));
   try {
-    notify("READY=1", "/nowhere/at/all");
-    notify("READY=1", `/${"x".repeat(200)}`);
+    sdNotify("READY=1", "/nowhere/at/all");
+    sdNotify("READY=1", `/${"x".repeat(200)}`);
   } finally {
     restore();
   }

@@ -14,7 +14,7 @@ const inherited = process.env.NOTIFY_SOCKET;
 delete process.env.NOTIFY_SOCKET;
 
 /** Sends a state such as "READY=1", if $NOTIFY_SOCKET is set. A failure is logged, because systemd will time the service out. */
-export function notify(state: string, path = inherited): void {
+export function sdNotify(state: string, path = inherited): void {
   if (!path) return;
   // "@" stands for the zero byte of an abstract name.
   const name = Buffer.from(path.startsWith("@") ? `\0${path.slice(1)}` : path);

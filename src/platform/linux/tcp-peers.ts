@@ -2,7 +2,7 @@
 
 import { closeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { runtime } from "../runtime/runtime.ts";
 import type { TcpHandler, TcpSocket } from "../sockets.ts";
 import { socketAddress } from "./datagram-socket.ts";
@@ -14,7 +14,7 @@ const IPPROTO_IP = 0;
 const IPPROTO_TCP = 6;
 const IPPROTO_IPV6 = 41;
 const TCP_MD5SIG = 14;
-/** By address length: the level, then IP_TTL and IP_MINTTL, or IPV6_UNICAST_HOPS and IPV6_MINHOPCOUNT. */
+/** The setsockopt level and options for each address length: IP_TTL and IP_MINTTL, or IPV6_UNICAST_HOPS and IPV6_MINHOPCOUNT. */
 const hopOptions = { 4: [IPPROTO_IP, 2, 21], 16: [IPPROTO_IPV6, 16, 73] } as const;
 /** Sending with the maximum TTL lets the receiver count the hops. */
 const MAX_TTL = 255;
@@ -35,7 +35,7 @@ interface Descriptor {
 const md5sig = { size: 216, length: 130, key: 136, maxKey: 80 } as const;
 
 /** Sets or removes the MD5 key for a peer. On a listener, it applies to future connections. */
-export function setPassword({ fd }: Descriptor, ip: Uint8Array, password = ""): void {
+export function setTcpMd5Key({ fd }: Descriptor, ip: Uint8Array, password = ""): void {
   const key = Buffer.from(password);
   if (key.length > md5sig.maxKey) throw new RangeError(`a password may be at most ${md5sig.maxKey} bytes long`);
   const value = Buffer.alloc(md5sig.size);
@@ -48,17 +48,17 @@ export function setPassword({ fd }: Descriptor, ip: Uint8Array, password = ""): 
 }
 
 /** Accepts packets only from peers at most `hops` away. */
-export function setHops({ fd }: Descriptor, ip: Uint8Array, hops: number): void {
-  const [level, send, minTtl] = hopOptions[ip.length as 4 | 16];
-  const set = (option: number, value: number) => check(libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4), "TTL");
-  set(send, MAX_TTL);
+export function setTtlSecurity({ fd }: Descriptor, ip: Uint8Array, hops: number): void {
+  const [level, sendTtl, minTtl] = hopOptions[ip.length as 4 | 16];
+  const set = (option: number, value: number) => checkSyscall(libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4), "TTL");
+  set(sendTtl, MAX_TTL);
   set(minTtl, MAX_TTL + 1 - hops);
 }
 
 /** Sends with a TTL of 255. A listener needs this for its SYN-ACKs to reach GTSM peers. */
-export function sendWithMaxTtl({ fd }: Descriptor, width: 4 | 16): void {
-  const [level, send] = hopOptions[width];
-  check(libc().setsockopt(fd, level, send, ptr(Int32Array.of(MAX_TTL)), 4), "TTL");
+export function sendWithMaxTtl({ fd }: Descriptor, addressLength: 4 | 16): void {
+  const [level, sendTtl] = hopOptions[addressLength];
+  checkSyscall(libc().setsockopt(fd, level, sendTtl, ptr(Int32Array.of(MAX_TTL)), 4), "TTL");
 }
 
 export interface ConnectOptions extends PeerOptions {
@@ -75,13 +75,13 @@ const poll = [1, 50] as const;
 /** Connects. Rejects with a SystemError, or when the signal is aborted. */
 export async function connectPeer<T>(o: ConnectOptions, handler: TcpHandler<T>): Promise<TcpSocket<T>> {
   const address = socketAddress(o.to, o.port);
-  const fd = check(libc().socket(address.readUInt16LE(0), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
+  const fd = checkSyscall(libc().socket(address.readUInt16LE(0), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
   try {
-    if (o.password) setPassword({ fd }, o.to, o.password);
-    if (o.hops) setHops({ fd }, o.to, o.hops);
+    if (o.password) setTcpMd5Key({ fd }, o.to, o.password);
+    if (o.hops) setTtlSecurity({ fd }, o.to, o.hops);
     if (o.from) {
       const from = socketAddress(o.from, 0);
-      check(libc().bind(fd, ptr(from), from.length), "bind");
+      checkSyscall(libc().bind(fd, ptr(from), from.length), "bind");
     }
     // Repeating connect(2) returns the result of the first call.
     for (let wait: number = poll[0]; libc().connect(fd, ptr(address), address.length) !== 0; wait = Math.min(poll[1], wait * 2)) {

@@ -17,9 +17,9 @@ export interface Tun {
   /** A non-blocking descriptor. Closing it removes the device. */
   fd: number;
   /** TCP segmentation offload is on, and packets have a virtio-net header. */
-  segments: boolean;
+  tcpOffload: boolean;
   /** UDP segmentation offload is on. */
-  datagrams: boolean;
+  udpOffload: boolean;
 }
 
 /**
@@ -43,9 +43,9 @@ export function openTun(name: string, offload: boolean): Tun {
   const setOffload = (fd: number, features: number) => libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
   if (offload) {
     const fd = attach(IFF_TUN | IFF_NO_PI | IFF_VNET_HDR);
-    if (setOffload(fd, OFFLOAD_TCP | OFFLOAD_UDP)) return { fd, segments: true, datagrams: true };
-    if (setOffload(fd, OFFLOAD_TCP)) return { fd, segments: true, datagrams: false };
+    if (setOffload(fd, OFFLOAD_TCP | OFFLOAD_UDP)) return { fd, tcpOffload: true, udpOffload: true };
+    if (setOffload(fd, OFFLOAD_TCP)) return { fd, tcpOffload: true, udpOffload: false };
     closeSync(fd);
   }
-  return { fd: attach(IFF_TUN | IFF_NO_PI), segments: false, datagrams: false };
+  return { fd: attach(IFF_TUN | IFF_NO_PI), tcpOffload: false, udpOffload: false };
 }

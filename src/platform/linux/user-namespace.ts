@@ -1,7 +1,7 @@
 // User namespaces and ID-mapped mounts (user_namespaces(7), mount_setattr(2)).
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { check, cstring, libc, ptr } from "../ffi.ts";
+import { checkSyscall, cstring, libc, ptr } from "../ffi.ts";
 import { spawnPiped } from "../runtime/spawn.ts";
 import { bindMount } from "./mount.ts";
 import { type NamespaceKind, removeNamespace } from "./netns.ts";
@@ -81,7 +81,7 @@ export function mountIdMapped(source: string, target: string, userNamespace: str
   const [from, to, emptyPath] = [cstring(source), cstring(target), cstring("")];
   const { syscall } = libc();
   const clone = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE;
-  const tree = check(Number(syscall(SYS_OPEN_TREE, AT_FDCWD, ptr(from), clone, null, 0)), `open_tree ${source}`);
+  const tree = checkSyscall(Number(syscall(SYS_OPEN_TREE, AT_FDCWD, ptr(from), clone, null, 0)), `open_tree ${source}`);
   const userNsFd = openSync(userNamespace, "r");
   try {
     // struct mount_attr: attr_set, attr_clr, propagation and userns_fd, of 8 bytes each.
@@ -89,8 +89,11 @@ export function mountIdMapped(source: string, target: string, userNamespace: str
     attributes.writeBigUInt64LE(MOUNT_ATTR_IDMAP, 0);
     attributes.writeBigUInt64LE(BigInt(userNsFd), 24);
     const set = syscall(SYS_MOUNT_SETATTR, tree, ptr(emptyPath), AT_EMPTY_PATH, ptr(attributes), attributes.length);
-    check(Number(set), `map the users of ${source}`);
-    check(Number(syscall(SYS_MOVE_MOUNT, tree, ptr(emptyPath), AT_FDCWD, ptr(to), MOVE_MOUNT_F_EMPTY_PATH)), `move_mount to ${target}`);
+    checkSyscall(Number(set), `map the users of ${source}`);
+    checkSyscall(
+      Number(syscall(SYS_MOVE_MOUNT, tree, ptr(emptyPath), AT_FDCWD, ptr(to), MOVE_MOUNT_F_EMPTY_PATH)),
+      `move_mount to ${target}`,
+    );
   } finally {
     closeSync(userNsFd);
     closeSync(tree);

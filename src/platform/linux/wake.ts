@@ -1,15 +1,15 @@
 // Wakes a thread that waits in poll(2).
 import { closeSync } from "node:fs";
-import { check, libc, ptr } from "../ffi.ts";
+import { checkSyscall, libc, ptr } from "../ffi.ts";
 
 const EFD_CLOEXEC = 0o2000000;
 
-export class Wake {
+export class Waker {
   /** An eventfd, readable once `wake` was called. */
-  readonly fd = check(libc().eventfd(0, EFD_CLOEXEC), "eventfd");
+  readonly fd = checkSyscall(libc().eventfd(0, EFD_CLOEXEC), "eventfd");
 
   wake(): void {
-    check(libc().write(this.fd, ptr(BigUint64Array.of(1n)), 8), "write to an eventfd");
+    checkSyscall(libc().write(this.fd, ptr(BigUint64Array.of(1n)), 8), "write to an eventfd");
   }
 
   [Symbol.dispose](): void {

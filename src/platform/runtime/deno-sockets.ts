@@ -5,9 +5,9 @@ import type { Socket as BunSocket, SocketHandler } from "bun";
 
 // Loaded lazily: importing them would add 10 ms to startup on Bun.
 const net = () => process.getBuiltinModule("node:net");
-const secure = () => process.getBuiltinModule("node:tls");
+const tlsModule = () => process.getBuiltinModule("node:tls");
 
-const isSecure = (socket: Socket): socket is TLSSocket => "encrypted" in socket;
+const isTlsSocket = (socket: Socket): socket is TLSSocket => "encrypted" in socket;
 
 /** The TLS handshake timeout in milliseconds, as upstream. */
 const HANDSHAKE_TIMEOUT = 10_000;
@@ -33,10 +33,10 @@ const nodeTls = ({ ALPNProtocols, ...tls }: Tls) => ({
 });
 
 /** Node's options for the name that a server's certificate must have. It refuses to send an IP address by SNI. */
-export function expectingName(name: string | undefined): ConnectionOptions {
+export function serverNameOptions(name: string | undefined): ConnectionOptions {
   if (!name) return {};
   if (!net().isIP(name)) return { servername: name };
-  return { checkServerIdentity: (_, certificate) => secure().checkServerIdentity(name, certificate) };
+  return { checkServerIdentity: (_, certificate) => tlsModule().checkServerIdentity(name, certificate) };
 }
 
 class SocketAdapter<T> {
@@ -68,10 +68,10 @@ class SocketAdapter<T> {
   }
 
   get authorized(): boolean {
-    return isSecure(this.#socket) && this.#socket.authorized;
+    return isTlsSocket(this.#socket) && this.#socket.authorized;
   }
   get alpnProtocol(): string | false | null {
-    return isSecure(this.#socket) && this.#socket.alpnProtocol;
+    return isTlsSocket(this.#socket) && this.#socket.alpnProtocol;
   }
   get remoteAddress(): string {
     return this.#socket.remoteAddress ?? "";
@@ -81,7 +81,7 @@ class SocketAdapter<T> {
   }
 
   getPeerCertificate(): unknown {
-    return isSecure(this.#socket) ? this.#socket.getPeerCertificate() : undefined;
+    return isTlsSocket(this.#socket) ? this.#socket.getPeerCertificate() : undefined;
   }
 
   write(bytes: Uint8Array, start = 0, length = bytes.length - start): number {
@@ -132,7 +132,7 @@ export async function listen<T>({ hostname, port, unix, tls, data, socket: handl
   };
   let server: Server;
   if (tls) {
-    server = secure().createServer({ ...nodeTls(tls), allowHalfOpen: true, handshakeTimeout: HANDSHAKE_TIMEOUT }, (socket) => {
+    server = tlsModule().createServer({ ...nodeTls(tls), allowHalfOpen: true, handshakeTimeout: HANDSHAKE_TIMEOUT }, (socket) => {
       void handler.handshake?.(accept(socket), true, errorOf(socket.authorizationError));
     });
     server.on("tlsClientError", (error: Error, socket: TLSSocket) => {
@@ -141,7 +141,7 @@ export async function listen<T>({ hostname, port, unix, tls, data, socket: handl
     });
   } else server = net().createServer({ allowHalfOpen: true }, accept);
   server.listen(unix === undefined ? { host: hostname, port } : { path: unix });
-  await new Promise<void>((listening, refused) => server.once("listening", listening).once("error", refused));
+  await new Promise<void>((listening, onError) => server.once("listening", listening).once("error", onError));
   const address = server.address();
   return {
     port: typeof address === "object" && address ? address.port : 0,
@@ -155,14 +155,14 @@ export async function listen<T>({ hostname, port, unix, tls, data, socket: handl
 export function connect<T>({ hostname, port, unix, tls, data, socket: handler }: Options<T>): Promise<BunSocket<T>> {
   const { promise, resolve, reject } = Promise.withResolvers<BunSocket<T>>();
   const to = { ...(unix === undefined ? { host: hostname, port: port! } : { path: unix }), allowHalfOpen: true };
-  const socket = tls ? secure().connect({ ...to, ...nodeTls(tls), ...expectingName(tls.serverName) }) : net().connect(to);
-  const refused = (error: Error) => {
+  const socket = tls ? tlsModule().connect({ ...to, ...nodeTls(tls), ...serverNameOptions(tls.serverName) }) : net().connect(to);
+  const onError = (error: Error) => {
     void handler.connectError?.(undefined as never, error);
     reject(error);
   };
-  socket.once("error", refused);
+  socket.once("error", onError);
   socket.once(tls ? "secureConnect" : "connect", () => {
-    socket.off("error", refused);
+    socket.off("error", onError);
     const adapter = new SocketAdapter(socket, handler, data as T).asBun();
     void handler.open?.(adapter);
     if (tls) void handler.handshake?.(adapter, true, errorOf((socket as TLSSocket).authorizationError));

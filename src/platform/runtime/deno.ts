@@ -1,4 +1,4 @@
-// Bun's API on Deno, as far as a control plane needs it.
+// Emulates on Deno the subset of Bun's API that the control plane uses.
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 import type { RuntimeApis } from "./apis.ts";
@@ -7,7 +7,7 @@ import { spawn, spawnSync } from "./deno-processes.ts";
 import { connect, listen } from "./deno-sockets.ts";
 
 /** A stub for APIs that only nodes and etcd's password authentication need. */
-const missing = (what: string) => (): never => {
+const unsupported = (what: string) => (): never => {
   throw new Error(`${what} only on Bun, and this process runs on Deno`);
 };
 
@@ -32,7 +32,7 @@ interface ServeOptions {
 }
 
 function serve({ unix, hostname, port, tls, fetch: handler }: ServeOptions) {
-  if (tls?.requestCert) missing("this port asks for client certificates")();
+  if (tls?.requestCert) unsupported("this port asks for client certificates")();
   const at = unix === undefined ? { ...(hostname ? { hostname } : {}), port: port ?? 0 } : { path: unix };
   const server = deno().serve({ ...at, ...(tls ? { cert: tls.cert, key: tls.key } : {}), onListen: () => undefined }, handler);
   return { port: server.addr.port, stop: () => server.shutdown() };
@@ -40,7 +40,7 @@ function serve({ unix, hostname, port, tls, fetch: handler }: ServeOptions) {
 
 export function denoApis(): RuntimeApis {
   const version = process.versions.deno ?? process.versions.node;
-  const password = { hash: missing("passwords are hashed"), verify: missing("passwords are checked") };
+  const password = { hash: unsupported("passwords are hashed"), verify: unsupported("passwords are checked") };
   const apis = { connect, listen, password, serve, spawn, spawnSync, version, which };
-  return { ...apis, gc: () => undefined, shrink: () => undefined, udpSocket: missing("UDP sockets open") } as unknown as RuntimeApis;
+  return { ...apis, gc: () => undefined, shrink: () => undefined, udpSocket: unsupported("UDP sockets open") } as unknown as RuntimeApis;
 }

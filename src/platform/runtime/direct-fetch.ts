@@ -1,14 +1,14 @@
 import { unlessAborted } from "../time/wait.ts";
 import { fetchUnqueued } from "./fetch-budget.ts";
-import { needsLookup, withAddress } from "./lookup.ts";
+import { needsLookup, withResolvedAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
 
 /** `fetch` without a proxy. Bun applies HTTP_PROXY to every request, but a corporate proxy cannot reach pods, nodes or the API server. */
 export const directFetch = (input: string | URL, init: BunFetchRequestInit = {}): Promise<Response> =>
-  fetchWith(input, { ...init, proxy: false });
+  portableFetch(input, { ...init, proxy: false });
 
 /** Bun's `fetch`, with its options, on every runtime. A request that stays open must have `timeout: false` (see fetch-budget.ts). */
-export const fetchWith = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
+export const portableFetch = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
   isBun ? fetchByAddress(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
 
 /** Resolves the host name with lookup.ts, then calls `fetch` with the IP address. This avoids Bun's blocking DNS lookup. */
@@ -21,7 +21,7 @@ export async function fetchByAddress(input: string | URL, init: BunFetchRequestI
   const headers = new Headers(init.headers);
   if (!headers.has("host")) headers.set("host", url.host);
   const tls = isSecure ? { ...init.tls, serverName: init.tls?.serverName ?? url.hostname.replace(/\.$/, "") } : undefined;
-  const sent = withAddress(url.hostname, Number(url.port) || (isSecure ? 443 : 80), (address) => {
+  const sent = withResolvedAddress(url.hostname, Number(url.port) || (isSecure ? 443 : 80), (address) => {
     const target = new URL(url);
     target.hostname = address.includes(":") ? `[${address}]` : address;
     return fetchUnqueued(target, { ...init, headers, tls, redirect: redirect === "follow" ? "manual" : redirect });

@@ -8,10 +8,10 @@ export const FETCH_BUDGET = 100;
 
 const inFlight = { longRunning: 0, other: 0 };
 
-/** Wraps a response body so that `ended` is called when the body is fully read, fails, or is canceled or aborted. */
-function withEndCallback(body: ReadableStream<Uint8Array>, ended: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
+/** Wraps a response body so that `onEnd` is called when the body is fully read, fails, or is canceled or aborted. */
+function withEndCallback(body: ReadableStream<Uint8Array>, onEnd: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
   const reader = body.getReader();
-  unlessAborted(reader.closed, signal).then(ended, ended);
+  unlessAborted(reader.closed, signal).then(onEnd, onEnd);
   return new ReadableStream(
     {
       async pull(controller) {

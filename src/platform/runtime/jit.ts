@@ -15,11 +15,11 @@ const setPolicy = (factor: number): void => void ("Bun" in globalThis && Bun.uns
 export const deferJit = (): void => setPolicy(STARTUP_JIT_FACTOR);
 
 /** Restores the JIT's thresholds after a delay. */
-export function compileSoon(milliseconds: number = STARTUP_TIME): void {
+export function restoreJitAfter(milliseconds: number = STARTUP_TIME): void {
   clearTimeout(timer);
   if ("Bun" in globalThis) timer = setTimeout(() => setPolicy(1), milliseconds).unref();
 }
 
 /** Keeps the raised thresholds until `markReady`. Optimizing startup code would permanently cost up to 10 MiB. */
-export const interpretUntilReady = (): void => clearTimeout(timer);
-export const markReady = (): void => compileSoon(AFTER_READY);
+export const deferJitUntilReady = (): void => clearTimeout(timer);
+export const markReady = (): void => restoreJitAfter(AFTER_READY);

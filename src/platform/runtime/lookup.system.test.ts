@@ -15,11 +15,11 @@ const files = {
 
 const prelude = `
 import { directFetch } from "${import.meta.dir}/direct-fetch.ts";
-import { outsideFetch } from "${import.meta.dir}/../outside-fetch.ts";
+import { externalFetch } from "${import.meta.dir}/../outside-fetch.ts";
 import { httpGet } from "${import.meta.dir}/../../kubelet/probes/http-get.ts";
 import { dial } from "${import.meta.dir}/../../rpc/transport/client.ts";
 import { dialHttp1 } from "${import.meta.dir}/../../rpc/transport/http1-client.ts";
-import { issue } from "${import.meta.dir}/../crypto/certificate.ts";
+import { issueCertificate } from "${import.meta.dir}/../crypto/certificate.ts";
 const text = (sent) => sent.then((response) => response.text(), (error) => error instanceof DOMException ? error.name : error.code);
 const http1 = (host, port, tls) => dialHttp1(host, port, { tls, connectTimeout: 20000, idle() {}, closed() {} });
 const end = (result) => { console.log(JSON.stringify(result)); process.exit(0); };
@@ -51,7 +51,7 @@ test.skipIf(skips)(
       Bun.serve({ hostname: "127.0.0.2", port: 80, fetch: () => new Response("served") });
       const clients = [
         (host) => directFetch("http://" + host),
-        (host) => outsideFetch("http://" + host),
+        (host) => externalFetch("http://" + host),
         (host) => httpGet({ action: {}, host, port: 80, purpose: "probe" }).catch((error) => Promise.reject(error.cause)),
         (host) => dial({ host, port: 80 }),
         (host) => http1(host, 80),
@@ -76,7 +76,7 @@ test.skipIf(skips)(
       const nxdomain = (socket, query, port, address) => socket.send(query.fill(0x81, 2, 3).fill(0x83, 3, 4), port, address);
       await Bun.udpSocket({ hostname: "127.0.0.1", port: 53, socket: { data: nxdomain } });
       const times = { notBefore: new Date(Date.now() - 60000), notAfter: new Date(Date.now() + 3600000) };
-      const { cert, key } = issue({ commonName: "server", usages: ["serverAuth"], hosts: ["one.test", "127.0.0.2"], ...times });
+      const { cert, key } = issueCertificate({ commonName: "server", usages: ["serverAuth"], hosts: ["one.test", "127.0.0.2"], ...times });
       const answer = (request) =>
         request.url.endsWith("/moved") ? Response.redirect("http://other.test") : new Response(request.headers.get("host"));
       Bun.serve({ hostname: "127.0.0.2", port: 80, fetch: answer });
@@ -89,7 +89,7 @@ test.skipIf(skips)(
         sockets: [await connects("one.test"), await connects("other.test")],
         secondAddress: await text(directFetch("http://two.test")),
         probe: (await httpGet({ action: {}, host: "two.test", port: 80, purpose: "probe" })).body,
-        redirected: [await text(directFetch("http://one.test/moved")), await text(outsideFetch("http://one.test/moved"))],
+        redirected: [await text(directFetch("http://one.test/moved")), await text(externalFetch("http://one.test/moved"))],
         missing: await text(directFetch("http://missing.test")),
       });
     `);

@@ -104,18 +104,18 @@ async function firstToConnect(addresses: readonly string[], port: number): Promi
 const addressCache = new Map<string, Promise<string>>();
 
 /** For `fetch` and `Bun.connect`, which have no option `lookup`: calls `use` with the address to connect to. */
-export function withAddress<T>(host: string, port: number, use: (address: string) => Promise<T>): Promise<T> {
+export function withResolvedAddress<T>(host: string, port: number, use: (address: string) => Promise<T>): Promise<T> {
   if (!needsLookup(host)) return use(host);
   const key = `${host}:${port}`;
-  const known = addressCache.get(key);
-  const address = known ?? addressesOf(host).then((addresses) => firstToConnect(addresses, port));
-  const forget = (): void => void (addressCache.get(key) === address && addressCache.delete(key));
-  if (!known) {
+  const cached = addressCache.get(key);
+  const address = cached ?? addressesOf(host).then((addresses) => firstToConnect(addresses, port));
+  const evict = (): void => void (addressCache.get(key) === address && addressCache.delete(key));
+  if (!cached) {
     addressCache.set(key, address);
-    setTimeout(forget, ADDRESS_LIFETIME).unref();
+    setTimeout(evict, ADDRESS_LIFETIME).unref();
   }
   return address.then(use).catch((error: unknown) => {
-    forget();
+    evict();
     throw error;
   });
 }

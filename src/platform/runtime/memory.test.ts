@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
-import { IdleMemory } from "./memory.ts";
+import { MemoryReleasePolicy } from "./memory.ts";
 
 const MIB = 2 ** 20;
 /** Returns the numbers of the samples at which memory is released. */
-const due = (memory: IdleMemory, samples: number, share: number, mib: number) =>
-  Array.from({ length: samples }, (_, i) => i + 1).filter(() => memory.isDue(share, mib * MIB));
+const due = (memory: MemoryReleasePolicy, samples: number, share: number, mib: number) =>
+  Array.from({ length: samples }, (_, i) => i + 1).filter(() => memory.shouldRelease(share, mib * MIB));
 
 test("memory is released after ten idle seconds, and again only after the process has grown", () => {
-  const memory = new IdleMemory();
+  const memory = new MemoryReleasePolicy();
   expect(due(memory, 1, 0.01, 140)).toEqual([]);
   expect(due(memory, 1, 0.5, 140)).toEqual([]);
   expect(due(memory, 20, 0.01, 140)).toEqual([2]);
@@ -18,5 +18,5 @@ test("memory is released after ten idle seconds, and again only after the proces
 });
 
 test("a large process is not paused to release memory", () => {
-  expect(due(new IdleMemory(), 20, 0, 2000)).toEqual([]);
+  expect(due(new MemoryReleasePolicy(), 20, 0, 2000)).toEqual([]);
 });

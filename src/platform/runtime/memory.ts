@@ -26,13 +26,13 @@ const MIN_GROWTH = 16 * MIB;
 const MAX_RSS = 512 * MIB;
 
 /** Decides, for each sample, whether to release memory. */
-export class IdleMemory {
+export class MemoryReleasePolicy {
   #idleSamples = 0;
   /** The lowest RSS since the last release. */
   #minRss = 0;
 
   /** @param share the CPU share since the last sample */
-  isDue(share: number, resident: number): boolean {
+  shouldRelease(share: number, resident: number): boolean {
     this.#idleSamples = share <= IDLE_CPU_SHARE ? this.#idleSamples + 1 : 0;
     this.#minRss = Math.min(this.#minRss, resident);
     if (this.#idleSamples < IDLE_SAMPLES || resident < this.#minRss + MIN_GROWTH || resident > MAX_RSS) return false;
@@ -43,14 +43,14 @@ export class IdleMemory {
 
 /** Drops JIT-compiled code when idle. The engine would keep it forever, and it is an eighth of a small cluster's memory. */
 export function shrinkWhenIdle(): void {
-  const memory = new IdleMemory();
+  const memory = new MemoryReleasePolicy();
   let before = process.cpuUsage();
   // Sample more often until the first release, so that the JIT code from startup is dropped sooner.
   let period = FIRST_PERIOD;
   const sample = () => {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
-    if (memory.isDue((user + system) / 1000 / period, process.memoryUsage.rss())) {
+    if (memory.shouldRelease((user + system) / 1000 / period, process.memoryUsage.rss())) {
       // This API is deprecated, but no other drops compiled code. If Bun removes it, the memory stays allocated.
       runtime.shrink?.();
       period = PERIOD;

@@ -2,7 +2,7 @@
 import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request as requestHttp } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
-import { expectingName } from "./deno-sockets.ts";
+import { serverNameOptions } from "./deno-sockets.ts";
 import { acquireDialSlot } from "./dial-queue.ts";
 import { isBun } from "./name.ts";
 
@@ -52,7 +52,7 @@ function agentFor({ protocol, origin }: URL, proxy: BunFetchRequestInit["proxy"]
   return new Agent({ proxyEnv: { HTTP_PROXY: String(proxy), HTTPS_PROXY: String(proxy) } });
 }
 
-/** Follows no redirects. */
+/** Like `fetch`, but does not follow redirects. */
 export async function nodeFetch(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
   const url = new URL(input);
   const { unix, tls: { serverName, ...tls } = {} } = init as { unix?: string; tls?: Tls };
@@ -81,7 +81,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   try {
     const request: ClientRequest =
       url.protocol === "https:"
-        ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, onResponse)
+        ? requestHttps(url, { ...options, ...tls, ...serverNameOptions(serverName) }, onResponse)
         : requestHttp(url, options, onResponse);
     request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
     if (isStream) Readable.fromWeb(content.body as never).pipe(request);

@@ -4,8 +4,8 @@ import { join } from "node:path";
 test("a first request without free file descriptors fails without crashing the process", async () => {
   const program = `
     import { openSync } from "node:fs";
-    import { startFetch } from ${JSON.stringify(join(import.meta.dir, "start-fetch.ts"))};
-    await startFetch();
+    import { startFetchThread } from ${JSON.stringify(join(import.meta.dir, "start-fetch.ts"))};
+    await startFetchThread();
     try {
       for (;;) openSync("/dev/null");
     } catch {

@@ -51,7 +51,7 @@ export class SimulatedClock implements Clock {
   }
 
   /** Steps the wall clock by `ms`, as an administrator or NTP would. Monotonic time is unaffected. */
-  set(ms: number): void {
+  stepWallClock(ms: number): void {
     this.#wallOffset += ms;
   }
 
@@ -67,7 +67,7 @@ export class SimulatedClock implements Clock {
   }
 
   /** Milliseconds until the next timer is due; undefined without one. */
-  get next(): number | undefined {
+  get nextTimerDelay(): number | undefined {
     const due = Math.min(...this.#timers.map((t) => t.due));
     return Number.isFinite(due) ? due - this.#now : undefined;
   }

@@ -9,7 +9,7 @@ const never = new Promise<never>(() => {});
 async function simulate(work: (clock: SimulatedClock) => Promise<unknown>): Promise<[unknown, number]> {
   const clock = new SimulatedClock(0);
   const result = work(clock).catch((error: Error) => `error: ${error.message}`);
-  for (await nextTurn(); clock.next !== undefined; await nextTurn()) clock.advance(clock.next);
+  for (await nextTurn(); clock.nextTimerDelay !== undefined; await nextTurn()) clock.advance(clock.nextTimerDelay);
   return [await result, clock.elapsed()];
 }
 
@@ -24,7 +24,7 @@ test("pollUntil returns the first result, and checks once more at the timeout", 
 test("pollUntil ignores changes of the wall clock, and stops at an abort", async () => {
   const stop = new AbortController();
   const outcome = await simulate((clock) => {
-    clock.after(5, () => clock.set(1000));
+    clock.after(5, () => clock.stepWallClock(1000));
     clock.after(25, () => stop.abort());
     return pollUntil(() => false, { interval: 10, timeout: 50, clock, signal: stop.signal });
   });

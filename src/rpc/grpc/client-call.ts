@@ -70,7 +70,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   /** Fails the call locally and resets its stream. */
   cancel(error: RpcError): void {
     if (this.#done) return;
-    this.#channel.withdraw(this);
+    this.#channel.cancelPending(this);
     this.#stream?.reset(ErrorCode.CANCEL);
     this.#end(error);
   }
@@ -134,7 +134,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     if (!this.#requestsEnded) this.#requests = [];
   }
 
-  unavailable(error: RpcError): void {
+  onUnavailable(error: RpcError): void {
     this.#end(error);
   }
 
@@ -158,7 +158,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
       if (this.#readHead(fields, end)) return;
     }
     if (!end) return;
-    const error = this.#deframer.partial ? new RpcError(Code.Internal, "the response ended within a message") : undefined;
+    const error = this.#deframer.hasPartialMessage ? new RpcError(Code.Internal, "the response ended within a message") : undefined;
     this.#finish(error ?? errorOfTrailers(fields, this.#status, () => toHeaders(fields)));
   }
 

@@ -32,7 +32,7 @@ export class Deframer {
   }
 
   /** Whether a message is incomplete. */
-  get partial(): boolean {
+  get hasPartialMessage(): boolean {
     return this.#headLength > 0;
   }
 

@@ -241,7 +241,7 @@ describe("the message size limit", () => {
     expect(peer.lines.at(-1)).toBe(
       "HEADERS 1 END_STREAM 200 grpc: received message after decompression larger than max (4194305 vs. 4194304)",
     );
-    peer.end();
+    peer.terminate();
     channel.close();
     await listener.close();
   });
@@ -343,7 +343,7 @@ describe("a channel", () => {
             waits.push(performance.now() - since);
             if (waits.length === 2) return twice.resolve();
             const debug = [0, 0, 0, 0, 0, 0, 0, ErrorCode.ENHANCE_YOUR_CALM, ...bytes("too_many_pings")];
-            peer.send((f) => f.frame(FrameType.GOAWAY, 0, 0, debug)).finish();
+            peer.send((f) => f.frame(FrameType.GOAWAY, 0, 0, debug)).closeGracefully();
           };
         },
         data: (socket, chunk: Uint8Array) => socket.data.handler.data(socket, chunk),

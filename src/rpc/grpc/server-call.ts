@@ -89,7 +89,7 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   }
 
   #requestsEnd(): void {
-    if (this.#deframer.partial) this.#call.finish(new RpcError(Code.Internal, "the request ended within a message"));
+    if (this.#deframer.hasPartialMessage) this.#call.finish(new RpcError(Code.Internal, "the request ended within a message"));
     else this.#call.requestsEnd();
   }
 
@@ -116,12 +116,12 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
 
   #sendHead(): void {
     this.#sentHead = true;
-    const { headersSet } = this.#call;
+    const { responseHeadersIfSet } = this.#call;
     const gzip = this.#compresses;
-    if (!headersSet && !gzip) return this.#stream.sendHeaders(responseHeaders);
+    if (!responseHeadersIfSet && !gzip) return this.#stream.sendHeaders(responseHeaders);
     const fields = [...responseHeaders];
     if (gzip) fields.push("grpc-encoding", "gzip", "grpc-accept-encoding", ENCODINGS);
-    if (headersSet) appendHeaders(fields, headersSet);
+    if (responseHeadersIfSet) appendHeaders(fields, responseHeadersIfSet);
     this.#stream.sendHeaders(fields);
   }
 
@@ -141,14 +141,14 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   }
 
   finish(error: RpcError | undefined): void {
-    const { trailersSet, headersSet } = this.#call;
-    if (!error && this.#sentHead && !trailersSet) return this.#stream.sendHeaders(okTrailers, true);
+    const { responseTrailersIfSet, responseHeadersIfSet } = this.#call;
+    if (!error && this.#sentHead && !responseTrailersIfSet) return this.#stream.sendHeaders(okTrailers, true);
     // If no message was sent, the status goes in the headers ("Trailers-Only").
     const fields = this.#sentHead ? [] : [...responseHeaders];
-    if (!this.#sentHead && headersSet) appendHeaders(fields, headersSet);
+    if (!this.#sentHead && responseHeadersIfSet) appendHeaders(fields, responseHeadersIfSet);
     fields.push(...(error ? statusFields(error) : okTrailers));
     if (error) appendHeaders(fields, error.metadata);
-    if (trailersSet) appendHeaders(fields, trailersSet);
+    if (responseTrailersIfSet) appendHeaders(fields, responseTrailersIfSet);
     this.#stream.sendHeaders(fields, true);
   }
 }

@@ -10,22 +10,22 @@ const FREE_OVERHEAD = 16;
 
 /** Reads a body incrementally, by Content-Length or chunked (RFC 9112, sections 6 and 7). */
 export class BodyReader {
-  #left: number;
-  #next: "size" | "data" | "end" | "trailers";
+  #remaining: number;
+  #state: "size" | "data" | "end" | "trailers";
   readonly #chunked: boolean;
   #overhead = 0;
   done = false;
 
   constructor(length: number | "chunked") {
     this.#chunked = length === "chunked";
-    this.#left = length === "chunked" ? 0 : length;
-    this.#next = this.#chunked ? "size" : "data";
+    this.#remaining = length === "chunked" ? 0 : length;
+    this.#state = this.#chunked ? "size" : "data";
     this.done = length === 0;
   }
 
   /** The remaining bytes, or undefined for a chunked body. */
-  get left(): number | undefined {
-    return this.#chunked ? undefined : this.#left;
+  get remaining(): number | undefined {
+    return this.#chunked ? undefined : this.#remaining;
   }
 
   /**
@@ -35,37 +35,37 @@ export class BodyReader {
    */
   read(input: Input): Uint8Array | undefined {
     while (!this.done) {
-      if (this.#next === "data") {
-        const take = Math.min(this.#left, input.length);
+      if (this.#state === "data") {
+        const take = Math.min(this.#remaining, input.length);
         if (take === 0) return undefined;
-        this.#left -= take;
-        if (this.#left === 0) {
-          if (this.#chunked) this.#next = "end";
+        this.#remaining -= take;
+        if (this.#remaining === 0) {
+          if (this.#chunked) this.#state = "end";
           else this.done = true;
         }
         return input.take(take);
       }
-      const line = input.line();
+      const line = input.takeLine();
       if (line === undefined) {
         if (input.length > MAX_LINE) throw new Http1Error(400, "malformed chunk");
         return undefined;
       }
-      this.#line(line);
+      this.#parseLine(line);
     }
     return empty;
   }
 
-  #line(line: string): void {
+  #parseLine(line: string): void {
     if (line.length > MAX_LINE) throw new Http1Error(400, "malformed chunk");
-    if (this.#next === "size") {
+    if (this.#state === "size") {
       const size = SIZE_LINE.exec(line)?.[1];
       if (size === undefined) throw new Http1Error(400, "malformed chunk");
-      this.#left = Number.parseInt(size, 16);
-      this.#next = this.#left > 0 ? "data" : "trailers";
-      this.#overhead = Math.max(0, this.#overhead + line.length + 4 - FREE_OVERHEAD - 2 * this.#left);
-    } else if (this.#next === "end") {
+      this.#remaining = Number.parseInt(size, 16);
+      this.#state = this.#remaining > 0 ? "data" : "trailers";
+      this.#overhead = Math.max(0, this.#overhead + line.length + 4 - FREE_OVERHEAD - 2 * this.#remaining);
+    } else if (this.#state === "end") {
       if (line !== "") throw new Http1Error(400, "malformed chunk");
-      this.#next = "size";
+      this.#state = "size";
     } else if (line === "") this.done = true;
     else {
       if (!TRAILER.test(line)) throw new Http1Error(400, "malformed trailer");

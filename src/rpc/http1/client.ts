@@ -6,7 +6,7 @@ import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Input } from "./input.ts";
-import { type Spellings, spell } from "./names.ts";
+import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
 import { readResponseHead } from "./response-head.ts";
 import { INVALID_VALUE, NAME, TARGET } from "./syntax.ts";
 
@@ -16,7 +16,7 @@ export interface Http1ClientEvents {
   /** A response is complete, and the connection can take another request. */
   idle(): void;
   /** The connection is unusable: close the socket immediately. Called once. */
-  closed(): void;
+  onClosed(): void;
   /** Pause or resume reading from the socket. */
   pause(paused: boolean): void;
 }
@@ -26,24 +26,24 @@ const MAX_INTERIM_RESPONSES = 16;
 const HIGH_WATER = 256 * 1024;
 /** Reading from the socket pauses when the listener has more than this many unconsumed response bytes. */
 const MAX_UNREAD = 256 * 1024;
-const nothing = new Uint8Array(0);
+const empty = new Uint8Array(0);
 
 /** A request in flight. Its methods do nothing once the response is complete or the connection is closed. */
 class Call implements Exchange {
   readonly listener: StreamListener;
   readonly #connection: Http1Client;
-  spellings: Spellings | undefined;
+  headerCasing: HeaderCasing | undefined;
   isHead = false;
   /** How the request's body is sent; "none" once it is complete. */
   framing: "none" | "length" | "chunked" | "upgrade" | "tunnel" = "none";
   /** The remaining bytes of the request body, according to its Content-Length. */
-  left = 0;
+  remainingBodyBytes = 0;
   /** Undefined until the response's head has come. */
   body: BodyReader | "close" | undefined;
-  keep = true;
-  interim = 0;
-  unread = 0;
-  full = false;
+  keepAlive = true;
+  interimResponses = 0;
+  unconsumedBytes = 0;
+  needsDrain = false;
 
   constructor(connection: Http1Client, listener: StreamListener) {
     this.#connection = connection;
@@ -58,7 +58,7 @@ class Call implements Exchange {
     return this.#connection.send(this, data, end);
   }
   end(): void {
-    this.sendData(nothing, true);
+    this.sendData(empty, true);
   }
   consume(bytes: number): void {
     this.#connection.consumed(this, bytes);
@@ -73,7 +73,7 @@ export class Http1Client {
   /** Close the socket after flushing `output`. */
   ended = false;
   readonly established = true;
-  latest = 0;
+  lastStreamId = 0;
   progress = 0;
   readonly #events: Http1ClientEvents;
   readonly #input = new Input();
@@ -98,7 +98,7 @@ export class Http1Client {
    * @param fields :method, :scheme, :path and :authority in this order, then the other fields
    * @throws {Error} before anything is sent, if the method, path or a header value has an invalid character such as CR or LF
    */
-  request(fields: readonly string[], end: boolean, listener: StreamListener, spellings?: Spellings): Exchange {
+  request(fields: readonly string[], end: boolean, listener: StreamListener, headerCasing?: HeaderCasing): Exchange {
     const call = new Call(this, listener);
     const method = fields[1]!;
     if (!NAME.test(method) || !TARGET.test(fields[5]!)) throw new Error("invalid method or path");
@@ -112,19 +112,19 @@ export class Http1Client {
         call.framing = "upgrade";
         text += "Connection: Upgrade\r\n";
       } else if (name === "content-length") {
-        call.left = Number(value);
+        call.remainingBodyBytes = Number(value);
         hasLength = true;
       }
-      if (name !== "te") text += `${spell(name, spellings)}: ${value}\r\n`;
+      if (name !== "te") text += `${restoreHeaderCase(name, headerCasing)}: ${value}\r\n`;
     }
-    if (call.left > 0 && end) throw new Error("the request has a Content-Length but no body");
+    if (call.remainingBodyBytes > 0 && end) throw new Error("the request has a Content-Length but no body");
     if (!end && call.framing === "none") {
       call.framing = hasLength ? "length" : "chunked";
       if (call.framing === "chunked") text += "Transfer-Encoding: chunked\r\n";
     }
     call.isHead = method === "HEAD";
     this.#call = call;
-    this.latest++;
+    this.lastStreamId++;
     this.#write(`${text}\r\n`);
     this.#events.wake();
     return call;
@@ -137,10 +137,10 @@ export class Http1Client {
 
   send(call: Call, data: Uint8Array, end: boolean): boolean {
     const { framing } = call;
-    if (this.#call !== call || framing === "none" || (framing === "upgrade" && call.left === 0)) return true;
+    if (this.#call !== call || framing === "none" || (framing === "upgrade" && call.remainingBodyBytes === 0)) return true;
     if (framing === "length" || framing === "upgrade") {
-      call.left -= data.length;
-      if (call.left < 0 || (end && call.left > 0)) {
+      call.remainingBodyBytes -= data.length;
+      if (call.remainingBodyBytes < 0 || (end && call.remainingBodyBytes > 0)) {
         this.#fail("the request body is not as long as its Content-Length");
         return true;
       }
@@ -156,25 +156,25 @@ export class Http1Client {
       call.framing = "none";
     }
     this.#events.wake();
-    call.full = this.output.length >= HIGH_WATER;
-    return !call.full;
+    call.needsDrain = this.output.length >= HIGH_WATER;
+    return !call.needsDrain;
   }
 
   consumed(call: Call, bytes: number): void {
-    call.unread -= bytes;
-    if (this.#call === call && call.unread < MAX_UNREAD / 2) this.#pause(false);
+    call.unconsumedBytes -= bytes;
+    if (this.#call === call && call.unconsumedBytes < MAX_UNREAD / 2) this.#pause(false);
   }
 
   abort(call: Call): void {
     if (this.#call === call) this.#close();
   }
 
-  taken(bytes: number): void {
+  markWritten(bytes: number): void {
     this.progress += bytes;
-    this.output.taken(bytes);
+    this.output.markWritten(bytes);
     const call = this.#call;
-    if (!call?.full || this.output.length > 0) return;
-    call.full = false;
+    if (!call?.needsDrain || this.output.length > 0) return;
+    call.needsDrain = false;
     call.listener.drain?.();
   }
 
@@ -193,7 +193,7 @@ export class Http1Client {
     const call = this.#call;
     if (call?.body !== "close") return this.#fail("the server closed the connection");
     this.#close();
-    call.listener.data(nothing, true);
+    call.listener.data(empty, true);
   }
 
   close(error: Http2Error): void {
@@ -203,7 +203,7 @@ export class Http1Client {
 
   /** Closes the connection once it is idle. */
   drain(): void {
-    if (this.#call) this.#call.keep = false;
+    if (this.#call) this.#call.keepAlive = false;
     else this.#close();
   }
 
@@ -215,28 +215,28 @@ export class Http1Client {
     const part = call.body === "close" ? input.take(input.length) : call.body.read(input);
     if (!part) return false;
     const done = call.body !== "close" && call.body.done;
-    call.unread += part.length;
+    call.unconsumedBytes += part.length;
     if (done) this.#complete(call);
-    else if (call.unread > MAX_UNREAD) this.#pause(true);
+    else if (call.unconsumedBytes > MAX_UNREAD) this.#pause(true);
     call.listener.data(part, done);
     return !done;
   }
 
   #readHead(call: Call): boolean {
-    const text = this.#input.responseHead();
+    const text = this.#input.takeResponseHead();
     if ((text ?? this.#input).length > MAX_HEAD) throw new Error("the response's header is too large");
     if (text === undefined) return false;
-    const { fields, spellings, status, keepAlive: keep, length } = readResponseHead(text);
+    const { fields, headerCasing, status, keepAlive: keep, length } = readResponseHead(text);
     if (status === 101) {
       if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
       call.framing = "tunnel";
     } else if (status < 200) {
-      if (++call.interim > MAX_INTERIM_RESPONSES) throw new Error("too many 1xx responses");
+      if (++call.interimResponses > MAX_INTERIM_RESPONSES) throw new Error("too many 1xx responses");
       return true;
     }
     const done = status !== 101 && (call.isHead || status === 204 || status === 304 || length === 0);
-    call.keep &&= keep;
-    call.spellings = spellings;
+    call.keepAlive &&= keep;
+    call.headerCasing = headerCasing;
     if (done) this.#complete(call);
     else call.body = status === 101 || length === "close" ? "close" : new BodyReader(length);
     call.listener.headers(fields, done);
@@ -245,7 +245,7 @@ export class Http1Client {
 
   #complete(call: Call): void {
     this.#call = undefined;
-    if (!call.keep || call.framing !== "none" || this.#input.length > 0 || this.output.length > 0) return this.#close();
+    if (!call.keepAlive || call.framing !== "none" || this.#input.length > 0 || this.output.length > 0) return this.#close();
     this.#pause(false);
     this.#events.idle();
   }
@@ -260,7 +260,7 @@ export class Http1Client {
     this.#call = undefined;
     if (this.#closed) return;
     this.#closed = this.ended = true;
-    this.#events.closed();
+    this.#events.onClosed();
   }
 
   #pause(paused: boolean): void {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
-import { cut } from "../testing/cut.ts";
+import { splitAtOffsets } from "../testing/cut.ts";
 import { Http1Connection } from "./connection.ts";
 
 interface RecordedRequest {
@@ -58,7 +58,7 @@ function open(options: { upgrades?: boolean; respond?: (recorded: RecordedReques
     const { output } = connection;
     const count = Math.min(max, output.length);
     sent += Buffer.from(output.bytes.subarray(output.start, output.start + count)).toString("latin1");
-    connection.taken(count);
+    connection.markWritten(count);
     return count;
   };
   return {
@@ -280,8 +280,8 @@ test("a client that expects 100 gets it if its body is read, and is disconnected
   const wanted = open({ respond: ok });
   await wanted.receive(head);
   expect(wanted.sent).toBe("");
-  wanted.requests[0]!.exchange.proceed?.();
-  wanted.requests[0]!.exchange.proceed?.();
+  wanted.requests[0]!.exchange.sendContinue?.();
+  wanted.requests[0]!.exchange.sendContinue?.();
   expect(wanted.sent).toBe("HTTP/1.1 100 Continue\r\n\r\n");
   await wanted.receive("hi");
   expect(wanted.sent).toBe(`HTTP/1.1 100 Continue\r\n\r\n${OK}`);
@@ -483,7 +483,7 @@ test("parsing does not depend on chunk boundaries", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(request, { maxLength: 6 }), fc.array(fc.nat(400), { maxLength: 30 }), async (requests, cutPoints) => {
       const c = open({ respond: ok });
-      for (const piece of cut(new Uint8Array(Buffer.from(requests.map((r) => r.text).join(""), "latin1")), cutPoints)) {
+      for (const piece of splitAtOffsets(new Uint8Array(Buffer.from(requests.map((r) => r.text).join(""), "latin1")), cutPoints)) {
         await c.receive(Buffer.from(piece).toString("latin1"));
       }
       for (let i = 0; i < requests.length * 2; i++) await c.receive("");

@@ -6,10 +6,10 @@ import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Http1Error } from "./error.ts";
-import { type ExchangeOwner, Http1Exchange, reasons } from "./exchange.ts";
+import { type ExchangeOwner, Http1Exchange, reasonPhrases } from "./exchange.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
-import type { Spellings } from "./names.ts";
+import type { HeaderCasing } from "./names.ts";
 
 export interface Http1Events {
   /** `output` has something to send, or the connection has ended. */
@@ -20,7 +20,7 @@ export interface Http1Events {
    * An upgrade request has arrived. Return true to take over the socket. `rest` is the input after the head, and
    * `unsent` is output that must be written first.
    */
-  upgrade?(fields: string[], rest: Uint8Array, unsent: Uint8Array, spellings: Spellings): boolean;
+  upgrade?(fields: string[], rest: Uint8Array, unsent: Uint8Array, headerCasing: HeaderCasing): boolean;
   /** Pause or resume reading from the socket. */
   pause?(paused: boolean): void;
 }
@@ -43,7 +43,7 @@ const HIGH_WATER = 256 * 1024;
 const MAX_UNREAD = 256 * 1024;
 /** An unwanted body is discarded up to this size, so that the connection can be reused. */
 const MAX_DISCARD = 256 * 1024;
-const nothing = new Uint8Array(0);
+const empty = new Uint8Array(0);
 
 export class Http1Connection implements ExchangeOwner {
   readonly output = new Output();
@@ -53,7 +53,7 @@ export class Http1Connection implements ExchangeOwner {
   draining = false;
   established = false;
   progress = 0;
-  latest = 0;
+  lastStreamId = 0;
   readonly proxy: boolean;
   readonly #events: Http1Events;
   readonly #scheme: string;
@@ -62,7 +62,7 @@ export class Http1Connection implements ExchangeOwner {
   #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
   /** How many more bytes of an unwanted body may be discarded. */
-  #discard = 0;
+  #discardBudget = 0;
   #unread = 0;
   #paused = false;
   /** The client has half-closed the connection. */
@@ -85,7 +85,7 @@ export class Http1Connection implements ExchangeOwner {
     try {
       while (!this.ended && this.#step()) {}
     } catch (error) {
-      this.#refuse(error instanceof Http1Error ? error : new Http1Error(500, "internal error"));
+      this.#rejectRequest(error instanceof Http1Error ? error : new Http1Error(500, "internal error"));
     }
     if (this.#inputEnded && !this.ended && !this.#busy) this.finish();
   }
@@ -94,10 +94,10 @@ export class Http1Connection implements ExchangeOwner {
   inputEnded(): void {
     if (this.ended) return;
     this.#inputEnded = true;
-    if (this.#exchange && (this.#body || this.#exchange.unbounded)) {
+    if (this.#exchange && (this.#body || this.#exchange.hasUnknownLength)) {
       this.#exchange.fail(new Http2Error(ErrorCode.CANCEL, "the client closed its side of the connection"));
       this.finish();
-    } else this.receive(nothing);
+    } else this.receive(empty);
   }
 
   /** Ends the connection after the current request. */
@@ -121,9 +121,9 @@ export class Http1Connection implements ExchangeOwner {
     return this.output.length + this.#queued;
   }
 
-  taken(bytes: number): void {
+  markWritten(bytes: number): void {
     this.progress += bytes;
-    this.output.taken(bytes);
+    this.output.markWritten(bytes);
     this.#fill();
     if (this.output.length === 0) this.#exchange?.drained();
     if (!this.#busy) this.#resumeLater();
@@ -137,7 +137,7 @@ export class Http1Connection implements ExchangeOwner {
   /** Schedules processing of the remaining input: the rest of a body, the next request, or EOF. */
   #resumeLater(): void {
     if (this.ended || !(this.#body || this.#inputEnded || this.#input.length > 0)) return;
-    queueMicrotask(() => this.receive(nothing));
+    queueMicrotask(() => this.receive(empty));
   }
 
   finish(): void {
@@ -152,7 +152,7 @@ export class Http1Connection implements ExchangeOwner {
 
   // The methods below implement ExchangeOwner.
 
-  abandon(): void {
+  abortResponse(): void {
     this.#queue.length = this.#queued = this.#queueOffset = 0;
     this.finish();
   }
@@ -169,15 +169,15 @@ export class Http1Connection implements ExchangeOwner {
   }
 
   get reusable(): boolean {
-    return !this.draining && (this.#body?.left ?? 0) <= MAX_DISCARD;
+    return !this.draining && (this.#body?.remaining ?? 0) <= MAX_DISCARD;
   }
 
-  done(exchange: Http1Exchange, keepAlive: boolean): void {
+  completeResponse(exchange: Http1Exchange, keepAlive: boolean): void {
     if (this.#exchange !== exchange) return;
     this.#exchange = undefined;
     this.#unread = 0;
     if (!keepAlive || this.draining) return this.finish();
-    this.#discard = MAX_DISCARD;
+    this.#discardBudget = MAX_DISCARD;
     this.#pause(false);
     this.#resumeLater();
   }
@@ -208,13 +208,13 @@ export class Http1Connection implements ExchangeOwner {
     }
   }
 
-  #refuse({ status, message }: Http1Error): void {
+  #rejectRequest({ status, message }: Http1Error): void {
     const exchange = this.#exchange;
     exchange?.fail(new Http2Error(ErrorCode.PROTOCOL_ERROR, message));
     // If a response has started, the client would read an error response as part of its body.
     if (!exchange?.headersSent) {
-      const text = `${status} ${reasons[status]}: ${message}`;
-      const head = `HTTP/1.1 ${status} ${reasons[status]}\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: ${text.length}`;
+      const text = `${status} ${reasonPhrases[status]}: ${message}`;
+      const head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: ${text.length}`;
       this.write(Buffer.from(`${head}\r\nconnection: close\r\n\r\n${text}`, "latin1"));
     }
     this.finish();
@@ -230,7 +230,7 @@ export class Http1Connection implements ExchangeOwner {
     }
     this.#pause(false);
     if (input.skipEmptyLines() > MAX_EMPTY_LINES) throw new Http1Error(400, "malformed request line");
-    const text = input.length > 0 ? input.head() : undefined;
+    const text = input.length > 0 ? input.takeRequestHead() : undefined;
     if ((text ?? input).length > this.#maxHead) throw new Http1Error(431, "the head is too long");
     if (text === undefined) return false;
     this.#start(readHead(text, this.#scheme));
@@ -239,10 +239,10 @@ export class Http1Connection implements ExchangeOwner {
 
   #start(head: Head): void {
     this.established = true;
-    this.latest++;
+    this.lastStreamId++;
     const { upgrade, length, hopByHop } = head;
     const fields = this.proxy && hopByHop ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.has(name)) : head.fields;
-    if (upgrade && this.#upgraded(head, fields, upgrade)) return;
+    if (upgrade && this.#tryUpgrade(head, fields, upgrade)) return;
     this.#body = length === 0 ? undefined : new BodyReader(length);
     this.#unread = 0;
     const exchange = new Http1Exchange(this, head);
@@ -250,12 +250,12 @@ export class Http1Connection implements ExchangeOwner {
     exchange.listener = this.#events.request(exchange, fields, !this.#body);
   }
 
-  #upgraded({ length, expectsContinue, spellings }: Head, fields: readonly string[], protocol: string): boolean {
+  #tryUpgrade({ length, expectsContinue, headerCasing }: Head, fields: readonly string[], protocol: string): boolean {
     if (length !== 0 && (!this.proxy || length === "chunked" || expectsContinue)) return false;
     const input = this.#input;
     const unsent = Buffer.concat([this.output.bytes.subarray(this.output.start, this.output.end), ...this.#unsent()]);
     const upgrade = this.proxy ? protocol : protocol.toLowerCase();
-    if (!this.#events.upgrade?.([...fields, "upgrade", upgrade], input.peek(), unsent, spellings)) return false;
+    if (!this.#events.upgrade?.([...fields, "upgrade", upgrade], input.peek(), unsent, headerCasing)) return false;
     this.ended = true;
     return true;
   }
@@ -271,8 +271,8 @@ export class Http1Connection implements ExchangeOwner {
     if (body.done) this.#body = undefined;
     const exchange = this.#exchange;
     if (!exchange) {
-      this.#discard -= part.length;
-      if (this.#discard < 0) this.finish();
+      this.#discardBudget -= part.length;
+      if (this.#discardBudget < 0) this.finish();
       return true;
     }
     this.#unread += part.length;

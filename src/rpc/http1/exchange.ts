@@ -2,7 +2,7 @@ import type { Exchange } from "../model/exchange.ts";
 import type { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { Head } from "./head.ts";
-import { type Spellings, spell } from "./names.ts";
+import { type HeaderCasing, restoreHeaderCase } from "./names.ts";
 
 /** The part of Http1Connection that an Http1Exchange calls. */
 export interface ExchangeOwner {
@@ -13,16 +13,16 @@ export interface ExchangeOwner {
   /** Whether the connection can be reused after the response that is starting. */
   readonly reusable: boolean;
   /** The response is complete. */
-  done(exchange: Http1Exchange, keepAlive: boolean): void;
+  completeResponse(exchange: Http1Exchange, keepAlive: boolean): void;
   /** Aborts the response and drops its queued data. */
-  abandon(): void;
+  abortResponse(): void;
   consumed(exchange: Http1Exchange, bytes: number): void;
 }
 
 /** One HTTP/1.1 request and its response. */
 export class Http1Exchange implements Exchange {
   listener: StreamListener | undefined;
-  readonly spellings: Spellings;
+  readonly headerCasing: HeaderCasing;
   readonly #owner: ExchangeOwner;
   readonly #minor: 0 | 1;
   readonly #isHead: boolean;
@@ -33,10 +33,10 @@ export class Http1Exchange implements Exchange {
   /** How the response body is delimited; undefined if there is no body. */
   #framing: "length" | "chunks" | "close" | undefined;
   #ended = false;
-  #full = false;
+  #needsDrain = false;
 
-  constructor(owner: ExchangeOwner, { minor, method, keepAlive, expectsContinue, spellings }: Head) {
-    this.spellings = spellings;
+  constructor(owner: ExchangeOwner, { minor, method, keepAlive, expectsContinue, headerCasing }: Head) {
+    this.headerCasing = headerCasing;
     this.#owner = owner;
     this.#minor = minor;
     this.#isHead = method === "HEAD";
@@ -50,7 +50,7 @@ export class Http1Exchange implements Exchange {
   }
 
   /** Whether a response body of unknown length has started. */
-  get unbounded(): boolean {
+  get hasUnknownLength(): boolean {
     return this.#framing === "chunks" || this.#framing === "close";
   }
 
@@ -59,30 +59,30 @@ export class Http1Exchange implements Exchange {
     return this.#framing === "close";
   }
 
-  get withheld(): boolean {
+  get expectsContinue(): boolean {
     return this.#expectsContinue;
   }
 
-  proceed(): void {
+  sendContinue(): void {
     if (!this.#expectsContinue || this.#ended || this.#headersSent) return;
     this.#expectsContinue = false;
     this.#owner.write(continueHead);
   }
 
-  sendHeaders(fields: readonly string[], end = false, spellings?: Spellings): void {
+  sendHeaders(fields: readonly string[], end = false, headerCasing?: HeaderCasing): void {
     if (this.#ended || this.#headersSent) return;
     this.#headersSent = true;
     const status = fields[1]!;
-    let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\n`;
-    let sized = false;
+    let text = `HTTP/1.1 ${status} ${reasonPhrases[status] ?? "Status"}\r\n`;
+    let hasContentLength = false;
     const { proxy } = this.#owner;
     for (let i = 2; i < fields.length; i += 2) {
       const name = fields[i]!;
-      if (name === "content-length") sized = true;
-      text += `${proxy ? spell(name, spellings) : name}: ${fields[i + 1]}\r\n`;
+      if (name === "content-length") hasContentLength = true;
+      text += `${proxy ? restoreHeaderCase(name, headerCasing) : name}: ${fields[i + 1]}\r\n`;
     }
     const bodiless = this.#isHead || status === "204" || status === "304";
-    if (sized) this.#framing = "length";
+    if (hasContentLength) this.#framing = "length";
     else if (end) {
       if (!bodiless) text += this.#line("content-length", "0");
     } else if (this.#minor === 1) {
@@ -102,7 +102,7 @@ export class Http1Exchange implements Exchange {
   }
 
   #line(name: string, value: string): string {
-    return `${this.#owner.proxy ? spell(name, undefined) : name}: ${value}\r\n`;
+    return `${this.#owner.proxy ? restoreHeaderCase(name, undefined) : name}: ${value}\r\n`;
   }
 
   sendData(data: Uint8Array, end = false, prefix?: Uint8Array): boolean {
@@ -120,7 +120,7 @@ export class Http1Exchange implements Exchange {
       if (this.#framing === "chunks") this.#owner.write(lastChunk);
       this.#finish();
     }
-    this.#full = !writable;
+    this.#needsDrain = !writable;
     return writable;
   }
 
@@ -135,13 +135,13 @@ export class Http1Exchange implements Exchange {
   reset(_code: ErrorCode): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#owner.abandon();
+    this.#owner.abortResponse();
   }
 
   /** Called when the output has been flushed. */
   drained(): void {
-    if (!this.#full) return;
-    this.#full = false;
+    if (!this.#needsDrain) return;
+    this.#needsDrain = false;
     this.listener?.drain?.();
   }
 
@@ -153,7 +153,7 @@ export class Http1Exchange implements Exchange {
 
   #finish(): void {
     this.#ended = true;
-    this.#owner.done(this, this.#keepAlive);
+    this.#owner.completeResponse(this, this.#keepAlive);
   }
 }
 
@@ -162,7 +162,7 @@ const crlf = Uint8Array.of(13, 10);
 const lastChunk = new Uint8Array(Buffer.from("0\r\n\r\n", "latin1"));
 const continueHead = new Uint8Array(Buffer.from("HTTP/1.1 100 Continue\r\n\r\n", "latin1"));
 
-export const reasons: Record<string, string> = {
+export const reasonPhrases: Record<string, string> = {
   101: "Switching Protocols",
   200: "OK",
   201: "Created",

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import { Duplex } from "node:stream";
 import fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
-import { cut } from "../testing/cut.ts";
+import { splitAtOffsets } from "../testing/cut.ts";
 import { Http1Connection } from "./connection.ts";
 
 interface ParsedRequest {
@@ -38,7 +38,7 @@ async function ours(bytes: Uint8Array, cutPoints: readonly number[]): Promise<{ 
     },
     "http",
   );
-  for (const piece of cut(bytes, cutPoints)) {
+  for (const piece of splitAtOffsets(bytes, cutPoints)) {
     connection.receive(piece);
     for (let i = 0; i < 40; i++) await Promise.resolve();
   }

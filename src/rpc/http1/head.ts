@@ -1,12 +1,12 @@
 // Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to prevent request smuggling.
 import { Http1Error } from "./error.ts";
-import { lowerCaseName, type Spellings } from "./names.ts";
+import { type HeaderCasing, lowerCaseName } from "./names.ts";
 import { HOST, INVALID_VALUE, lineEnd, tokens, trimmed } from "./syntax.ts";
 
 export interface Head {
   /** In HTTP/2 form: :method, :scheme, :path, :authority, then alternating lower-case names and values. */
   readonly fields: string[];
-  readonly spellings: Spellings;
+  readonly headerCasing: HeaderCasing;
   readonly method: string;
   /** The minor version. HTTP/1.0 has no chunked encoding. */
   readonly minor: 0 | 1;
@@ -38,7 +38,7 @@ export function readHead(text: string, scheme: string): Head {
   // A higher minor version is compatible (RFC 9110, section 2.5).
   const minor = minorDigit === "0" ? 0 : 1;
   const fields = [":method", method, ":scheme", scheme, ":path", "", ":authority", ""];
-  const spellings: string[] = [];
+  const headerCasing: string[] = [];
   let close = minor === 0;
   let wantsUpgrade = false;
   let [chunked, expects] = [false, false];
@@ -93,7 +93,7 @@ export function readHead(text: string, scheme: string): Head {
         break;
       default:
         fields.push(name, value);
-        spellings.push(name, rawName);
+        headerCasing.push(name, rawName);
     }
   }
   if (chunked && length !== undefined) throw new Http1Error(400, "content-length and transfer-encoding");
@@ -103,7 +103,7 @@ export function readHead(text: string, scheme: string): Head {
   fields[7] = authority;
   return {
     fields,
-    spellings,
+    headerCasing,
     method,
     minor,
     keepAlive: !close,

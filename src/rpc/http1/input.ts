@@ -2,11 +2,11 @@ import { Http1Error } from "./error.ts";
 
 const headEnd = Buffer.from("\r\n\r\n");
 const crlf = Buffer.from("\r\n");
-const nothing = Buffer.alloc(0);
+const empty = Buffer.alloc(0);
 
 /** A buffer of received, unparsed bytes. Bytes that it has handed out are never overwritten. */
 export class Input {
-  #bytes: Buffer = nothing;
+  #bytes: Buffer = empty;
   #start = 0;
   #end = 0;
   /** Whether this class allocated #bytes, and may therefore append in place. */
@@ -51,7 +51,7 @@ export class Input {
    * Takes a request head and returns it without the final empty line, or undefined if it is incomplete.
    * @throws {Http1Error} if a line ends in a bare LF
    */
-  head(): string | undefined {
+  takeRequestHead(): string | undefined {
     const from = Math.max(this.#start, this.#searched);
     const at = this.#find(headEnd, from);
     if (at < 0) {
@@ -64,8 +64,8 @@ export class Input {
     return text;
   }
 
-  /** Like `head`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
-  responseHead(): string | undefined {
+  /** Like `takeRequestHead`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
+  takeResponseHead(): string | undefined {
     const bytes = this.#bytes;
     // Bytes that an earlier call scanned are not scanned again, so assume that they contain a bare LF.
     let mayHaveBareLf = this.#searched > this.#start;
@@ -89,7 +89,7 @@ export class Input {
   }
 
   /** Takes a line and returns it without its CRLF, or undefined if it is incomplete. */
-  line(): string | undefined {
+  takeLine(): string | undefined {
     const at = this.#find(crlf, this.#start);
     if (at < 0) return undefined;
     const text = this.#bytes.toString("latin1", this.#start, at);

@@ -4,7 +4,7 @@ import { fieldValue } from "../model/fields.ts";
 import { NAME } from "./syntax.ts";
 
 /** A flat list of pairs: a lower-case header name, then the name in its original case, such as ["etag", "ETag"]. */
-export type Spellings = readonly string[];
+export type HeaderCasing = readonly string[];
 
 const MAX_CACHED = 1000;
 const MAX_CACHED_LENGTH = 64;
@@ -32,5 +32,5 @@ export const lowerCaseName: (name: string) => string = memoized((name) => (NAME.
 const capitalized = memoized((name) => name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase()));
 
 /** Returns a header name in its original case if known, and otherwise in canonical form, such as "Content-Type". */
-export const spell = (name: string, spellings: Spellings | undefined): string =>
-  (spellings && fieldValue(spellings, name)) ?? capitalized(name);
+export const restoreHeaderCase = (name: string, headerCasing: HeaderCasing | undefined): string =>
+  (headerCasing && fieldValue(headerCasing, name)) ?? capitalized(name);

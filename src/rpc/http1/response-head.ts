@@ -1,13 +1,13 @@
 // The head of a response (RFC 9112, sections 4 to 6). Ambiguous framing is an error:
 // on a pooled connection, it could hand one client the response of another.
 import { withoutFields } from "../model/fields.ts";
-import { lowerCaseName, type Spellings } from "./names.ts";
+import { type HeaderCasing, lowerCaseName } from "./names.ts";
 import { INVALID_VALUE, lineEnd, tokens, trimmed } from "./syntax.ts";
 
 export interface ResponseHead {
   /** :status, then the end-to-end fields. A 101 also has "upgrade". */
   readonly fields: string[];
-  readonly spellings: Spellings;
+  readonly headerCasing: HeaderCasing;
   readonly status: number;
   /** The connection may be reused. */
   readonly keepAlive: boolean;
@@ -29,7 +29,7 @@ export function readResponseHead(text: string): ResponseHead {
   while (text[statusAt] === " ") statusAt++;
   const status = text.slice(statusAt, statusAt + 3);
   const fields = [":status", status];
-  const spellings: string[] = [];
+  const headerCasing: string[] = [];
   const isHttp10 = text[7] === "0";
   let keepAlive = !isHttp10;
   let chunked = false;
@@ -68,7 +68,7 @@ export function readResponseHead(text: string): ResponseHead {
         break;
       default:
         fields.push(name, value);
-        spellings.push(name, rawName);
+        headerCasing.push(name, rawName);
     }
   }
   if (chunked && length !== undefined) throw new Error("the response has both Content-Length and Transfer-Encoding");
@@ -76,7 +76,7 @@ export function readResponseHead(text: string): ResponseHead {
   if (hopByHop?.has("close")) keepAlive = false;
   return {
     fields: hopByHop ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && hopByHop.has(name)) : fields,
-    spellings,
+    headerCasing,
     status: Number(status),
     keepAlive,
     length: chunked ? "chunked" : (length ?? "close"),

@@ -46,7 +46,7 @@ async function call(build: (f: Frames, peer: RawPeer) => void, options: { settin
       (error: RpcError) => Code[error.code]!,
     );
   const peer = peers[0]!;
-  if (!peer.closed && channel.state === "ready" && peers.length === 1) await peer.settled();
+  if (!peer.closed && channel.state === "ready" && peers.length === 1) await peer.pingRoundTrip();
   else await peer.until(() => peer.closed, 5000).catch(() => {});
   server.stop(true);
   const errorFrames = peer.lines.filter((line) => /^(GOAWAY|RST_STREAM)/.test(line));
@@ -81,33 +81,33 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
   ["5.1", "PRIORITY is ignored", (f) => respond(f.frame(PRIORITY, 0, 1, [0, 0, 0, 0, 1])), ["OK"]],
   ["5.1", "DATA after the end", (f) => respond(f).data(1, 1), ["OK", "GOAWAY STREAM_CLOSED"]],
   ["5.1", "HEADERS after the end", (f) => respond(f).headers(1, head), ["OK", "GOAWAY STREAM_CLOSED"]],
-  ["5.4.2", "RST_STREAM with NO_ERROR after the response", (f) => respond(f).words(RST_STREAM, 1, ErrorCode.NO_ERROR), ["OK"]],
+  ["5.4.2", "RST_STREAM with NO_ERROR after the response", (f) => respond(f).uint32Frame(RST_STREAM, 1, ErrorCode.NO_ERROR), ["OK"]],
   [
     "6.1",
     "padding",
     (f) => f.headers(1, head, END_HEADERS).frame(DATA, PADDED, 1, [2, 0, 0, 0, 0, 0, 9, 9]).headers(1, ["grpc-status", "0"]),
     ["OK"],
   ],
-  ["6.4", "RST_STREAM with INTERNAL_ERROR", (f) => f.words(RST_STREAM, 1, ErrorCode.INTERNAL_ERROR), ["Internal"]],
-  ["6.4", "RST_STREAM with CANCEL", (f) => f.words(RST_STREAM, 1, ErrorCode.CANCEL), ["Canceled"]],
-  ["6.4", "RST_STREAM with ENHANCE_YOUR_CALM", (f) => f.words(RST_STREAM, 1, ErrorCode.ENHANCE_YOUR_CALM), ["ResourceExhausted"]],
-  ["6.4", "RST_STREAM with INADEQUATE_SECURITY", (f) => f.words(RST_STREAM, 1, ErrorCode.INADEQUATE_SECURITY), ["PermissionDenied"]],
+  ["6.4", "RST_STREAM with INTERNAL_ERROR", (f) => f.uint32Frame(RST_STREAM, 1, ErrorCode.INTERNAL_ERROR), ["Internal"]],
+  ["6.4", "RST_STREAM with CANCEL", (f) => f.uint32Frame(RST_STREAM, 1, ErrorCode.CANCEL), ["Canceled"]],
+  ["6.4", "RST_STREAM with ENHANCE_YOUR_CALM", (f) => f.uint32Frame(RST_STREAM, 1, ErrorCode.ENHANCE_YOUR_CALM), ["ResourceExhausted"]],
+  ["6.4", "RST_STREAM with INADEQUATE_SECURITY", (f) => f.uint32Frame(RST_STREAM, 1, ErrorCode.INADEQUATE_SECURITY), ["PermissionDenied"]],
   ["6.5.2", "ENABLE_PUSH of a server", (f) => f.settings([[Setting.ENABLE_PUSH, 1]]), protocolError],
   ["6.6", "PUSH_PROMISE", (f) => f.frame(PUSH_PROMISE, 4, 1, [0, 0, 0, 2]), protocolError],
   ["6.7", "PING of 7 bytes", (f) => f.frame(PING, 0, 0, new Uint8Array(7)), size],
-  ["6.8", "GOAWAY that excludes the call: it is retried", (f) => f.words(GOAWAY, 0, 0, ErrorCode.NO_ERROR), ["OK"]],
-  ["6.8", "GOAWAY that includes the call, then its response", (f) => respond(f.words(GOAWAY, 0, 1, ErrorCode.NO_ERROR)), ["OK"]],
+  ["6.8", "GOAWAY that excludes the call: it is retried", (f) => f.uint32Frame(GOAWAY, 0, 0, ErrorCode.NO_ERROR), ["OK"]],
+  ["6.8", "GOAWAY that includes the call, then its response", (f) => respond(f.uint32Frame(GOAWAY, 0, 1, ErrorCode.NO_ERROR)), ["OK"]],
   [
     "6.8",
     "GOAWAY that includes the call, then a close",
     (f, peer) => {
-      peer.write(f.words(GOAWAY, 0, 1, ErrorCode.INTERNAL_ERROR).take());
-      peer.finish();
+      peer.write(f.uint32Frame(GOAWAY, 0, 1, ErrorCode.INTERNAL_ERROR).take());
+      peer.closeGracefully();
     },
     ["Unavailable"],
   ],
-  ["6.9", "WINDOW_UPDATE of 0", (f) => f.words(WINDOW_UPDATE, 1, 0), stream("PROTOCOL_ERROR")],
-  ["6.9.1", "a window over 2^31-1", (f) => f.words(WINDOW_UPDATE, 0, 0x7fffffff), ["Unavailable", "GOAWAY FLOW_CONTROL_ERROR"]],
+  ["6.9", "WINDOW_UPDATE of 0", (f) => f.uint32Frame(WINDOW_UPDATE, 1, 0), stream("PROTOCOL_ERROR")],
+  ["6.9.1", "a window over 2^31-1", (f) => f.uint32Frame(WINDOW_UPDATE, 0, 0x7fffffff), ["Unavailable", "GOAWAY FLOW_CONTROL_ERROR"]],
   ["8.1", "interim responses before the response", (f) => respond(f.headers(1, [":status", "103"], END_HEADERS)), ["OK"]],
   [
     "8.1.1",
@@ -126,7 +126,7 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
     "8.7",
     "REFUSED_STREAM: the call is made again",
     (f, peer) => {
-      f.words(RST_STREAM, 1, ErrorCode.REFUSED_STREAM);
+      f.uint32Frame(RST_STREAM, 1, ErrorCode.REFUSED_STREAM);
       peer.onFrame = (type, flags) => {
         if (type === DATA && flags & END_STREAM) peer.send((g) => respond(g, 3));
       };
@@ -172,15 +172,15 @@ describe("a client", () => {
 
 describe("a call is Unavailable if its connection is lost at any point", () => {
   const moments: [string, (f: Frames, peer: RawPeer) => void][] = [
-    ["before the head", (_, peer) => peer.finish()],
-    ["after the head", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).take()).finish()],
-    ["within a message", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).data(1, 3).take()).finish()],
-    ["within a frame", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).data(1, 100).take().subarray(0, 60)).finish()],
+    ["before the head", (_, peer) => peer.closeGracefully()],
+    ["after the head", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).take()).closeGracefully()],
+    ["within a message", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).data(1, 3).take()).closeGracefully()],
+    ["within a frame", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).data(1, 100).take().subarray(0, 60)).closeGracefully()],
     [
       "before the trailers",
-      (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).frame(DATA, 0, 1, [0, 0, 0, 0, 0]).take()).finish(),
+      (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).frame(DATA, 0, 1, [0, 0, 0, 0, 0]).take()).closeGracefully(),
     ],
-    ["with a TCP reset", (_, peer) => peer.end()],
+    ["with a TCP reset", (_, peer) => peer.terminate()],
     ["with garbage", (f) => void f.frame(SETTINGS, 0, 0, [1, 2, 3])],
   ];
   for (const [title, build] of moments) test(title, async () => expect((await call(build))[0]).toBe("Unavailable"));

@@ -43,10 +43,10 @@ afterAll(() => listener.close());
 async function outcome(build: (frames: Frames) => void, settings: [number, number][] = []): Promise<string[]> {
   const peer = await RawPeer.connect(port);
   peer.send((frames) => frames.preface(settings)).send(build);
-  await peer.settled();
+  await peer.pingRoundTrip();
   const lines = peer.lines.filter((line) => !/^(SETTINGS|SETTINGS ACK|PONG \d+)$/.test(line));
   if (peer.closed) lines.push("closed");
-  peer.end();
+  peer.terminate();
   return lines;
 }
 
@@ -58,46 +58,47 @@ describe("a server", () => {
   }
 });
 
-const handshake = async (settings: [number, number][] = []) => (await RawPeer.connect(port)).send((f) => f.preface(settings)).settled();
+const handshake = async (settings: [number, number][] = []) =>
+  (await RawPeer.connect(port)).send((f) => f.preface(settings)).pingRoundTrip();
 
 describe("flow control of a server", () => {
   test("6.9: data waits for the stream's window, however small", async () => {
     const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 10]]);
-    await peer.send((f) => f.headers(1, request("/1000"))).settled();
+    await peer.send((f) => f.headers(1, request("/1000"))).pingRoundTrip();
     expect(peer.received.get(1)).toBe(10);
-    await peer.send((f) => f.words(WINDOW_UPDATE, 1, 5)).settled();
+    await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 1, 5)).pingRoundTrip();
     expect(peer.received.get(1)).toBe(15);
-    await peer.send((f) => f.words(WINDOW_UPDATE, 1, 985)).settled();
+    await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 1, 985)).pingRoundTrip();
     expect([peer.received.get(1), peer.lines.at(-2)]).toEqual([1000, "DATA 1 END_STREAM"]);
-    peer.end();
+    peer.terminate();
   });
 
   test("6.9.2: a change of INITIAL_WINDOW_SIZE adjusts the windows of open streams, even below zero", async () => {
     const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 100]]);
-    await peer.send((f) => f.headers(1, request("/1000"))).settled();
+    await peer.send((f) => f.headers(1, request("/1000"))).pingRoundTrip();
     expect(peer.received.get(1)).toBe(100);
-    await peer.send((f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 20]]).words(WINDOW_UPDATE, 1, 80)).settled();
+    await peer.send((f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 20]]).uint32Frame(WINDOW_UPDATE, 1, 80)).pingRoundTrip();
     expect(peer.received.get(1)).toBe(100);
-    await peer.send((f) => f.words(WINDOW_UPDATE, 1, 1)).settled();
+    await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 1, 1)).pingRoundTrip();
     expect(peer.received.get(1)).toBe(101);
-    await peer.send((f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 5000]])).settled();
+    await peer.send((f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 5000]])).pingRoundTrip();
     expect(peer.received.get(1)).toBe(1000);
-    await peer.send((f) => f.headers(3, request("/4000"))).settled();
+    await peer.send((f) => f.headers(3, request("/4000"))).pingRoundTrip();
     expect(peer.received.get(3)).toBe(4000);
-    peer.end();
+    peer.terminate();
   });
 
   test("6.9.1: all streams share the connection's window, and none starves", async () => {
     const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 1_000_000]]);
-    await peer.send((f) => f.headers(1, request("/60000")).headers(3, request("/60000")).headers(5, request("/60000"))).settled();
+    await peer.send((f) => f.headers(1, request("/60000")).headers(3, request("/60000")).headers(5, request("/60000"))).pingRoundTrip();
     const sum = () => [...peer.received.values()].reduce((a, b) => a + b, 0);
     expect(sum()).toBe(65_535);
-    await peer.send((f) => f.words(WINDOW_UPDATE, 0, 60_000)).settled();
+    await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 0, 60_000)).pingRoundTrip();
     expect(sum()).toBe(125_535);
     expect(peer.received.get(5)).toBeGreaterThan(0);
-    await peer.send((f) => f.words(WINDOW_UPDATE, 0, 60_000)).settled();
+    await peer.send((f) => f.uint32Frame(WINDOW_UPDATE, 0, 60_000)).pingRoundTrip();
     expect([1, 3, 5].map((id) => peer.received.get(id))).toEqual([60_000, 60_000, 60_000]);
-    peer.end();
+    peer.terminate();
   });
 
   test("6.5.2: a new MAX_FRAME_SIZE takes effect immediately", async () => {
@@ -105,17 +106,17 @@ describe("flow control of a server", () => {
     const sizes: number[] = [];
     peer.onData = (_, length) => void sizes.push(length);
     await Bun.connect({ hostname: "127.0.0.1", port, socket: peer.handler });
-    await peer.send((f) => f.preface([[Setting.INITIAL_WINDOW_SIZE, 1 << 20]]).words(WINDOW_UPDATE, 0, 1 << 20)).settled();
-    await peer.send((f) => f.headers(1, request("/100000"))).settled();
+    await peer.send((f) => f.preface([[Setting.INITIAL_WINDOW_SIZE, 1 << 20]]).uint32Frame(WINDOW_UPDATE, 0, 1 << 20)).pingRoundTrip();
+    await peer.send((f) => f.headers(1, request("/100000"))).pingRoundTrip();
     expect(Math.max(...sizes.splice(0))).toBe(16_384);
-    await peer.send((f) => f.settings([[Setting.MAX_FRAME_SIZE, 50_000]]).headers(3, request("/100000"))).settled();
+    await peer.send((f) => f.settings([[Setting.MAX_FRAME_SIZE, 50_000]]).headers(3, request("/100000"))).pingRoundTrip();
     expect(Math.max(...sizes)).toBe(50_000);
-    peer.end();
+    peer.terminate();
   });
 
   test("7541 4.2: HEADER_TABLE_SIZE may change at any time, and the next block says so", async () => {
     const peer = await handshake();
-    const sendRequest = (id: number) => peer.send((f) => f.headers(id, request())).settled();
+    const sendRequest = (id: number) => peer.send((f) => f.headers(id, request())).pingRoundTrip();
     await sendRequest(1);
     const blocks = peer.blocks.length;
     for (const [size, first] of [
@@ -123,7 +124,7 @@ describe("flow control of a server", () => {
       [4096, 0x3f],
       [100, 0x3f],
     ] as const) {
-      await peer.send((f) => f.settings([[Setting.HEADER_TABLE_SIZE, size]])).settled();
+      await peer.send((f) => f.settings([[Setting.HEADER_TABLE_SIZE, size]])).pingRoundTrip();
       await sendRequest(1 + 2 * (peer.blocks.length - blocks + 1));
       expect(peer.blocks.at(-1)![0]).toBe(first);
     }
@@ -136,15 +137,15 @@ describe("flow control of a server", () => {
           ])
           .headers(11, request()),
       )
-      .settled();
+      .pingRoundTrip();
     expect([...peer.blocks.at(-1)!.subarray(0, 4)]).toEqual([0x20, 0x3f, 0xe1, 0x1f]);
     expect(peer.lines.filter((line) => line.startsWith("HEADERS"))).toEqual([1, 3, 5, 7, 11].map((id) => `HEADERS ${id} 200`));
-    peer.end();
+    peer.terminate();
   });
 
   test("6.8: GOAWAY of an idle client ends the connection", async () => {
     const peer = await handshake();
-    peer.send((f) => f.words(GOAWAY, 0, 0, ErrorCode.NO_ERROR));
+    peer.send((f) => f.uint32Frame(GOAWAY, 0, 0, ErrorCode.NO_ERROR));
     await peer.until(() => peer.closed);
   });
 

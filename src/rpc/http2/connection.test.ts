@@ -3,12 +3,12 @@ import fc from "fast-check";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { Stream, StreamFailure, StreamListener } from "../model/stream.ts";
-import { cut } from "../testing/cut.ts";
+import { splitAtOffsets } from "../testing/cut.ts";
 import { Connection } from "./connection.ts";
 import { clientPreface, Flag, FrameReader, FrameType, frameHeader, Setting, settingsFrame, wordFrame } from "./frame.ts";
 import { HpackEncoder } from "./hpack/encoder.ts";
 import type { ConnectionOptions } from "./options.ts";
-import { IDS_END } from "./streams.ts";
+import { STREAM_ID_LIMIT } from "./streams.ts";
 
 const get = [":method", "GET", ":scheme", "http", ":path", "/", ":authority", "a"];
 
@@ -81,8 +81,8 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
         if (count === 0) continue;
         moved = true;
         const bytes = from.output.bytes.slice(from.output.start, from.output.start + count);
-        from.taken(count);
-        for (const piece of cut(bytes, cutPoints)) to.receive(piece);
+        from.markWritten(count);
+        for (const piece of splitAtOffsets(bytes, cutPoints)) to.receive(piece);
       }
     }
   };
@@ -252,7 +252,7 @@ describe("draining", () => {
   });
 
   test("a client that runs out of stream IDs opens no more, and closes after its running streams", () => {
-    const { requests, run, request, client, server } = pair({ client: { firstStreamId: IDS_END - 4 } });
+    const { requests, run, request, client, server } = pair({ client: { firstStreamId: STREAM_ID_LIMIT - 4 } });
     const calls = [request(), request()];
     expect(client.canOpen).toBe(false);
     run();

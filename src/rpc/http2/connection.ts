@@ -7,10 +7,10 @@ import type { Output } from "../model/output.ts";
 import { Stream, type StreamFailure, type StreamListener, type StreamOwner } from "../model/stream.ts";
 import { needsReset } from "./closed.ts";
 import { DEFAULT_WINDOW, Flag, FrameType, frameHeader, MAX_WINDOW, wordFrame } from "./frame.ts";
-import { Goaway, keepalive, pingFrame } from "./goaway.ts";
+import { Goaway, keepalivePingPayload, pingFrame } from "./goaway.ts";
 import { type DecodedBlock, HpackDecoder } from "./hpack/decoder.ts";
 import { Inflow } from "./inflow.ts";
-import { checkRequest, checkResponse, isLarger, MALFORMED, malformedTrailers } from "./message.ts";
+import { checkRequest, checkResponse, exceedsHeaderListSize, MALFORMED, malformedTrailers } from "./message.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./options.ts";
 import { FrameParser, type FrameTarget } from "./parser.ts";
 import { PingGuard, TooManyPings } from "./pings.ts";
@@ -69,7 +69,7 @@ export class Connection implements StreamOwner, FrameTarget {
     writePreface(this.output, this.client, { maxStreams: this.#maxStreams, streamWindow, connectionWindow, maxHeaderListSize });
   }
 
-  /** The bytes to send. Call taken() with the number that were written. */
+  /** The bytes to send. Call markWritten() with the number that were written. */
   get output(): Output {
     return this.#sender.output;
   }
@@ -78,7 +78,7 @@ export class Connection implements StreamOwner, FrameTarget {
     return this.#streams.size;
   }
 
-  get latest(): number {
+  get lastStreamId(): number {
     return this.#streams.lastPeerId;
   }
 
@@ -112,14 +112,14 @@ export class Connection implements StreamOwner, FrameTarget {
   request(fields: readonly string[], end: boolean, listener: StreamListener): Stream {
     if (!this.canOpen) throw new Http2Error(ErrorCode.REFUSED_STREAM, "no stream can be opened");
     const max = this.#peerMaxHeaderListSize;
-    if (isLarger(fields, max)) {
+    if (exceedsHeaderListSize(fields, max)) {
       throw new Http2Error(ErrorCode.INTERNAL_ERROR, `header list size to send violates the maximum size (${max} bytes) set by server`);
     }
     const stream = new Stream(this.#streams.takeId(), this, this.#peerInitialWindow, this.#inflow.streamSize);
     stream.listener = listener;
     this.#streams.add(stream);
     this.writeHeaders(stream, fields, end);
-    if (!this.#streams.idsLeft) {
+    if (!this.#streams.hasIdsLeft) {
       this.#sendFinalGoaway();
       this.#events.goingAway?.(true, "the stream ids of the connection are used up");
     }
@@ -127,7 +127,7 @@ export class Connection implements StreamOwner, FrameTarget {
   }
 
   ping(): void {
-    pingFrame(this.output, keepalive);
+    pingFrame(this.output, keepalivePingPayload);
     this.#sender.wake();
   }
 
@@ -135,7 +135,7 @@ export class Connection implements StreamOwner, FrameTarget {
   drain(): void {
     if (this.ended || this.#goaway.sent) return;
     if (this.client) return this.#sendFinalGoaway();
-    this.#goaway.warn(ErrorCode.NO_ERROR);
+    this.#goaway.sendInitial(ErrorCode.NO_ERROR);
     this.#sender.wake();
   }
 
@@ -152,25 +152,25 @@ export class Connection implements StreamOwner, FrameTarget {
   }
 
   /** The owner of the socket has written `bytes` of output. */
-  taken(bytes: number): void {
-    this.#sender.taken(bytes);
+  markWritten(bytes: number): void {
+    this.#sender.markWritten(bytes);
   }
 
   // The methods below implement StreamOwner.
 
   writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void {
-    if (this.client || !isLarger(fields, this.#peerMaxHeaderListSize)) return this.#sender.headers(stream, fields, end);
+    if (this.client || !exceedsHeaderListSize(fields, this.#peerMaxHeaderListSize)) return this.#sender.writeHeaders(stream, fields, end);
     this.resetStream(stream, ErrorCode.INTERNAL_ERROR);
     const error = new Http2Error(ErrorCode.INTERNAL_ERROR, "more header fields than the client accepts");
     stream.listener?.failed({ error, unprocessed: false, connection: false });
   }
 
   writeDirect(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean {
-    return this.#sender.direct(stream, data, end, flags);
+    return this.#sender.writeDirect(stream, data, end, flags);
   }
 
   writeQueued(stream: Stream): boolean {
-    return this.#sender.queued(stream);
+    return this.#sender.writeQueued(stream);
   }
 
   resetStream(stream: Stream, code: ErrorCode): void {
@@ -196,7 +196,7 @@ export class Connection implements StreamOwner, FrameTarget {
   #remove(stream: Stream, reason: "ended" | "reset by the peer" | "reset here"): void {
     if (stream.closed) return;
     stream.closed = true;
-    this.#sender.forget(stream);
+    this.#sender.dropQueued(stream);
     if (!this.#streams.remove(stream.id, reason)) return;
     if (this.#streams.size === 0) this.#endIfDrained();
     this.#events.streamEnded?.(this.#streams.size);
@@ -252,7 +252,7 @@ export class Connection implements StreamOwner, FrameTarget {
     stream.receiveWindow -= length;
     if (stream.receiveWindow < 0) return this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR, "more data than the stream's window");
     const size = end - start;
-    if (!stream.fits(size, last)) {
+    if (!stream.checkContentLength(size, last)) {
       return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "the body is not as long as its content-length");
     }
     if (size < length) stream.consume(length - size);
@@ -299,14 +299,14 @@ export class Connection implements StreamOwner, FrameTarget {
   #newRequest(id: number, block: DecodedBlock, last: boolean): void {
     this.#streams.lastPeerId = id;
     // The ID is above the last stream ID in our GOAWAY, so the client knows that it was not processed.
-    if (id > this.#goaway.last) return this.#streams.refuse(id);
+    if (id > this.#goaway.lastStreamId) return this.#streams.refuse(id);
     const stream = new Stream(id, this, this.#peerInitialWindow, this.#inflow.streamSize);
     stream.gotHead = true;
     stream.remoteEnded = last;
     this.#streams.add(stream);
-    block.request ??= checkRequest(block.fields);
-    stream.bodyLeft = block.request;
-    if (block.malformed || (!block.tooLarge && (block.request === MALFORMED || (last && block.request > 0)))) {
+    block.checkedBodyLength ??= checkRequest(block.fields);
+    stream.bodyLeft = block.checkedBodyLength;
+    if (block.malformed || (!block.tooLarge && (block.checkedBodyLength === MALFORMED || (last && block.checkedBodyLength > 0)))) {
       return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "malformed request");
     }
     if (this.#streams.size > this.#maxStreams) return this.#streamError(stream, ErrorCode.REFUSED_STREAM, "too many streams");
@@ -359,7 +359,7 @@ export class Connection implements StreamOwner, FrameTarget {
 
   onPing(data: Uint8Array, ack: boolean): void {
     if (!ack) {
-      this.#pings?.ping(this.#now(), this.#streams.size, this.#sender.frames);
+      this.#pings?.ping(this.#now(), this.#streams.size, this.#sender.framesSent);
       frameHeader(this.output, 8, FrameType.PING, Flag.ACK, 0);
       this.output.append(data);
       return this.#sender.wake();
@@ -383,7 +383,7 @@ export class Connection implements StreamOwner, FrameTarget {
   onWindowUpdate(id: number, bytes: number): void {
     if (id === 0) {
       if (bytes === 0) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0");
-      if (bytes < DRIBBLE && this.#sender.waiting) this.onIgnored();
+      if (bytes < DRIBBLE && this.#sender.hasBlockedStreams) this.onIgnored();
       this.#sender.growConnectionWindow(bytes);
     } else {
       const stream = this.#streams.get(id);

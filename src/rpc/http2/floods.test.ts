@@ -44,12 +44,12 @@ const floods: [cve: string, what: string, build: (f: Frames) => void, last?: str
   [
     "CVE-2023-44487",
     "rapid reset",
-    (f) => f.times(20_000, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS).words(RST_STREAM, 1 + 2 * i, ErrorCode.CANCEL)),
+    (f) => f.times(20_000, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS).uint32Frame(RST_STREAM, 1 + 2 * i, ErrorCode.CANCEL)),
   ],
   [
     "CVE-2025-8671",
     "resets that the server is made to send",
-    (f) => f.times(20_000, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS).words(WINDOW_UPDATE, 1 + 2 * i, 0)),
+    (f) => f.times(20_000, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS).uint32Frame(WINDOW_UPDATE, 1 + 2 * i, 0)),
   ],
   ["CVE-2019-9514", "resets for malformed requests", (f) => f.times(20_000, (i) => f.headers(1 + 2 * i, [":method", "GET"]))],
   [
@@ -84,7 +84,7 @@ const floods: [cve: string, what: string, build: (f: Frames) => void, last?: str
       f
         .settings([[Setting.INITIAL_WINDOW_SIZE, 0]])
         .headers(1, request("/100000"))
-        .times(20_000, () => f.words(WINDOW_UPDATE, 1, 1)),
+        .times(20_000, () => f.uint32Frame(WINDOW_UPDATE, 1, 1)),
   ],
   [
     "CVE-2019-9516",
@@ -98,7 +98,7 @@ const floods: [cve: string, what: string, build: (f: Frames) => void, last?: str
     (f) =>
       f
         .headers(1, request(), Flag.END_HEADERS)
-        .words(RST_STREAM, 1, 8)
+        .uint32Frame(RST_STREAM, 1, 8)
         .times(20_000, () => f.data(1, 1)),
   ],
 ];
@@ -141,10 +141,10 @@ test("many references to a large field are bounded by the header list size (HPAC
     f.frame(HEADERS, 5, 1, [...f.block(request()).map((b) => b), 0x40, 1, 0x78, 0x7f, 0xa1, 0x1e, ...new Uint8Array(4000).fill(0x79)]);
     f.times(50, (i) => f.frame(HEADERS, 5, 3 + 2 * i, new Uint8Array(60_000).fill(0x80 | 62)));
   });
-  await peer.settled();
+  await peer.pingRoundTrip();
   expect(peer.lines.filter((line) => line.endsWith("431")).length).toBe(50);
   expect(process.memoryUsage.rss() - before).toBeLessThan(200 * 1024 * 1024);
-  peer.end();
+  peer.terminate();
 });
 
 test("reset streams leak nothing, and never exceed the concurrency limit", async () => {
@@ -152,15 +152,15 @@ test("reset streams leak nothing, and never exceed the concurrency limit", async
   peak = 0;
   const peer = await RawPeer.connect(port);
   peer.send((f) => f.preface().times(1500, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS)));
-  await peer.settled();
+  await peer.pingRoundTrip();
   expect(peer.lines.filter((line) => line.endsWith("REFUSED_STREAM")).length).toBe(500);
   expect([running, peak]).toEqual([1000, 1000]);
-  peer.end();
+  peer.terminate();
   while (running > 0) await Bun.sleep(1);
   const other = await RawPeer.connect(port);
-  await other.send((f) => f.preface().headers(1, request("/5"))).settled();
+  await other.send((f) => f.preface().headers(1, request("/5"))).pingRoundTrip();
   expect(other.lines).toContain("DATA 1 END_STREAM");
-  other.end();
+  other.terminate();
 });
 
 describe("a server with limits", () => {

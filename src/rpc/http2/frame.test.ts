@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { Output } from "../model/output.ts";
-import { cut } from "../testing/cut.ts";
+import { splitAtOffsets } from "../testing/cut.ts";
 import { clientPreface, FrameReader, frameHeader } from "./frame.ts";
 
 const frame = fc.record({
@@ -30,7 +30,7 @@ test("frames come out whole, wherever the bytes are cut", () => {
           (type, flags, stream, b, start, end) => got.push({ type, flags, stream, payload: b.slice(start, end) }),
           withPreface ? clientPreface : undefined,
         );
-        for (const piece of cut(out.bytes.slice(out.start, out.end), cutPoints)) reader.push(piece);
+        for (const piece of splitAtOffsets(out.bytes.slice(out.start, out.end), cutPoints)) reader.push(piece);
         expect(got).toEqual(frames);
       },
     ),
@@ -54,7 +54,7 @@ test("output keeps its order while it grows and is taken", () => {
         expected.push(...data);
         const count = Math.min(take, out.length);
         got.push(...out.bytes.subarray(out.start, out.start + count));
-        out.taken(count);
+        out.markWritten(count);
       }
       got.push(...out.bytes.subarray(out.start, out.end));
       expect(got).toEqual(expected);

@@ -80,7 +80,7 @@ export type FrameHandler = (type: number, flags: number, stream: number, bytes: 
 export class FrameReader {
   readonly #maxFrameSize: number;
   readonly #handle: FrameHandler;
-  #expect: Uint8Array | undefined;
+  #remainingPreface: Uint8Array | undefined;
   /** The start of an incomplete frame. */
   #partial: Uint8Array | undefined;
   #partialLength = 0;
@@ -92,15 +92,15 @@ export class FrameReader {
   constructor(maxFrameSize: number, handle: FrameHandler, preface?: Uint8Array) {
     this.#maxFrameSize = maxFrameSize;
     this.#handle = handle;
-    this.#expect = preface;
+    this.#remainingPreface = preface;
   }
 
   /** Throws Http2Error for a wrong preface or a frame that is too long. Errors from the handler propagate. */
   push(chunk: Uint8Array): void {
     let at = 0;
-    if (this.#expect) {
+    if (this.#remainingPreface) {
       at = this.#preface(chunk);
-      if (this.#expect) return;
+      if (this.#remainingPreface) return;
     }
     while (this.#partial) {
       at = this.#fill(chunk, at);
@@ -121,12 +121,12 @@ export class FrameReader {
   }
 
   #preface(chunk: Uint8Array): number {
-    const expect = this.#expect!;
+    const expect = this.#remainingPreface!;
     const length = Math.min(expect.length, chunk.length);
     for (let i = 0; i < length; i++) {
       if (chunk[i] !== expect[i]) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "no HTTP/2 connection preface");
     }
-    this.#expect = length < expect.length ? expect.subarray(length) : undefined;
+    this.#remainingPreface = length < expect.length ? expect.subarray(length) : undefined;
     return length;
   }
 

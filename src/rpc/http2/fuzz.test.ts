@@ -7,7 +7,7 @@ import { KV, Watch } from "../gen/etcd/rpc_pb.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
 import { createRpcServer, type RpcListener, raw, rawUnary, service } from "../server.ts";
-import { cut } from "../testing/cut.ts";
+import { splitAtOffsets } from "../testing/cut.ts";
 import { Flag, Frames, FrameType, RawPeer } from "../testing/raw-http2.ts";
 import { Connection } from "./connection.ts";
 import { HpackDecoder } from "./hpack/decoder.ts";
@@ -18,7 +18,7 @@ const grpc = ["content-type", "application/grpc", "te", "trailers", "grpc-timeou
 /** A typical gRPC client's session: unary calls, a stream, window updates, pings, a cancellation and GOAWAY. */
 function clientSession(): Uint8Array {
   const f = new Frames().preface([[4, 1 << 20]]);
-  f.words(FrameType.WINDOW_UPDATE, 0, 1 << 20);
+  f.uint32Frame(FrameType.WINDOW_UPDATE, 0, 1 << 20);
   f.headers(1, request("/etcdserverpb.KV/Range", ...grpc), Flag.END_HEADERS).frame(
     FrameType.DATA,
     Flag.END_STREAM,
@@ -27,8 +27,8 @@ function clientSession(): Uint8Array {
   );
   f.headers(3, request("/etcdserverpb.Watch/Watch", ...grpc), Flag.END_HEADERS);
   for (let i = 0; i < 4; i++) f.frame(FrameType.DATA, 0, 3, [0, 0, 0, 0, 4, 10, 2, 24, i]);
-  f.ping(1).words(FrameType.WINDOW_UPDATE, 3, 1000);
-  f.headers(5, request("/etcdserverpb.KV/Range", ...grpc, "x-a", "é".repeat(40)), Flag.END_HEADERS).words(FrameType.RST_STREAM, 5, 8);
+  f.ping(1).uint32Frame(FrameType.WINDOW_UPDATE, 3, 1000);
+  f.headers(5, request("/etcdserverpb.KV/Range", ...grpc, "x-a", "é".repeat(40)), Flag.END_HEADERS).uint32Frame(FrameType.RST_STREAM, 5, 8);
   const block = f.block(request("/etcdserverpb.KV/Put", ...grpc));
   f.frame(FrameType.HEADERS, 0, 7, block.subarray(0, 5)).frame(FrameType.CONTINUATION, Flag.END_HEADERS, 7, block.subarray(5));
   f.frame(FrameType.DATA, Flag.PADDED | Flag.END_STREAM, 7, [2, 0, 0, 0, 0, 3, 10, 1, 98, 0, 0]);
@@ -45,7 +45,7 @@ function clientSession(): Uint8Array {
     [4, 100],
   ])
     .headers(3, ["x-end", "1"])
-    .words(FrameType.GOAWAY, 0, 0, 0);
+    .uint32Frame(FrameType.GOAWAY, 0, 0, 0);
   return f.take();
 }
 
@@ -54,16 +54,16 @@ function serverSession(): Uint8Array {
   const f = new Frames()
     .settings([[3, 100]])
     .frame(FrameType.SETTINGS, Flag.ACK, 0)
-    .words(FrameType.WINDOW_UPDATE, 0, 1 << 20);
+    .uint32Frame(FrameType.WINDOW_UPDATE, 0, 1 << 20);
   for (const id of [1, 3, 5, 7]) {
     f.headers(id, [":status", "200", "content-type", "application/grpc", "x-id", String(id)], Flag.END_HEADERS);
-    f.frame(FrameType.DATA, 0, id, [0, 0, 0, 0, 2, 24, id]).words(FrameType.WINDOW_UPDATE, id, 100);
+    f.frame(FrameType.DATA, 0, id, [0, 0, 0, 0, 2, 24, id]).uint32Frame(FrameType.WINDOW_UPDATE, id, 100);
   }
-  f.headers(1, ["grpc-status", "0"]).words(FrameType.RST_STREAM, 3, 2).headers(5, ["grpc-status", "13", "grpc-message", "a%20b"]);
+  f.headers(1, ["grpc-status", "0"]).uint32Frame(FrameType.RST_STREAM, 3, 2).headers(5, ["grpc-status", "13", "grpc-message", "a%20b"]);
   f.ping(1)
     .settings([[5, 20_000]])
     .headers(7, ["grpc-status", "0"])
-    .words(FrameType.GOAWAY, 0, 7, 0);
+    .uint32Frame(FrameType.GOAWAY, 0, 7, 0);
   return f.take();
 }
 
@@ -161,7 +161,7 @@ describe("a connection", () => {
     const bytes = clientSession();
     const run = ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const connection = server();
-      for (const piece of cut(mutate(bytes, mutations, 24), cutPoints)) connection.receive(piece);
+      for (const piece of splitAtOffsets(mutate(bytes, mutations, 24), cutPoints)) connection.receive(piece);
       check(connection);
     };
     fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
@@ -176,7 +176,7 @@ describe("a connection", () => {
         listener.stream = connection.request(request("/x"), true, listener);
         return listener;
       });
-      for (const piece of cut(mutate(bytes, mutations, 0), cutPoints)) connection.receive(piece);
+      for (const piece of splitAtOffsets(mutate(bytes, mutations, 0), cutPoints)) connection.receive(piece);
       check(connection);
       // Each request has one outcome.
       for (const { ended, failures } of watched) expect(failures).toBe(ended ? 0 : 1);
@@ -256,9 +256,9 @@ describe("a gRPC server on a socket", () => {
     const client = createClient(KV, channel);
     const play = async ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const peer = await RawPeer.connect(port);
-      for (const piece of cut(mutate(bytes, mutations, 24), cutPoints)) peer.write(piece);
-      if (cutPoints.length % 2) peer.end();
-      else peer.finish();
+      for (const piece of splitAtOffsets(mutate(bytes, mutations, 24), cutPoints)) peer.write(piece);
+      if (cutPoints.length % 2) peer.terminate();
+      else peer.closeGracefully();
       expect((await client.range({ key: new Uint8Array(5) })).count).toBe(5n);
     };
     await fc.assert(fc.asyncProperty(session, play), { numRuns: rounds(100) });

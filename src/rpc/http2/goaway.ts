@@ -8,43 +8,43 @@ import { FrameType, frameHeader, MAX_WINDOW, putUint32 } from "./frame.ts";
  */
 export class Goaway {
   readonly #output: Output;
-  #last = MAX_WINDOW + 1;
-  #warned = false;
+  #lastStreamId = MAX_WINDOW + 1;
+  #awaitsPingAck = false;
 
   constructor(output: Output) {
     this.#output = output;
   }
 
   /** The last stream ID that was sent in a GOAWAY. Later streams are not processed. */
-  get last(): number {
-    return this.#last;
+  get lastStreamId(): number {
+    return this.#lastStreamId;
   }
 
   get sent(): boolean {
-    return this.#last <= MAX_WINDOW;
+    return this.#lastStreamId <= MAX_WINDOW;
   }
 
-  send(last: number, code: ErrorCode, debug = ""): void {
+  send(lastStreamId: number, code: ErrorCode, debug = ""): void {
     const text = new TextEncoder().encode(debug.slice(0, 200));
     frameHeader(this.#output, 8 + text.length, FrameType.GOAWAY, 0, 0);
     const at = this.#output.reserve(8);
-    putUint32(this.#output.bytes, at, last);
+    putUint32(this.#output.bytes, at, lastStreamId);
     putUint32(this.#output.bytes, at + 4, code);
     this.#output.append(text);
-    this.#last = last;
+    this.#lastStreamId = lastStreamId;
   }
 
   /** Sends the first GOAWAY and a PING, whose ACK proves that the peer has seen the GOAWAY. */
-  warn(code: ErrorCode): void {
+  sendInitial(code: ErrorCode): void {
     this.send(MAX_WINDOW, code);
-    pingFrame(this.#output, drain);
-    this.#warned = true;
+    pingFrame(this.#output, drainPingPayload);
+    this.#awaitsPingAck = true;
   }
 
-  /** Whether a PING ACK answers the PING that warn() sent. */
+  /** Whether a PING ACK answers the PING that sendInitial() sent. */
   isAcknowledgedBy(data: Uint8Array): boolean {
-    if (!this.#warned || data[0] !== drain[0]) return false;
-    this.#warned = false;
+    if (!this.#awaitsPingAck || data[0] !== drainPingPayload[0]) return false;
+    this.#awaitsPingAck = false;
     return true;
   }
 }
@@ -54,5 +54,5 @@ export function pingFrame(out: Output, data: Uint8Array): void {
   out.append(data);
 }
 
-export const keepalive = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
-const drain = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 1);
+export const keepalivePingPayload = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
+const drainPingPayload = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 1);

@@ -83,7 +83,7 @@ export function malformedTrailers(fields: readonly string[], end: boolean): bool
 }
 
 /** Whether a header list has more bytes than `limit`, as SETTINGS_MAX_HEADER_LIST_SIZE counts them (section 6.5.2). */
-export function isLarger(fields: readonly string[], limit: number): boolean {
+export function exceedsHeaderListSize(fields: readonly string[], limit: number): boolean {
   if (limit === Number.POSITIVE_INFINITY) return false;
   let size = 16 * fields.length;
   for (const text of fields) size += text.length;

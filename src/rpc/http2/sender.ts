@@ -29,9 +29,9 @@ export class Sender {
   readonly #onEnd: (stream: Stream) => void;
   #window = DEFAULT_WINDOW;
   #frameSize = DEFAULT_FRAME_SIZE;
-  #awake = false;
+  #outputSignaled = false;
   /** HEADERS and DATA frames so far. */
-  frames = 0;
+  framesSent = 0;
   /** Bytes of DATA so far. */
   sentData = 0;
 
@@ -46,21 +46,21 @@ export class Sender {
 
   /** Call this after writing to the output buffer. */
   wake(): void {
-    if (this.#awake) return;
-    this.#awake = true;
+    if (this.#outputSignaled) return;
+    this.#outputSignaled = true;
     this.#onOutput();
   }
 
   /** The owner of the socket has written `bytes` of output. */
-  taken(bytes: number): void {
-    this.output.taken(bytes);
-    if (this.output.length === 0) this.#awake = false;
+  markWritten(bytes: number): void {
+    this.output.markWritten(bytes);
+    if (this.output.length === 0) this.#outputSignaled = false;
     this.pump();
   }
 
-  headers(stream: Stream, fields: readonly string[], end: boolean): void {
+  writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void {
     const out = this.output;
-    this.frames++;
+    this.framesSent++;
     const before = out.length;
     out.reserve(HEADER_SIZE);
     this.#encoder.encode(fields, out);
@@ -91,7 +91,7 @@ export class Sender {
    * The fast path: writes the data as one frame, without queueing. Returns false if it does not fit the windows or `output`.
    * @param flags the flags of a gRPC message prefix; negative for no prefix
    */
-  direct(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean {
+  writeDirect(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean {
     const prefix = flags < 0 ? 0 : 5;
     const size = data.length;
     const length = size + prefix;
@@ -110,14 +110,14 @@ export class Sender {
     stream.sendWindow -= length;
     this.#window -= length;
     this.sentData += length;
-    this.frames++;
+    this.framesSent++;
     this.wake();
     if (end) this.#onEnd(stream);
     return true;
   }
 
   /** Writes as much of a stream's queue as the windows and `output` allow. Returns true if the queue is empty. */
-  queued(stream: Stream): boolean {
+  writeQueued(stream: Stream): boolean {
     while (stream.queued > 0) {
       if (stream.sendWindow <= 0) {
         this.#waiting.delete(stream);
@@ -133,7 +133,7 @@ export class Sender {
     const after = stream.endAfterQueue;
     if (after) {
       stream.endAfterQueue = undefined;
-      if (after !== true) this.headers(stream, after, true);
+      if (after !== true) this.writeHeaders(stream, after, true);
       else if (!stream.localEnded) {
         frameHeader(this.output, 0, FrameType.DATA, Flag.END_STREAM, stream.id);
         this.wake();
@@ -152,7 +152,7 @@ export class Sender {
     stream.dequeue(length, out);
     this.#window -= length;
     this.sentData += length;
-    this.frames++;
+    this.framesSent++;
     this.wake();
     if (end) {
       stream.endAfterQueue = undefined;
@@ -170,19 +170,19 @@ export class Sender {
       this.#data(stream);
       if (stream.queued > 0) this.#waiting.add(stream);
       else {
-        this.queued(stream);
+        this.writeQueued(stream);
         if (!stream.localEnded) stream.listener?.drain?.();
       }
     }
   }
 
   /** Whether any stream has data that is blocked by the connection's flow control window or by socket backpressure. */
-  get waiting(): boolean {
+  get hasBlockedStreams(): boolean {
     return this.#waiting.size > 0;
   }
 
   /** Drops what a stream has queued. */
-  forget(stream: Stream): void {
+  dropQueued(stream: Stream): void {
     stream.queue.length = 0;
     stream.queued = 0;
     this.#waiting.delete(stream);

@@ -4,7 +4,7 @@ import { ClosedStreams, type CloseReason } from "./closed.ts";
 import { MAX_WINDOW } from "./frame.ts";
 
 /** The limit for a client's stream IDs. It is a few thousand below 2^31-1, because servers are rarely tested at the maximum. */
-export const IDS_END = MAX_WINDOW - 2 * 4096;
+export const STREAM_ID_LIMIT = MAX_WINDOW - 2 * 4096;
 
 /** Tracks a connection's open streams, used IDs and recently closed streams. */
 export class StreamTable {
@@ -24,8 +24,8 @@ export class StreamTable {
     return this.#open.size;
   }
 
-  get idsLeft(): boolean {
-    return this.#nextId < IDS_END;
+  get hasIdsLeft(): boolean {
+    return this.#nextId < STREAM_ID_LIMIT;
   }
 
   /** Allocates a client stream ID. */

@@ -17,14 +17,14 @@ export interface Codec {
   /** Whether the encoding is binary protobuf. */
   readonly binary: boolean;
   /** The status code for a request that cannot be decoded. */
-  readonly malformed: Code;
+  readonly decodeErrorCode: Code;
 }
 
 export const binaryCodec: Codec = {
   decode: (desc, bytes) => fromBinary(desc, bytes),
   encode: (desc, message) => toBinary(desc, message),
   binary: true,
-  malformed: Code.Internal,
+  decodeErrorCode: Code.Internal,
 };
 
 /** The protocol that sends a call's responses. */
@@ -87,7 +87,7 @@ export class Call implements HandlerContext, RawCall {
       });
       return;
     }
-    if (!this.#takesStream) return;
+    if (!this.#isClientStreaming) return;
     this.#queue = new MessageQueue(
       (cost) => this.#sink.consume(cost),
       () => {},
@@ -95,7 +95,7 @@ export class Call implements HandlerContext, RawCall {
     this.#run(this.#queue);
   }
 
-  get #takesStream(): boolean {
+  get #isClientStreaming(): boolean {
     const { methodKind } = this.#bound.method;
     return methodKind === "client_streaming" || methodKind === "bidi_streaming";
   }
@@ -118,13 +118,13 @@ export class Call implements HandlerContext, RawCall {
     }
     if (this.#queue) return this.#queue.push(request, cost);
     this.#sink.consume(cost);
-    if (this.#request) return this.finish(moreThanOne());
+    if (this.#request) return this.finish(tooManyRequestsError());
     this.#request = request;
   }
 
   #rawMessage(listener: RawListener, bytes: Uint8Array, cost: number): void {
     this.#sink.consume(cost);
-    if (++this.#requests > 1 && !this.#takesStream) return this.finish(moreThanOne());
+    if (++this.#requests > 1 && !this.#isClientStreaming) return this.finish(tooManyRequestsError());
     const { input } = this.#bound.method;
     let request = bytes;
     if (!this.#codec.binary) {
@@ -139,16 +139,16 @@ export class Call implements HandlerContext, RawCall {
 
   #unmarshalError(error: unknown): RpcError {
     const message = `grpc: error unmarshalling request: ${(error as Error).message}`;
-    return new RpcError(this.#codec.malformed, message, { cause: error });
+    return new RpcError(this.#codec.decodeErrorCode, message, { cause: error });
   }
 
   /** Runs handler code, and fails the call if it throws. */
   #guarded(run: () => void | Promise<void>): void {
     try {
       const running = run();
-      if (running instanceof Promise) running.catch((error) => this.#failed(error));
+      if (running instanceof Promise) running.catch((error) => this.#onHandlerError(error));
     } catch (error) {
-      this.#failed(error);
+      this.#onHandlerError(error);
     }
   }
 
@@ -156,12 +156,12 @@ export class Call implements HandlerContext, RawCall {
     if (this.#finished) return;
     const raw = this.#raw;
     if (raw) {
-      if (this.#requests === 0 && !this.#takesStream) return this.finish(noRequest());
+      if (this.#requests === 0 && !this.#isClientStreaming) return this.finish(noRequestError());
       return this.#guarded(() => raw.requestsEnd?.());
     }
     if (this.#queue) this.#queue.end();
     else if (this.#request) this.#run(this.#request);
-    else this.finish(noRequest());
+    else this.finish(noRequestError());
   }
 
   /** Cancels the call. With `sendStatus`, the client gets the error. */
@@ -218,15 +218,15 @@ export class Call implements HandlerContext, RawCall {
     try {
       const result = (this.#bound.handle as Unary | Streaming)(input as Message, this);
       if (method.methodKind === "server_streaming" || method.methodKind === "bidi_streaming") {
-        this.#stream(result as AsyncIterable<unknown>).catch((error) => this.#failed(error));
+        this.#stream(result as AsyncIterable<unknown>).catch((error) => this.#onHandlerError(error));
       } else if (result instanceof Promise) {
         result.then(
           (response) => this.#respond(response),
-          (error) => this.#failed(error),
+          (error) => this.#onHandlerError(error),
         );
       } else this.#respond(result);
     } catch (error) {
-      this.#failed(error);
+      this.#onHandlerError(error);
     }
   }
 
@@ -235,7 +235,7 @@ export class Call implements HandlerContext, RawCall {
     try {
       this.#send(this.#encode(response));
     } catch (error) {
-      return this.#failed(error);
+      return this.#onHandlerError(error);
     }
     this.finish(undefined);
   }
@@ -274,7 +274,7 @@ export class Call implements HandlerContext, RawCall {
     }
   }
 
-  #failed(error: unknown): void {
+  #onHandlerError(error: unknown): void {
     if (error instanceof RpcError) return this.finish(error);
     if (this.#finished) return;
     log.error("RPC handler failed", error, this.#logFields());
@@ -295,7 +295,7 @@ export class Call implements HandlerContext, RawCall {
 
   fail(error: unknown): void {
     this.#raw = undefined;
-    this.#failed(error);
+    this.#onHandlerError(error);
   }
 
   // The getters below implement HandlerContext.
@@ -340,14 +340,14 @@ export class Call implements HandlerContext, RawCall {
   }
 
   /** The headers that the handler has set, if any. */
-  get headersSet(): Headers | undefined {
+  get responseHeadersIfSet(): Headers | undefined {
     return this.#responseHeaders;
   }
 
-  get trailersSet(): Headers | undefined {
+  get responseTrailersIfSet(): Headers | undefined {
     return this.#responseTrailers;
   }
 }
 
-const moreThanOne = () => new RpcError(Code.Internal, "more than one request for a method that takes one");
-const noRequest = () => new RpcError(Code.Internal, "no request for a method that takes one");
+const tooManyRequestsError = () => new RpcError(Code.Internal, "more than one request for a method that takes one");
+const noRequestError = () => new RpcError(Code.Internal, "no request for a method that takes one");

@@ -33,7 +33,7 @@ test("appended data is read in order, whatever the sizes", () => {
               if (part === size) waiting.shift();
               else waiting[0] = waiting[0]! - part;
             }
-            output.taken(at);
+            output.markWritten(at);
           }
           const sum = waiting.reduce((n, w) => n + (w % 1_000_000), 0);
           if (output.length !== sum) return false;
@@ -50,12 +50,12 @@ test("a burst leaves no large buffer with its connection", () => {
   for (let i = 0; i < 3; i++) {
     output.append(new Uint8Array(300_000));
     const { bytes } = output;
-    output.taken(300_000);
+    output.markWritten(300_000);
     expect(output.bytes.length).toBeLessThanOrEqual(65_536);
     // The next burst reuses the buffer, even on another connection.
     const other = new Output();
     other.append(new Uint8Array(300_000));
     expect(other.bytes).toBe(bytes);
-    other.taken(300_000);
+    other.markWritten(300_000);
   }
 });

@@ -13,10 +13,10 @@ export class Output {
   start = 0;
   end = 0;
   /** The buffer to return to after a burst. */
-  #small: Uint8Array;
+  #baseBuffer: Uint8Array;
 
   constructor(capacity = 4096) {
-    this.bytes = this.#small = new Uint8Array(capacity);
+    this.bytes = this.#baseBuffer = new Uint8Array(capacity);
   }
 
   get length(): number {
@@ -35,7 +35,7 @@ export class Output {
     const length = this.end - this.start;
     const before = this.bytes;
     if (length + count > before.length || this.start < before.length / 2) {
-      this.bytes = this.#larger(length + count);
+      this.bytes = this.#allocate(length + count);
       this.bytes.set(before.subarray(this.start, this.end));
     } else before.copyWithin(0, this.start, this.end);
     this.start = 0;
@@ -43,12 +43,12 @@ export class Output {
     return length;
   }
 
-  #larger(atLeast: number): Uint8Array {
+  #allocate(atLeast: number): Uint8Array {
     let capacity = this.bytes.length * 2;
     while (capacity < atLeast) capacity *= 2;
     if (capacity <= MAX_RETAINED) {
-      this.#small = new Uint8Array(capacity);
-      return this.#small;
+      this.#baseBuffer = new Uint8Array(capacity);
+      return this.#baseBuffer;
     }
     if (capacity > POOLED_SIZE) return new Uint8Array(capacity);
     return pool.pop() ?? new Uint8Array(POOLED_SIZE);
@@ -64,13 +64,13 @@ export class Output {
     this.bytes.set(data, at);
   }
 
-  /** `count` bytes from the front have been written. */
-  taken(count: number): void {
+  /** Drops the first `count` bytes, after they have been written to the socket. */
+  markWritten(count: number): void {
     this.start += count;
     if (this.start < this.end) return;
     this.start = this.end = 0;
-    if (this.bytes === this.#small) return;
+    if (this.bytes === this.#baseBuffer) return;
     if (this.bytes.length === POOLED_SIZE && pool.length < MAX_POOLED) pool.push(this.bytes);
-    this.bytes = this.#small;
+    this.bytes = this.#baseBuffer;
   }
 }

@@ -24,7 +24,7 @@ export interface StreamListener {
 /** The part of the HTTP/2 connection that a Stream calls. */
 export interface StreamOwner {
   writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void;
-  /** Writes all of the data at once, or nothing and returns false; see Sender.direct. */
+  /** Writes all of the data at once, or nothing and returns false; see Sender.writeDirect. */
   writeDirect(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean;
   /** Writes as much of the queue as flow control allows. Returns true if it is empty. */
   writeQueued(stream: Stream): boolean;
@@ -131,7 +131,7 @@ export class Stream {
   }
 
   /** Counts bytes of the body; false if it is longer, or ends shorter, than its content-length. */
-  fits(bytes: number, last: boolean): boolean {
+  checkContentLength(bytes: number, last: boolean): boolean {
     if (this.bodyLeft < 0) return true;
     this.bodyLeft -= bytes;
     return this.bodyLeft >= 0 && !(last && this.bodyLeft > 0);

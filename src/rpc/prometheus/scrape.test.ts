@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { nativeHistograms } from "../../api/features/component-metrics.ts";
+import { enableNativeHistograms } from "../../api/features/component-metrics.ts";
 import { type Features, gatesOf } from "../../api/features/gates.ts";
-import { family, METRICS_CONTENT_TYPE, MetricSet } from "../../platform/metrics.ts";
+import { METRICS_CONTENT_TYPE, MetricSet, metricFamily } from "../../platform/metrics.ts";
 import { decodeFamilies, PROTOBUF_ACCEPT } from "../../testing/prometheus.ts";
 import { MetricType } from "../gen/prometheus/metrics_pb.ts";
 import { type MetricSource, scrape } from "./scrape.ts";
@@ -9,7 +9,7 @@ import { type MetricSource, scrape } from "./scrape.ts";
 function component(features: Features = { kubernetesVersion: "1.37" }) {
   const set = new MetricSet();
   const histogram = set.histogram("h", "Help.", [1, 2]);
-  return { histogram, text: () => set.text(), native: nativeHistograms(gatesOf(features), set) };
+  return { histogram, text: () => set.text(), native: enableNativeHistograms(gatesOf(features), set) };
 }
 
 const families = async (source: MetricSource) => decodeFamilies((await scrape(source, PROTOBUF_ACCEPT)).body as Uint8Array);
@@ -79,8 +79,8 @@ test("a series whose native buckets would miss observations stays classic", asyn
 
 test("counters and gauges keep their labels and timestamps, and an empty family is left out", async () => {
   const value = 'a\\n "b"} 1\n# HELP c\r';
-  const text = family("a_total", "A.", "counter", [[{ x: value, y: "" }, 1e21, 5]]) + family("b", "B.", "gauge", []);
-  const found = await families({ text: () => text + family("c", "C.", "gauge", [[{}, -0.5]]), native: [] });
+  const text = metricFamily("a_total", "A.", "counter", [[{ x: value, y: "" }, 1e21, 5]]) + metricFamily("b", "B.", "gauge", []);
+  const found = await families({ text: () => text + metricFamily("c", "C.", "gauge", [[{}, -0.5]]), native: [] });
   const label = [
     { name: "x", value },
     { name: "y", value: "" },

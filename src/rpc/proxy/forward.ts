@@ -43,13 +43,13 @@ export interface Destination {
   /** Milliseconds that the client may pause in the request's body; 0 is no limit. */
   readonly bodyTimeout: number;
   /** Returns the server for an attempt, if any. `failed` is the server of the previous attempt. */
-  pick(failed: Origin | undefined): Origin | undefined;
+  pickOrigin(failed: Origin | undefined): Origin | undefined;
   /** Rewrites the server's response headers. */
-  respond(fields: readonly string[]): readonly string[];
-  /** There is no response to pass on: the caller sends its own. Called instead of `respond` and `done`. */
+  rewriteResponseHeaders(fields: readonly string[]): readonly string[];
+  /** Called instead of `rewriteResponseHeaders` and `onComplete` if there is no response to forward. It must send an error response. */
   fail(status: FailureStatus, error: Error): void;
   /** The exchange has ended after `bytes` of the response's body; with `error`, it was cut off by either side. */
-  done(bytes: number, error?: Error): void;
+  onComplete(bytes: number, error?: Error): void;
 }
 
 const SAFE_RETRIES = 3;
@@ -166,7 +166,7 @@ class Forward implements StreamListener {
   }
 
   failed({ error }: StreamFailure): void {
-    if (this.#finish()) this.#destination.done(this.#sent, error);
+    if (this.#finish()) this.#destination.onComplete(this.#sent, error);
   }
 
   #endRequest(): void {
@@ -200,7 +200,7 @@ class Forward implements StreamListener {
   #startAttempt(failed: Origin | undefined, cause?: Error): void {
     if (this.#finished) return;
     const destination = this.#destination;
-    const origin = destination.pick(failed);
+    const origin = destination.pickOrigin(failed);
     if (!origin) return this.#fail(503, cause ?? new Error("no ready endpoints"));
     const attempt = new Attempt(this, origin);
     this.#attempt = attempt;
@@ -217,7 +217,7 @@ class Forward implements StreamListener {
     const body = this.#replay!;
     const isEmpty = this.#requestEnded && body.length === 0 && !this.#trailers;
     try {
-      attempt.server = connection.request(fields, isEmpty, attempt, this.#client.spellings);
+      attempt.server = connection.request(fields, isEmpty, attempt, this.#client.headerCasing);
     } catch (error) {
       this.#fail(502, error as Error);
       return false;
@@ -272,17 +272,17 @@ class Forward implements StreamListener {
       if (this.#destination.policy.retry?.codes.includes(Number(fields[1])) && this.#retry()) return;
       this.#responded = true;
       this.#replay = undefined;
-      client.sendHeaders(this.#destination.respond(fields), end, this.#attempt?.server?.spellings);
+      client.sendHeaders(this.#destination.rewriteResponseHeaders(fields), end, this.#attempt?.server?.headerCasing);
       this.#resetIdleTimer();
     }
-    if (end && this.#finish()) this.#destination.done(this.#sent);
+    if (end && this.#finish()) this.#destination.onComplete(this.#sent);
   }
 
   responseData(data: Uint8Array, end: boolean): void {
     this.#sent += data.length;
     this.#responsePending += data.length;
     const writable = this.#client.sendData(data, end);
-    if (end && this.#finish()) this.#destination.done(this.#sent);
+    if (end && this.#finish()) this.#destination.onComplete(this.#sent);
     else if (writable) this.drain();
     else this.#resetIdleTimer();
   }
@@ -292,7 +292,7 @@ class Forward implements StreamListener {
     if (!this.#responded) return this.#destination.fail(status, error);
     // The client must not take a truncated body for a complete one.
     this.#client.reset(ErrorCode.INTERNAL_ERROR);
-    this.#destination.done(this.#sent, error);
+    this.#destination.onComplete(this.#sent, error);
   }
 
   /** Returns false if the exchange had already finished. */

@@ -1,6 +1,6 @@
 // The pooled connections of a reverse proxy to one server.
 import type { Http1Client } from "../http1/client.ts";
-import type { Spellings } from "../http1/names.ts";
+import type { HeaderCasing } from "../http1/names.ts";
 import type { Exchange } from "../model/exchange.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { TlsClientOptions } from "../model/types.ts";
@@ -19,7 +19,7 @@ export interface OriginOptions {
 
 /** An HTTP/1.1 or HTTP/2 connection that can take a request now. */
 export interface ClientConnection {
-  request(fields: readonly string[], end: boolean, listener: StreamListener, spellings?: Spellings): Exchange;
+  request(fields: readonly string[], end: boolean, listener: StreamListener, headerCasing?: HeaderCasing): Exchange;
 }
 
 export interface Borrower {
@@ -73,13 +73,13 @@ export class Origin {
       return this.#lend(idle, borrower);
     }
     const { tls, connectTimeout = 30_000 } = this.#options;
-    this.#connect((host) => dialHttp1(host, this.port, { tls, connectTimeout, idle: this.#release, closed: this.#forget })).then(
+    this.#connect((host) => dialHttp1(host, this.port, { tls, connectTimeout, onIdle: this.#release, onClosed: this.#removeIdle })).then(
       (connection) => {
         this.failedAt = undefined;
         if (connection.ended) borrower.connectFailed(new Error("the server closed the connection"));
         else this.#lend(connection, borrower);
       },
-      (error: Error) => this.#failed([borrower], error),
+      (error: Error) => this.#onDialFailed([borrower], error),
     );
   }
 
@@ -98,7 +98,7 @@ export class Origin {
     if (!borrower.connected(connection)) this.#release(connection);
   }
 
-  #failed(borrowers: readonly Borrower[], error: NodeJS.ErrnoException): void {
+  #onDialFailed(borrowers: readonly Borrower[], error: NodeJS.ErrnoException): void {
     this.failedAt = performance.now();
     this.#failures++;
     const reason =
@@ -114,7 +114,7 @@ export class Origin {
     this.#sweeper.unref();
   };
 
-  readonly #forget = (connection: Http1Client): void => {
+  readonly #removeIdle = (connection: Http1Client): void => {
     const at = this.#idle.indexOf(connection);
     if (at < 0) return;
     this.#idle.splice(at, 1);
@@ -138,20 +138,20 @@ export class Origin {
     this.#connect((host) => dial({ host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive })).then(
       (client) => {
         this.#waiting = this.failedAt = undefined;
-        if (!client.connection.canOpen) return this.#refused(client, waiting);
+        if (!client.connection.canOpen) return this.#onStreamsRefused(client, waiting);
         this.#http2 = [...this.#http2.filter(({ connection }) => !connection.ended && !connection.draining), client];
         for (const next of waiting) this.#borrowHttp2(next);
         if (this.#draining) this.drain();
       },
       (error: Error) => {
         this.#waiting = undefined;
-        this.#failed(waiting, error);
+        this.#onDialFailed(waiting, error);
       },
     );
   }
 
-  #refused(client: Http2Client, waiting: readonly Borrower[]): void {
+  #onStreamsRefused(client: Http2Client, waiting: readonly Borrower[]): void {
     client.terminate();
-    this.#failed(waiting, new Error("the server accepts no streams"));
+    this.#onDialFailed(waiting, new Error("the server accepts no streams"));
   }
 }

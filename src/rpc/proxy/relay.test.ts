@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { freePort } from "../../testing/ports.ts";
 import { selfSigned } from "../testing/certificate.ts";
-import { type Relayed, relay } from "./relay.ts";
+import { type RelayRequest, relay } from "./relay.ts";
 
 const pair = selfSigned("server");
 const server = Bun.serve({
@@ -13,8 +13,14 @@ const server = Bun.serve({
 });
 afterAll(() => void server.stop(true));
 
-const request: Relayed = { origin: `https://127.0.0.1:${server.port}`, tls: { ca: pair.cert }, method: "POST", path: "/", headers: [] };
-const send = (more: Partial<Relayed>, body?: AsyncIterable<Uint8Array>, signal = new AbortController().signal) =>
+const request: RelayRequest = {
+  origin: `https://127.0.0.1:${server.port}`,
+  tls: { ca: pair.cert },
+  method: "POST",
+  path: "/",
+  headers: [],
+};
+const send = (more: Partial<RelayRequest>, body?: AsyncIterable<Uint8Array>, signal = new AbortController().signal) =>
   relay({ ...request, ...more }, body, signal);
 
 test("bodies larger than every window pass both ways", async () => {

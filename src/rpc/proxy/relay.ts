@@ -9,7 +9,7 @@ import { type Destination, type ForwardPolicy, forward } from "./forward.ts";
 import { Origin } from "./origin.ts";
 import { UpgradeExchange } from "./upgrade.ts";
 
-export interface Relayed {
+export interface RelayRequest {
   /** "https://10.0.0.5:8443". */
   readonly origin: string;
   /** For an origin with https. */
@@ -23,7 +23,7 @@ export interface Relayed {
   readonly headers: readonly (readonly [name: string, value: string])[];
 }
 
-export interface RelayedResponse {
+export interface RelayResponse {
   readonly status: number;
   /** Alternating lower-case names and values. */
   readonly headers: readonly string[];
@@ -34,21 +34,21 @@ export interface RelayedResponse {
 /** The maximum bytes of a request or response body to buffer before applying backpressure. */
 const WINDOW = 256 * 1024;
 const noRetry: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
-const nothing = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
-function destinationOf({ origin, tls, authority, method, path, headers }: Relayed): Omit<Destination, "fail" | "done"> {
+function destinationOf({ origin, tls, authority, method, path, headers }: RelayRequest): Omit<Destination, "fail" | "onComplete"> {
   const { protocol, hostname, port, host } = new URL(origin);
   const secure = protocol === "https:";
   const server = new Origin(hostname.replace(/^\[|\]$/g, ""), Number(port) || (secure ? 443 : 80), {
     tls: secure ? (tls ?? {}) : undefined,
   });
   const request = { method, path, authority: authority ?? host, headers: headers.flat() };
-  return { request, http2: false, policy: noRetry, bodyTimeout: 0, pick: () => server, respond: (fields) => fields };
+  return { request, http2: false, policy: noRetry, bodyTimeout: 0, pickOrigin: () => server, rewriteResponseHeaders: (fields) => fields };
 }
 
 /** Adapts streams to the Exchange that `forward` expects of a client. */
 class StreamExchange implements Exchange {
-  readonly response = Promise.withResolvers<RelayedResponse>();
+  readonly response = Promise.withResolvers<RelayResponse>();
   readonly #listener: StreamListener;
   readonly #body: ReadableStream<Uint8Array>;
   #controller!: ReadableStreamDefaultController<Uint8Array>;
@@ -56,7 +56,7 @@ class StreamExchange implements Exchange {
   #wake: (() => void) | undefined;
   #finished = false;
 
-  constructor(request: Relayed, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal) {
+  constructor(request: RelayRequest, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal) {
     const abort = () => this.#abort(signal.reason);
     const done = (error?: Error) => {
       this.#finished = true;
@@ -77,7 +77,11 @@ class StreamExchange implements Exchange {
       },
       { highWaterMark: WINDOW, size: (chunk) => chunk?.length ?? 0 },
     );
-    this.#listener = forward(this, !body, { ...destinationOf(request), fail: (_, error) => done(error), done: (_, error) => done(error) });
+    this.#listener = forward(this, !body, {
+      ...destinationOf(request),
+      fail: (_, error) => done(error),
+      onComplete: (_, error) => done(error),
+    });
     if (body) this.#send(body).catch((error: unknown) => this.#abort(error));
   }
 
@@ -88,7 +92,7 @@ class StreamExchange implements Exchange {
       while (this.#unsent > WINDOW && !this.#finished) await new Promise<void>((resolve) => (this.#wake = resolve));
       if (this.#finished) return;
     }
-    this.#listener.data(nothing, true);
+    this.#listener.data(EMPTY_BYTES, true);
   }
 
   #abort(cause: unknown): void {
@@ -119,12 +123,16 @@ class StreamExchange implements Exchange {
     this.#wake?.();
   }
 
-  /** Does nothing, because `done` is called next with the error. */
+  /** Does nothing, because `onComplete` is called next with the error. */
   reset(): void {}
 }
 
 /** Resolves when the response headers arrive. Rejects with the signal's reason or the connection's error. */
-export async function relay(request: Relayed, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<RelayedResponse> {
+export async function relay(
+  request: RelayRequest,
+  body: AsyncIterable<Uint8Array> | undefined,
+  signal: AbortSignal,
+): Promise<RelayResponse> {
   signal.throwIfAborted();
   return new StreamExchange(request, body, signal).response.promise;
 }
@@ -133,16 +141,16 @@ export async function relay(request: Relayed, body: AsyncIterable<Uint8Array> | 
  * Proxies an upgrade request and, after a 101, the upgraded connection. Resolves when either side closes. If it
  * rejects, nothing was written to the socket.
  */
-export function relayUpgrade(request: Relayed, { socket, head }: { socket: Duplex; head: Uint8Array }): Promise<void> {
+export function relayUpgrade(request: RelayRequest, { socket, head }: { socket: Duplex; head: Uint8Array }): Promise<void> {
   return new Promise((resolve, reject) => {
     // Remove the Location header: a client that followed a redirect would send its credentials to the redirect target (CVE-2022-3172).
-    const respond = (fields: readonly string[]) => withoutFields(fields, (name) => name === "location");
+    const rewriteResponseHeaders = (fields: readonly string[]) => withoutFields(fields, (name) => name === "location");
     const exchange = new UpgradeExchange(socket, head);
     const listener = forward(exchange, false, {
       ...destinationOf(request),
-      respond,
+      rewriteResponseHeaders,
       fail: (_, error) => reject(error),
-      done: () => resolve(),
+      onComplete: () => resolve(),
     });
     exchange.start(listener);
   });

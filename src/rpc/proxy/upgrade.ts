@@ -1,21 +1,21 @@
 // Adapts the client socket of an HTTP upgrade request to the Exchange interface, so that `forward` can proxy it.
 import type { Duplex } from "node:stream";
-import { reasons } from "../http1/exchange.ts";
-import { type Spellings, spell } from "../http1/names.ts";
+import { reasonPhrases } from "../http1/exchange.ts";
+import { type HeaderCasing, restoreHeaderCase } from "../http1/names.ts";
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
 
 /** The maximum bytes from the client that the server has not consumed. */
 const MAX_UNREAD = 256 * 1024;
-const nothing = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 /**
  * What the client sends after the request is passed on only after a 101: a server that declines the upgrade
  * would take those bytes for another request. Any other response closes the connection.
  */
 export class UpgradeExchange implements Exchange {
-  readonly spellings: Spellings | undefined;
+  readonly headerCasing: HeaderCasing | undefined;
   readonly #socket: Duplex;
   #listener: StreamListener | undefined;
   /** Bytes from the client that may not be passed on yet. */
@@ -26,8 +26,8 @@ export class UpgradeExchange implements Exchange {
   #declined = false;
 
   /** @param head the bytes that followed the request's head */
-  constructor(socket: Duplex, head: Uint8Array, spellings?: Spellings) {
-    this.spellings = spellings;
+  constructor(socket: Duplex, head: Uint8Array, headerCasing?: HeaderCasing) {
+    this.headerCasing = headerCasing;
     this.#socket = socket;
     this.#buffered = head;
     socket.on("error", () => socket.destroy());
@@ -43,31 +43,31 @@ export class UpgradeExchange implements Exchange {
     this.#listener = listener;
     this.#forwardableBytes = bodyLength;
     if (!listener) return;
-    this.#received(nothing);
-    this.#socket.on("data", (chunk: Uint8Array) => this.#received(chunk));
+    this.#onClientData(EMPTY_BYTES);
+    this.#socket.on("data", (chunk: Uint8Array) => this.#onClientData(chunk));
     this.#socket.on("end", () => this.#forwardEnd());
   }
 
-  sendHeaders(fields: readonly string[], end = false, spellings?: Spellings): void {
+  sendHeaders(fields: readonly string[], end = false, headerCasing?: HeaderCasing): void {
     const status = fields[1]!;
     const switched = status === "101";
-    let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\n`;
-    for (let i = 2; i < fields.length; i += 2) text += `${spell(fields[i]!, spellings)}: ${fields[i + 1]}\r\n`;
+    let text = `HTTP/1.1 ${status} ${reasonPhrases[status] ?? "Status"}\r\n`;
+    for (let i = 2; i < fields.length; i += 2) text += `${restoreHeaderCase(fields[i]!, headerCasing)}: ${fields[i + 1]}\r\n`;
     this.#socket.write(Buffer.from(`${text}Connection: ${switched ? "Upgrade" : "close"}\r\n\r\n`, "latin1"));
     if (end) this.end();
     this.#declined = !switched;
     this.#socket.resume();
     if (!switched) return;
     this.#forwardableBytes = Number.POSITIVE_INFINITY;
-    this.#received(nothing);
+    this.#onClientData(EMPTY_BYTES);
     if (this.#socket.readableEnded) this.#forwardEnd();
   }
 
   #forwardEnd(): void {
-    if (this.#forwardableBytes > 0) this.#listener?.data(nothing, true);
+    if (this.#forwardableBytes > 0) this.#listener?.data(EMPTY_BYTES, true);
   }
 
-  #received(chunk: Uint8Array): void {
+  #onClientData(chunk: Uint8Array): void {
     if (this.#declined && this.#forwardableBytes === 0) return;
     const bytes = this.#buffered.length > 0 ? Buffer.concat([this.#buffered, chunk]) : chunk;
     const forwarded = bytes.subarray(0, this.#forwardableBytes);

@@ -13,9 +13,9 @@ export interface Upgrade<R extends UpgradeRequest = UpgradeRequest> {
   head: Uint8Array;
 }
 
-export type Kind = "websocket" | "spdy" | "none";
+export type UpgradeKind = "websocket" | "spdy" | "none";
 
-export function kindOf({ request }: Upgrade): Kind {
+export function upgradeKind({ request }: Upgrade): UpgradeKind {
   if (isWebSocket(request)) return "websocket";
   return request.headers.upgrade?.toLowerCase() === "spdy/3.1" ? "spdy" : "none";
 }
@@ -23,7 +23,7 @@ export function kindOf({ request }: Upgrade): Kind {
 export const queryOf = ({ request }: Upgrade): URLSearchParams => new URL(request.url ?? "/", "http://localhost").searchParams;
 
 /** Sends an error response and closes the connection. */
-export function refuse({ socket }: Upgrade, status: number, message: string, headers: Record<string, string> = {}): void {
+export function rejectUpgrade({ socket }: Upgrade, status: number, message: string, headers: Record<string, string> = {}): void {
   const body = Buffer.from(message);
   const { STATUS_CODES } = process.getBuiltinModule("node:http");
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Error"}`];
@@ -49,7 +49,7 @@ export function acceptSpdy(upgrade: Upgrade, protocols: readonly string[]): { ch
   const protocol = requested.length === 0 ? protocols.at(-1)! : requested.find((name) => protocols.includes(name));
   if (protocol === undefined) {
     const text = `unable to upgrade: unable to negotiate protocol: client supports [${requested.join(" ")}], server accepts [${protocols.join(" ")}]`;
-    refuse(upgrade, 403, text, { "X-Accepted-Stream-Protocol-Versions": protocols.join(", ") });
+    rejectUpgrade(upgrade, 403, text, { "X-Accepted-Stream-Protocol-Versions": protocols.join(", ") });
     return undefined;
   }
   const head = ["HTTP/1.1 101 Switching Protocols", "Upgrade: SPDY/3.1", "Connection: Upgrade"];
@@ -68,7 +68,7 @@ export function websocketProtocol(upgrade: Upgrade, protocols: readonly string[]
 export function acceptWebSocket(upgrade: Upgrade, protocol: string): WebSocketConnection | undefined {
   const response = handshake(upgrade.request, protocol);
   if (!response) {
-    refuse(upgrade, 400, "bad WebSocket handshake");
+    rejectUpgrade(upgrade, 400, "bad WebSocket handshake");
     return undefined;
   }
   upgrade.socket.write(response);

@@ -22,7 +22,7 @@ class ChannelStream implements ByteStream {
     this.#channels = channels;
     this.#number = number;
     this.readable = new MessageQueue<Uint8Array>(
-      (bytes) => channels.used(bytes),
+      (bytes) => channels.onConsumed(bytes),
       () => {},
     );
   }
@@ -97,7 +97,7 @@ export class WebSocketChannels {
   }
 
   /** @internal */
-  used(bytes: number): void {
+  onConsumed(bytes: number): void {
     this.#buffered -= bytes;
     if (!this.#paused || this.#buffered > LOW_WATER) return;
     this.#paused = false;

@@ -18,7 +18,7 @@ export interface DialTarget {
   request?(headers: readonly (readonly [string, string])[]): Duplex;
 }
 
-export interface Head {
+export interface UpgradeResponseHead {
   status: number;
   /** Names are lower-case. Repeated fields are joined by ", ". */
   headers: Record<string, string>;
@@ -31,7 +31,7 @@ export class UpgradeRefused extends Error {
   readonly status: number;
   readonly contentType: string;
   readonly body: Uint8Array;
-  constructor(head: Head, body: Uint8Array) {
+  constructor(head: UpgradeResponseHead, body: Uint8Array) {
     super(`unable to upgrade connection: ${new TextDecoder().decode(body.subarray(0, 1000)).trim() || `HTTP ${head.status}`}`);
     this.name = "UpgradeRefused";
     this.status = head.status;
@@ -47,7 +47,7 @@ const MAX_BODY = 1024 * 1024;
 export async function dialUpgrade(
   target: DialTarget,
   headers: readonly (readonly [string, string])[],
-): Promise<{ head: Head; channel: NodeChannel }> {
+): Promise<{ head: UpgradeResponseHead; channel: NodeChannel }> {
   const url = new URL(target.url);
   const socket = target.request ? target.request(headers) : await open(url, target);
   const abort = () => socket.destroy(target.signal?.reason instanceof Error ? target.signal.reason : new Error("aborted"));
@@ -137,7 +137,7 @@ function read(socket: Duplex, before: Uint8Array, enough: (bytes: Buffer) => boo
   });
 }
 
-async function readHead(socket: Duplex): Promise<{ head: Head; rest: Uint8Array }> {
+async function readHead(socket: Duplex): Promise<{ head: UpgradeResponseHead; rest: Uint8Array }> {
   const bytes = await read(socket, new Uint8Array(0), (all) => {
     // The first output can arrive together with the header.
     if (all.subarray(0, MAX_HEAD).includes("\r\n\r\n")) return true;
@@ -159,7 +159,7 @@ async function readHead(socket: Duplex): Promise<{ head: Head; rest: Uint8Array 
 }
 
 /** Reads the body of an error response, even if it is truncated. */
-async function readBody(socket: Duplex, head: Head, rest: Uint8Array): Promise<Uint8Array> {
+async function readBody(socket: Duplex, head: UpgradeResponseHead, rest: Uint8Array): Promise<Uint8Array> {
   const chunked = head.headers["transfer-encoding"]?.includes("chunked");
   const length = Math.min(MAX_BODY, Number(head.headers["content-length"] ?? MAX_BODY));
   let body: Buffer;

@@ -2,7 +2,7 @@
 
 import type { ByteStream } from "../model/bytes.ts";
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
-import { acceptSpdy, acceptWebSocket, kindOf, refuse, type Upgrade, websocketProtocol } from "./accept.ts";
+import { acceptSpdy, acceptWebSocket, rejectUpgrade, type Upgrade, upgradeKind, websocketProtocol } from "./accept.ts";
 import { WebSocketChannels } from "./channels.ts";
 import {
   EXEC_V5,
@@ -60,13 +60,13 @@ export async function acceptExec(upgrade: Upgrade, streams: ExecStreams): Promis
 /** Like acceptExec, but returns the raw streams. */
 export async function acceptExecConnection(upgrade: Upgrade, streams: ExecStreams): Promise<ExecConnection | undefined> {
   if (!streams.stdin && !streams.stdout && !streams.stderr) {
-    refuse(upgrade, 400, "you must specify at least 1 of stdin, stdout, stderr");
+    rejectUpgrade(upgrade, 400, "you must specify at least 1 of stdin, stdout, stderr");
     return undefined;
   }
-  const kind = kindOf(upgrade);
+  const kind = upgradeKind(upgrade);
   if (kind === "websocket") return overWebSocket(upgrade, streams);
   if (kind === "spdy") return overSpdy(upgrade, streams);
-  refuse(upgrade, 400, "Upgrade request required");
+  rejectUpgrade(upgrade, 400, "Upgrade request required");
   return undefined;
 }
 
@@ -74,7 +74,7 @@ function overWebSocket(upgrade: Upgrade, requested: ExecStreams): ExecConnection
   // Upstream prefers v5, regardless of the client's order.
   const protocol = websocketProtocol(upgrade, [EXEC_V5]) ?? websocketProtocol(upgrade, websocketExecProtocols);
   if (protocol === undefined) {
-    refuse(upgrade, 403, `unable to upgrade: the server accepts ${websocketExecProtocols.filter(Boolean).join(", ")}`);
+    rejectUpgrade(upgrade, 403, `unable to upgrade: the server accepts ${websocketExecProtocols.filter(Boolean).join(", ")}`);
     return undefined;
   }
   const socket = acceptWebSocket(upgrade, protocol);

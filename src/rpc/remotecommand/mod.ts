@@ -2,11 +2,11 @@
 // portforward-server.ts. proxy.ts forwards these streams.
 
 export { type ByteStream, copy } from "../model/bytes.ts";
-export { queryOf, refuse, type Upgrade } from "./accept.ts";
+export { queryOf, rejectUpgrade, type Upgrade } from "./accept.ts";
 export { UpgradeRefused } from "./dial.ts";
 export { dialExec, type RemoteCommand } from "./exec-client.ts";
 export { acceptExec, type ExecSession, type Sink } from "./exec-server.ts";
 export { dialPortForward } from "./portforward-client.ts";
 export { acceptPortForward } from "./portforward-server.ts";
-export { type ExecStreams, execStreams, exitCode, exitStatus, failureStatus, success } from "./protocol.ts";
+export { type ExecStreams, execStreams, exitCode, exitStatus, failureStatus, successStatus } from "./protocol.ts";
 export { proxyExec, proxyPortForward } from "./proxy.ts";

@@ -2,22 +2,22 @@
 
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
-import { acceptSpdy, acceptWebSocket, kindOf, queryOf, refuse, type Upgrade, websocketProtocol } from "./accept.ts";
+import { acceptSpdy, acceptWebSocket, queryOf, rejectUpgrade, type Upgrade, upgradeKind, websocketProtocol } from "./accept.ts";
 import { WebSocketChannels } from "./channels.ts";
-import { PORT_FORWARD_PROTOCOL, PORT_FORWARD_TUNNEL, portForwardChannels, STREAM_TIMEOUT } from "./protocol.ts";
+import { PORT_FORWARD_PROTOCOL, PORT_FORWARD_TUNNEL, portForwardChannelProtocols, STREAM_TIMEOUT } from "./protocol.ts";
 
 /** Forwards one connection to a pod's port until both directions end. A thrown error is reported to the client. */
 export type PortHandler = (port: number, stream: ByteStream) => Promise<void>;
 
 /** Accepts an upgrade and forwards until the client disconnects. Returns immediately if it responds with an error. */
 export async function acceptPortForward(upgrade: Upgrade, handle: PortHandler): Promise<void> {
-  const kind = kindOf(upgrade);
+  const kind = upgradeKind(upgrade);
   if (kind === "spdy") {
     const accepted = acceptSpdy(upgrade, [PORT_FORWARD_PROTOCOL]);
     return accepted && servePairs(accepted.channel, handle);
   }
-  if (kind === "none") return refuse(upgrade, 400, "Upgrade request required");
-  const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannels]);
+  if (kind === "none") return rejectUpgrade(upgrade, 400, "Upgrade request required");
+  const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannelProtocols]);
   if (protocol === PORT_FORWARD_TUNNEL) {
     const socket = acceptWebSocket(upgrade, protocol);
     if (!socket) return;
@@ -25,10 +25,10 @@ export async function acceptPortForward(upgrade: Upgrade, handle: PortHandler): 
     return servePairs(new TunnelChannel(socket), handle);
   }
   if (protocol === undefined)
-    return refuse(
+    return rejectUpgrade(
       upgrade,
       403,
-      `unable to upgrade: the server accepts ${[PORT_FORWARD_TUNNEL, ...portForwardChannels].filter(Boolean).join(", ")}`,
+      `unable to upgrade: the server accepts ${[PORT_FORWARD_TUNNEL, ...portForwardChannelProtocols].filter(Boolean).join(", ")}`,
     );
   return serveChannels(upgrade, protocol, handle);
 }
@@ -107,7 +107,7 @@ function serveChannels(upgrade: Upgrade, protocol: string, handle: PortHandler):
   // Clients send "ports". Upstream's API server sends "port" to the kubelet.
   const ports = [...query.getAll("ports"), ...query.getAll("port")].flatMap((list) => list.split(",")).map(Number);
   if (ports.length === 0 || ports.length > 100 || !ports.every(validPort)) {
-    refuse(upgrade, 400, 'query parameter "ports" is required, each a number from 1 to 65535');
+    rejectUpgrade(upgrade, 400, 'query parameter "ports" is required, each a number from 1 to 65535');
     return undefined;
   }
   const socket = acceptWebSocket(upgrade, protocol);

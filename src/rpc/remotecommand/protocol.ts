@@ -21,7 +21,7 @@ export const PORT_FORWARD_PROTOCOL = "portforward.k8s.io";
 /** SPDY in the binary messages of a WebSocket. */
 export const PORT_FORWARD_TUNNEL = "SPDY/3.1+portforward.k8s.io";
 /** The WebSocket protocols that use a pair of channels for each port in the query. */
-export const portForwardChannels = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io", ""];
+export const portForwardChannelProtocols = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io", ""];
 
 /** Milliseconds that a client has to open its streams. */
 export const STREAM_TIMEOUT = 30_000;
@@ -42,17 +42,17 @@ export interface ExecStreams {
 
 /** Reads the query of exec and attach, in the apiserver's spelling or the kubelet's (`input`, `output`, `error`). */
 export function execStreams(query: URLSearchParams): ExecStreams {
-  const on = (...names: (keyof ExecStreams | "input" | "output" | "error")[]): boolean =>
+  const isEnabled = (...names: (keyof ExecStreams | "input" | "output" | "error")[]): boolean =>
     Object.values(decodeParameters(query, names)).includes(true);
-  const tty = on("tty");
-  return { stdin: on("stdin", "input"), stdout: on("stdout", "output"), stderr: on("stderr", "error") && !tty, tty };
+  const tty = isEnabled("tty");
+  return { stdin: isEnabled("stdin", "input"), stdout: isEnabled("stdout", "output"), stderr: isEnabled("stderr", "error") && !tty, tty };
 }
 
-export const success: Status = { metadata: {}, status: "Success" };
+export const successStatus: Status = { metadata: {}, status: "Success" };
 
 /** The status for a command's exit code. */
 export function exitStatus(code: number): Status {
-  if (code === 0) return success;
+  if (code === 0) return successStatus;
   return {
     metadata: {},
     status: "Failure",
@@ -89,7 +89,7 @@ export function encodeStatus(protocol: string, status: Status): Uint8Array {
 function decodeStatus(protocol: string, text: string): Status {
   const json = /^v[45]\./.test(protocol);
   // Since v4, success is reported too, so an empty stream means that the peer disconnected.
-  if (text === "") return json ? failureStatus("the connection ended before the command did") : success;
+  if (text === "") return json ? failureStatus("the connection ended before the command did") : successStatus;
   if (!json) return failureStatus(text);
   try {
     return JSON.parse(text) as Status;

@@ -1,8 +1,8 @@
 // Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's streaming server.
-import { errorFromText, unknown } from "../../api/status.ts";
+import { errorFromText, unknownError } from "../../api/status.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
-import { acceptWebSocket, kindOf, queryOf, refuse, spdyProtocols, type Upgrade, websocketProtocol } from "./accept.ts";
+import { acceptWebSocket, queryOf, rejectUpgrade, spdyProtocols, type Upgrade, upgradeKind, websocketProtocol } from "./accept.ts";
 import { type DialTarget, dialUpgrade, UpgradeRefused } from "./dial.ts";
 import type { ExecConnection } from "./exec-server.ts";
 import { NodeChannel } from "./node.ts";
@@ -16,7 +16,7 @@ import {
   failureStatus,
   PORT_FORWARD_PROTOCOL,
   PORT_FORWARD_TUNNEL,
-  portForwardChannels,
+  portForwardChannelProtocols,
   readStatus,
   STREAM_TIMEOUT,
   type Status,
@@ -28,10 +28,10 @@ import {
  * a 500 Status, as upstream.
  */
 export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: ExecStreams = execStreams(queryOf(upgrade))): Promise<void> {
-  if (kindOf(upgrade) !== "websocket") return proxySpdy(upgrade, target);
+  if (upgradeKind(upgrade) !== "websocket") return proxySpdy(upgrade, target);
   const { dialExecConnection } = await import("./exec-client.ts");
   const isV5 = websocketProtocol(upgrade, [EXEC_V5]) !== undefined;
-  const backend = await dialOrRefuse(upgrade, target, () =>
+  const backend = await dialOrReject(upgrade, target, () =>
     dialExecConnection(target, streams).catch((error: Error) =>
       isV5 ? failInStream(upgrade, streams, target, error) : Promise.reject(error),
     ),
@@ -76,20 +76,20 @@ async function sendStatus(client: ExecConnection, status: Status): Promise<void>
 
 /** Proxies port-forward until either side ends. */
 export async function proxyPortForward(upgrade: Upgrade, target: DialTarget): Promise<void> {
-  if (kindOf(upgrade) !== "websocket") return proxySpdy(upgrade, target);
-  const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannels]);
+  if (upgradeKind(upgrade) !== "websocket") return proxySpdy(upgrade, target);
+  const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannelProtocols]);
   if (protocol !== PORT_FORWARD_TUNNEL) return proxyChannels(upgrade, target);
-  const backend = await dialOrRefuse(upgrade, target, () => dialUpgrade(target, spdyHeaders([PORT_FORWARD_PROTOCOL])));
+  const backend = await dialOrReject(upgrade, target, () => dialUpgrade(target, spdyHeaders([PORT_FORWARD_PROTOCOL])));
   if (!backend) return;
   const socket = acceptWebSocket(upgrade, protocol);
   if (!socket) return backend.channel.destroy();
   const { TunnelChannel } = await import("./tunnel.ts");
-  await join(new TunnelChannel(socket), backend.channel);
+  await pipeChannels(new TunnelChannel(socket), backend.channel);
 }
 
 async function proxyChannels(upgrade: Upgrade, target: DialTarget): Promise<void> {
   const { dialPortForward } = await import("./portforward-client.ts");
-  const backend = await dialOrRefuse(upgrade, target, () => dialPortForward(target));
+  const backend = await dialOrReject(upgrade, target, () => dialPortForward(target));
   if (!backend) return;
   const { acceptPortForward } = await import("./portforward-server.ts");
   const inputs: Promise<void>[] = [];
@@ -111,28 +111,29 @@ const spdyHeaders = (protocols: readonly string[]) => [
 ];
 
 async function proxySpdy(upgrade: Upgrade, target: DialTarget): Promise<void> {
-  if (kindOf(upgrade) === "none") return refuse(upgrade, 400, "Upgrade request required");
-  const backend = await dialOrRefuse(upgrade, target, () => dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))));
+  if (upgradeKind(upgrade) === "none") return rejectUpgrade(upgrade, 400, "Upgrade request required");
+  const backend = await dialOrReject(upgrade, target, () => dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))));
   if (!backend) return;
   upgrade.socket.write(backend.head.raw);
-  await join(new NodeChannel(upgrade.socket, upgrade.head), backend.channel);
+  await pipeChannels(new NodeChannel(upgrade.socket, upgrade.head), backend.channel);
 }
 
 /** Dials the target. On failure, it sends the client an error response and returns undefined. */
-async function dialOrRefuse<T>(upgrade: Upgrade, target: DialTarget, dial: () => Promise<T>): Promise<T | undefined> {
+async function dialOrReject<T>(upgrade: Upgrade, target: DialTarget, dial: () => Promise<T>): Promise<T | undefined> {
   // Prevents an unhandled error if the client disconnects during the dial.
   upgrade.socket.on("error", () => upgrade.socket.destroy());
   try {
     return await dial();
   } catch (error) {
     const code = error instanceof UpgradeRefused ? error.status : 500;
-    refuse(upgrade, code, JSON.stringify(dialFailure(target, error as Error)), { "Content-Type": "application/json" });
+    rejectUpgrade(upgrade, code, JSON.stringify(dialFailure(target, error as Error)), { "Content-Type": "application/json" });
     return undefined;
   }
 }
 
 function dialFailure(target: DialTarget, error: Error): Status {
-  if (!(error instanceof UpgradeRefused)) return unknown(`error dialing backend: ${new URL(target.url).host}: ${error.message}`).status;
+  if (!(error instanceof UpgradeRefused))
+    return unknownError(`error dialing backend: ${new URL(target.url).host}: ${error.message}`).status;
   const text = new TextDecoder().decode(error.body);
   try {
     return error.contentType.startsWith("application/json") ? { ...JSON.parse(text) } : errorFromText(error.status, text).status;
@@ -142,9 +143,9 @@ function dialFailure(target: DialTarget, error: Error): Status {
 }
 
 /** Copies bytes both ways until either side ends. */
-export function join(a: ByteChannel, b: ByteChannel): Promise<void> {
+export function pipeChannels(a: ByteChannel, b: ByteChannel): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const side = (from: ByteChannel, to: ByteChannel) =>
+  const pipe = (from: ByteChannel, to: ByteChannel) =>
     from.start({
       data: (chunk) => {
         if (!to.write(chunk)) from.pause();
@@ -155,7 +156,7 @@ export function join(a: ByteChannel, b: ByteChannel): Promise<void> {
         resolve();
       },
     });
-  side(a, b);
-  side(b, a);
+  pipe(a, b);
+  pipe(b, a);
   return promise;
 }

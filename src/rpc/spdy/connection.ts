@@ -30,7 +30,7 @@ export class SpdyStream implements ByteStream {
   /** Resolves on SYN_REPLY: the peer's for a stream that we opened, otherwise our own. */
   readonly accepted: Promise<void>;
   /** @internal */
-  readonly settle: { resolve(): void; reject(error: Error): void };
+  readonly acceptedResolvers: { resolve(): void; reject(error: Error): void };
   localEnded = false;
   remoteEnded: boolean;
   readonly #connection: SpdyConnection;
@@ -43,9 +43,9 @@ export class SpdyStream implements ByteStream {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     promise.catch(() => {});
     this.accepted = promise;
-    this.settle = { resolve, reject };
+    this.acceptedResolvers = { resolve, reject };
     this.readable = new MessageQueue<Uint8Array>(
-      (bytes) => connection.used(bytes),
+      (bytes) => connection.onConsumed(bytes),
       () => {},
     );
     if (remoteEnded) this.readable.end();
@@ -144,7 +144,7 @@ export class SpdyConnection {
     put32(frame, 8, stream.id);
     frame.set(block, 12);
     this.#channel.write(frame);
-    stream.settle.resolve();
+    stream.acceptedResolvers.resolve();
   }
 
   /** @internal */
@@ -164,7 +164,7 @@ export class SpdyConnection {
     } while (at < data.length);
     if (fin) {
       stream.localEnded = true;
-      this.#forgetIfDone(stream);
+      this.#removeIfClosed(stream);
     }
     return writable ? undefined : this.#whenDrained();
   }
@@ -178,7 +178,7 @@ export class SpdyConnection {
   }
 
   /** @internal */
-  used(bytes: number): void {
+  onConsumed(bytes: number): void {
     this.#buffered -= bytes;
     if (!this.#paused || this.#buffered > LOW_WATER) return;
     this.#paused = false;
@@ -210,7 +210,7 @@ export class SpdyConnection {
     const reason = error ?? new SpdyError("the SPDY connection is closed");
     for (const stream of this.#streams.values()) {
       stream.localEnded = true;
-      stream.settle.reject(reason);
+      stream.acceptedResolvers.reject(reason);
       stream.readable.end(reason);
     }
     this.#streams.clear();
@@ -238,7 +238,7 @@ export class SpdyConnection {
     }
     let at = 0;
     while (!this.#closed && at < rest.length) {
-      const step = this.#frame(rest, at);
+      const step = this.#parseFrame(rest, at);
       if (step === 0) break;
       at += step;
     }
@@ -249,14 +249,14 @@ export class SpdyConnection {
   }
 
   /** The remainder of a partly received data frame. */
-  #inData: { id: number; left: number; fin: boolean } | undefined;
+  #currentDataFrame: { id: number; left: number; fin: boolean } | undefined;
 
   /** Returns the number of bytes consumed, or 0 if more are needed. */
-  #frame(b: Uint8Array, at: number): number {
+  #parseFrame(b: Uint8Array, at: number): number {
     const available = b.length - at;
-    if (this.#inData) {
-      const take = Math.min(available, this.#inData.left);
-      this.#dataPart(this.#inData, b.subarray(at, at + take));
+    if (this.#currentDataFrame) {
+      const take = Math.min(available, this.#currentDataFrame.left);
+      this.#onDataChunk(this.#currentDataFrame, b.subarray(at, at + take));
       return take;
     }
     if (available < 8) return 0;
@@ -265,20 +265,20 @@ export class SpdyConnection {
     const length = get32(b, at + 4) & 0xffffff;
     if (first >>> 31 === 0) {
       const data = { id: first, left: length, fin: (flags & FIN) !== 0 };
-      if (length === 0) this.#dataPart(data, b.subarray(at, at));
-      else this.#inData = data;
+      if (length === 0) this.#onDataChunk(data, b.subarray(at, at));
+      else this.#currentDataFrame = data;
       return 8;
     }
     if (length > MAX_CONTROL_FRAME) throw new SpdyError(`a control frame of ${length} bytes`);
     if (available < 8 + length) return 0;
     if (first >>> 16 !== 0x8003) throw new SpdyError(`SPDY version ${(first >>> 16) & 0x7fff}`);
-    this.#control(first & 0xffff, flags, b.subarray(at + 8, at + 8 + length));
+    this.#onControlFrame(first & 0xffff, flags, b.subarray(at + 8, at + 8 + length));
     return 8 + length;
   }
 
-  #dataPart(data: { id: number; left: number; fin: boolean }, part: Uint8Array): void {
+  #onDataChunk(data: { id: number; left: number; fin: boolean }, part: Uint8Array): void {
     data.left -= part.length;
-    this.#inData = data.left > 0 ? data : undefined;
+    this.#currentDataFrame = data.left > 0 ? data : undefined;
     const stream = this.#streams.get(data.id);
     if (stream && !stream.remoteEnded && part.length > 0) {
       this.#buffered += part.length;
@@ -294,14 +294,14 @@ export class SpdyConnection {
   #remoteEnd(stream: SpdyStream): void {
     stream.remoteEnded = true;
     stream.readable.end();
-    this.#forgetIfDone(stream);
+    this.#removeIfClosed(stream);
   }
 
-  #forgetIfDone(stream: SpdyStream): void {
+  #removeIfClosed(stream: SpdyStream): void {
     if (stream.localEnded && stream.remoteEnded) this.#streams.delete(stream.id);
   }
 
-  #control(type: number, flags: number, b: Uint8Array): void {
+  #onControlFrame(type: number, flags: number, b: Uint8Array): void {
     const need = minLengths[type];
     if (need === undefined) return;
     if (b.length < need) throw new SpdyError(`a frame of type ${type} with ${b.length} bytes`);
@@ -321,7 +321,7 @@ export class SpdyConnection {
       case Type.SYN_REPLY: {
         this.#reader.decode(b.subarray(4));
         const stream = this.#streams.get(id);
-        stream?.settle.resolve();
+        stream?.acceptedResolvers.resolve();
         if (stream && flags & FIN) this.#remoteEnd(stream);
         return;
       }
@@ -338,7 +338,7 @@ export class SpdyConnection {
         const status = get32(b, 4);
         const error = new SpdyError(`the peer reset the stream with status ${status}`);
         stream.localEnded = stream.remoteEnded = true;
-        stream.settle.reject(error);
+        stream.acceptedResolvers.reject(error);
         // Go servers cancel the remaining streams when they finish, and Go readers treat that as EOF.
         return stream.readable.end(status === RstStatus.CANCEL ? undefined : error);
       }

@@ -10,16 +10,16 @@ export type SpdyHeaders = Record<string, string>;
  * the sync flush that readers wait for.
  */
 export class HeaderWriter {
-  #begun = false;
+  #zlibHeaderWritten = false;
 
   encode(headers: SpdyHeaders): Uint8Array {
     const pairs = Object.entries(headers).map(([name, value]) => [Buffer.from(name.toLowerCase()), Buffer.from(value)] as const);
     const length = pairs.reduce((sum, [name, value]) => sum + 8 + name.length + value.length, 4);
     if (length > 0xffff) throw new RangeError(`SPDY headers of ${length} bytes`);
-    const out = Buffer.alloc((this.#begun ? 0 : 6) + 5 + length + 5);
+    const out = Buffer.alloc((this.#zlibHeaderWritten ? 0 : 6) + 5 + length + 5);
     let at = 0;
-    if (!this.#begun) {
-      this.#begun = true;
+    if (!this.#zlibHeaderWritten) {
+      this.#zlibHeaderWritten = true;
       at = out.writeUInt16BE(0x78bb, at);
       at = out.writeUInt32BE(DICTIONARY_ID, at);
     }

@@ -53,7 +53,7 @@ export class Inflater {
   #out: Uint8Array = new Uint8Array(4 * WINDOW);
   #length = 0;
   #pieceStart = 0;
-  #begun = false;
+  #zlibHeaderRead = false;
 
   /** @param maxOutput the maximum output of one piece, in bytes */
   constructor(dictionary: Uint8Array, maxOutput = 256 * 1024) {
@@ -69,14 +69,14 @@ export class Inflater {
       this.#out.copyWithin(0, this.#length - WINDOW, this.#length);
       this.#length = WINDOW;
     }
-    if (!this.#begun) this.#begin();
+    if (!this.#zlibHeaderRead) this.#readZlibHeader();
     this.#pieceStart = this.#length;
     while (this.#at < piece.length) this.#block();
     return this.#out.slice(this.#pieceStart, this.#length);
   }
 
-  #begin(): void {
-    this.#begun = true;
+  #readZlibHeader(): void {
+    this.#zlibHeaderRead = true;
     const [method, flags] = [this.#byte(), this.#byte()];
     if ((method & 15) !== 8 || (method * 256 + flags) % 31 !== 0) throw new Error("inflate: no zlib header");
     if (!(flags & 0x20)) return;

@@ -1,5 +1,5 @@
 import type { ByteChannel, ChannelEvents } from "../model/bytes.ts";
-import { cut } from "./cut.ts";
+import { splitAtOffsets } from "./cut.ts";
 
 /** Two channels connected in memory. run() delivers the pending bytes, split at the given points. */
 export function channelPair() {
@@ -41,7 +41,7 @@ export function channelPair() {
         if (end.out.length === 0 || end.other.paused) continue;
         moved = true;
         const bytes = new Uint8Array(Buffer.concat(end.out.splice(0)));
-        for (const piece of cut(bytes, cutPoints)) end.other.events?.data(piece);
+        for (const piece of splitAtOffsets(bytes, cutPoints)) end.other.events?.data(piece);
       }
     }
     for (const end of [a, b]) if (end.ended) end.other.events?.closed(undefined);

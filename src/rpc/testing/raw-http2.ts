@@ -29,7 +29,7 @@ export class Frames {
     return this;
   }
 
-  words(type: number, stream: number, ...words: number[]): this {
+  uint32Frame(type: number, stream: number, ...words: number[]): this {
     wordFrame(this.out, type, stream, ...words);
     return this;
   }
@@ -59,7 +59,7 @@ export class Frames {
 
   take(): Uint8Array {
     const bytes = this.out.bytes.slice(this.out.start, this.out.end);
-    this.out.taken(bytes.length);
+    this.out.markWritten(bytes.length);
     return bytes;
   }
 }
@@ -157,7 +157,7 @@ export class RawPeer {
   }
 
   /** Sends a PING, and waits for its ACK or for the socket to close. */
-  async settled(): Promise<this> {
+  async pingRoundTrip(): Promise<this> {
     const n = 1 + this.lines.filter((line) => line.startsWith("PONG")).length;
     this.send((frames) => frames.ping(n));
     await this.until(() => this.lines.includes(`PONG ${n}`));
@@ -165,12 +165,12 @@ export class RawPeer {
   }
 
   /** Closes the socket gracefully. */
-  finish(): void {
+  closeGracefully(): void {
     this.#socket?.end();
   }
 
   /** Resets the socket. */
-  end(): void {
+  terminate(): void {
     this.#socket?.terminate();
   }
 

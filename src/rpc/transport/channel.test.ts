@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Channel, connect, createClient } from "../client.ts";
 import { KV, Watch } from "../gen/etcd/rpc_pb.ts";
-import { IDS_END } from "../http2/streams.ts";
+import { STREAM_ID_LIMIT } from "../http2/streams.ts";
 import { createRpcServer, type RpcListener, service } from "../server.ts";
 
 /** How many stream IDs each connection has left. */
@@ -25,7 +25,7 @@ beforeAll(async () => {
   // A low stream limit makes calls queue.
   const server = createRpcServer({ services: [kv, echo], http2: { maxConcurrentStreams: 3 } });
   listener = await server.listen({ host: "127.0.0.1", port: 0 });
-  channel = connect(listener.address, { http2: { firstStreamId: IDS_END - 2 * CALLS } });
+  channel = connect(listener.address, { http2: { firstStreamId: STREAM_ID_LIMIT - 2 * CALLS } });
 });
 afterAll(async () => {
   channel?.close();

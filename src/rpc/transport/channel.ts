@@ -36,7 +36,7 @@ export interface PendingCall {
   /** A connection is ready: start a stream on it with `open`. */
   open(open: (fields: readonly string[], end: boolean, listener: StreamListener) => Stream): void;
   /** The channel failed to connect, or was closed. */
-  unavailable(error: RpcError): void;
+  onUnavailable(error: RpcError): void;
   /** Stay queued while the channel reconnects, instead of failing. */
   readonly waitForReady: boolean;
 }
@@ -73,15 +73,15 @@ export class Channel {
 
   /** Starts a call as soon as a connection can open a stream. */
   start(call: PendingCall): void {
-    if (this.#state === "closed") return call.unavailable(new RpcError(Code.Canceled, "grpc: the client connection is closing"));
-    if (this.#state === "backoff" && !call.waitForReady) return call.unavailable(this.#unavailable());
+    if (this.#state === "closed") return call.onUnavailable(new RpcError(Code.Canceled, "grpc: the client connection is closing"));
+    if (this.#state === "backoff" && !call.waitForReady) return call.onUnavailable(this.#unavailableError());
     this.#pending.push(call);
     if (this.#state === "idle") this.#connect();
     else this.#startPending();
   }
 
   /** Removes a call that has not started from the queue. */
-  withdraw(call: PendingCall): void {
+  cancelPending(call: PendingCall): void {
     const at = this.#pending.indexOf(call);
     if (at >= 0) this.#pending.splice(at, 1);
   }
@@ -93,9 +93,9 @@ export class Channel {
   ready(signal?: AbortSignal): Promise<void> {
     if (this.#state === "ready") return Promise.resolve();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const call: PendingCall = { waitForReady: true, open: () => resolve(), unavailable: reject };
+    const call: PendingCall = { waitForReady: true, open: () => resolve(), onUnavailable: reject };
     const abort = () => {
-      this.withdraw(call);
+      this.cancelPending(call);
       reject(signal?.reason);
     };
     if (signal?.aborted) return Promise.reject(signal.reason);
@@ -115,7 +115,7 @@ export class Channel {
     client?.terminate();
     for (const draining of this.#draining) draining.terminate();
     const error = new RpcError(Code.Canceled, "grpc: the client connection is closing");
-    for (const call of this.#pending.splice(0)) call.unavailable(error);
+    for (const call of this.#pending.splice(0)) call.onUnavailable(error);
   }
 
   [Symbol.dispose](): void {
@@ -145,26 +145,26 @@ export class Channel {
       streamEnded: () => isCurrent() && this.#startPending(),
       goingAway: (_, reason) => {
         if (reason.includes(TooManyPings.DEBUG)) this.#keepaliveFactor *= 2;
-        if (isCurrent() && this.#state === "ready") this.#lost(reason);
+        if (isCurrent() && this.#state === "ready") this.#onGoAway(reason);
       },
     }).then(
       (client) => {
         if (!isCurrent()) return client.terminate();
         // The connection may have closed since its first frame.
-        if (!client.connection.canOpen) return this.#failed(client.connection.error ?? new Error("the server is shutting down"));
+        if (!client.connection.canOpen) return this.#onConnectFailed(client.connection.error ?? new Error("the server is shutting down"));
         this.#client = client;
         this.#state = "ready";
         this.#failures = 0;
         this.#startPending();
       },
       (error: Error) => {
-        if (isCurrent()) this.#failed(error);
+        if (isCurrent()) this.#onConnectFailed(error);
       },
     );
   }
 
   /** The connection accepts no new calls. Its running calls may finish. */
-  #lost(reason: string): void {
+  #onGoAway(reason: string): void {
     this.#lastError = new Error(reason);
     if (this.#client) this.#draining.add(this.#client);
     for (const client of this.#draining) if (client.connection.ended) this.#draining.delete(client);
@@ -174,11 +174,11 @@ export class Channel {
     else this.#state = "idle";
   }
 
-  #failed(error: Error): void {
+  #onConnectFailed(error: Error): void {
     this.#lastError = error;
     this.#state = "backoff";
     this.#generation++;
-    const unavailable = this.#unavailable();
+    const unavailable = this.#unavailableError();
     const waiting = this.#pending.filter((call) => call.waitForReady);
     const failing = this.#pending.filter((call) => !call.waitForReady);
     this.#pending = waiting;
@@ -190,10 +190,10 @@ export class Channel {
       else this.#connect();
     }, delay);
     if (waiting.length === 0) this.#retry.unref();
-    for (const call of failing) call.unavailable(unavailable);
+    for (const call of failing) call.onUnavailable(unavailable);
   }
 
-  #unavailable(): RpcError {
+  #unavailableError(): RpcError {
     const target = "unix" in this.address ? this.address.unix : `${this.address.host}:${this.address.port}`;
     const { message, code } = (this.#lastError ?? {}) as NodeJS.ErrnoException;
     const detail = message ? `: ${message}${code && typeof code === "string" ? ` (${code})` : ""}` : "";

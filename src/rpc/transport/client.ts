@@ -1,7 +1,7 @@
 // HTTP/2 clients over TCP, TLS and unix sockets.
 
 import type { Socket, SocketHandler } from "bun";
-import { withAddress } from "../../platform/runtime/lookup.ts";
+import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionEvents, ConnectionOptions } from "../http2/options.ts";
@@ -77,14 +77,14 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       session?.data(chunk);
     },
     drain() {
-      session?.drained();
+      session?.onSocketDrain();
     },
     close(_, error) {
-      session?.lost(error);
+      session?.onSocketClosed(error);
       if (!settled) fail(error ?? new Error("the connection was closed"));
     },
     error(_, error) {
-      session?.lost(error);
+      session?.onSocketClosed(error);
       if (!settled) fail(error);
     },
     connectError(_, error) {
@@ -101,7 +101,7 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     const connecting =
       "unix" in address
         ? runtime.connect({ unix: address.unix, socket })
-        : withAddress(address.host, address.port, (hostname) =>
+        : withResolvedAddress(address.host, address.port, (hostname) =>
             runtime.connect({
               hostname,
               port: address.port,

@@ -11,7 +11,7 @@ function setUp(limits: ConnectionLimits) {
     ended: false,
     established: true,
     streams: 1,
-    latest: 1,
+    lastStreamId: 1,
     backlog: 0,
     progress: 0,
     drain: () => void done.push("drain"),
@@ -55,7 +55,7 @@ test("requests between two sweeps count as activity", () => {
   const { connection, after } = setUp({ maxIdle: 1000 });
   connection.streams = 0;
   for (let i = 0; i < 5; i++) {
-    connection.latest += 2;
+    connection.lastStreamId += 2;
     expect(after(999)).toEqual([]);
   }
   expect(after(999)).toEqual([]);

@@ -26,7 +26,7 @@ export interface TimedConnection {
     readonly established: boolean;
     readonly streams: number;
     /** Changes with each new stream, which reveals streams that ended between two sweeps. */
-    readonly latest: number;
+    readonly lastStreamId: number;
     /** Unsent bytes. */
     readonly backlog: number;
     /** Changes whenever bytes are sent. */
@@ -38,11 +38,11 @@ export interface TimedConnection {
 }
 
 interface Activity {
-  readonly since: number;
+  readonly openedAt: number;
   /** When the connection reaches its maximum age. */
   readonly expiresAt: number;
   idleSince: number;
-  latest: number;
+  lastStreamId: number;
   draining: boolean;
   progress: number;
   progressAt: number;
@@ -83,10 +83,10 @@ export class ConnectionTimeouts {
     const now = this.#now();
     const expiresAt = now + (this.#limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
     this.#records.set(timed, {
-      since: now,
+      openedAt: now,
       expiresAt,
       idleSince: now,
-      latest: 0,
+      lastStreamId: 0,
       draining: false,
       progress: 0,
       progressAt: now,
@@ -94,7 +94,7 @@ export class ConnectionTimeouts {
     });
   }
 
-  forget(timed: TimedConnection): void {
+  unwatch(timed: TimedConnection): void {
     this.#records.delete(timed);
   }
 
@@ -112,26 +112,26 @@ export class ConnectionTimeouts {
       return;
     }
     if (!connection.established) {
-      if (now - record.since >= handshakeTimeout) end(timed, "no request within the time for a handshake");
+      if (now - record.openedAt >= handshakeTimeout) abortConnection(timed, "no request within the time for a handshake");
       return;
     }
     const { stallBytes = 16 * 1024 * 1024, stallTimeout = 60_000 } = this.#limits;
     if (connection.progress !== record.progress || connection.backlog <= stallBytes) {
       record.progress = connection.progress;
       record.progressAt = now;
-    } else if (now - record.progressAt >= stallTimeout) return end(timed, "the peer is not reading its responses");
-    if (connection.streams > 0 || connection.latest !== record.latest) record.idleSince = now;
-    record.latest = connection.latest;
+    } else if (now - record.progressAt >= stallTimeout) return abortConnection(timed, "the peer is not reading its responses");
+    if (connection.streams > 0 || connection.lastStreamId !== record.lastStreamId) record.idleSince = now;
+    record.lastStreamId = connection.lastStreamId;
     const isExpired = now >= record.expiresAt;
     if (!record.draining && (isExpired || now - record.idleSince >= maxIdle)) {
       record.draining = true;
       connection.drain();
     }
-    if (isExpired && now - record.expiresAt >= maxAgeGrace) end(timed, "the connection has reached its age");
+    if (isExpired && now - record.expiresAt >= maxAgeGrace) abortConnection(timed, "the connection has reached its age");
   }
 }
 
-function end(timed: TimedConnection, reason: string): void {
+function abortConnection(timed: TimedConnection, reason: string): void {
   timed.connection.close(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, reason));
   timed.terminate();
 }
@@ -152,8 +152,8 @@ export class TimeoutTimer {
     this.#timer.unref();
   }
 
-  forget(timed: TimedConnection): void {
-    this.#timeouts.forget(timed);
+  unwatch(timed: TimedConnection): void {
+    this.#timeouts.unwatch(timed);
     if (this.#timeouts.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;

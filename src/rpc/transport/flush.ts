@@ -4,18 +4,18 @@ type Flush = () => void;
 
 const LARGE_READ = 16 * 1024;
 
-let waiting: Flush[] = [];
+let pendingFlushes: Flush[] = [];
 let scheduled = false;
 
-/** Calls `flush` once, when the turn ends or at writeOut(). */
-export function atTurnEnd(flush: Flush): void {
-  waiting.push(flush);
+/** Calls `flush` once, at the end of this event loop iteration, or earlier if writeOut() flushes all connections. */
+export function scheduleFlush(flush: Flush): void {
+  pendingFlushes.push(flush);
   if (scheduled) return;
   scheduled = true;
-  setImmediate(turnEnds);
+  setImmediate(runScheduledFlush);
 }
 
-function turnEnds(): void {
+function runScheduledFlush(): void {
   scheduled = false;
   writeOut();
 }
@@ -27,9 +27,9 @@ export function flushIfLarge(bytes: number): void {
 
 /** Flushes all connections now. Call it after sending many responses or before blocking the event loop, so that peers can proceed. */
 export function writeOut(): void {
-  while (waiting.length > 0) {
-    const flushes = waiting;
-    waiting = [];
+  while (pendingFlushes.length > 0) {
+    const flushes = pendingFlushes;
+    pendingFlushes = [];
     for (const flush of flushes) flush();
   }
 }

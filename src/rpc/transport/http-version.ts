@@ -6,8 +6,8 @@ interface Terminable {
 }
 
 /** A socket whose HTTP version is not known yet. */
-class Undetected implements TimedConnection {
-  readonly connection = { ended: false, established: false, streams: 0, latest: 0, backlog: 0, progress: 0, drain() {}, close() {} };
+class UndetectedConnection implements TimedConnection {
+  readonly connection = { ended: false, established: false, streams: 0, lastStreamId: 0, backlog: 0, progress: 0, drain() {}, close() {} };
   readonly #socket: Terminable;
   bytes: Uint8Array | undefined;
   constructor(socket: Terminable) {
@@ -21,14 +21,14 @@ class Undetected implements TimedConnection {
 /** Detects the HTTP version from a connection's first bytes. */
 export class HttpVersionDetector<S extends Terminable> {
   readonly #timeouts: TimeoutTimer;
-  readonly #waiting = new Map<S, Undetected>();
+  readonly #waiting = new Map<S, UndetectedConnection>();
 
   constructor(timeouts: TimeoutTimer) {
     this.#timeouts = timeouts;
   }
 
   add(socket: S): void {
-    const waiting = new Undetected(socket);
+    const waiting = new UndetectedConnection(socket);
     this.#waiting.set(socket, waiting);
     this.#timeouts.watch(waiting);
   }
@@ -46,7 +46,7 @@ export class HttpVersionDetector<S extends Terminable> {
 
   remove(socket: S): void {
     const waiting = this.#waiting.get(socket);
-    if (waiting) this.#timeouts.forget(waiting);
+    if (waiting) this.#timeouts.unwatch(waiting);
     this.#waiting.delete(socket);
   }
 

@@ -1,6 +1,6 @@
 // HTTP/1.1 clients over TCP and TLS.
 import type { Socket, SocketHandler } from "bun";
-import { withAddress } from "../../platform/runtime/lookup.ts";
+import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
@@ -13,8 +13,8 @@ export interface Http1DialOptions {
   /** Milliseconds until the attempt fails. */
   connectTimeout: number;
   /** The connection can take another request. */
-  idle(connection: Http1Client): void;
-  closed(connection: Http1Client): void;
+  onIdle(connection: Http1Client): void;
+  onClosed(connection: Http1Client): void;
 }
 
 /** Connects. Rejects with the socket's or the TLS handshake's error. */
@@ -25,7 +25,7 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
   let opened: Socket<undefined> | undefined;
   let failed = false;
   const fail = (error: Error) => {
-    if (session) return session.lost(error);
+    if (session) return session.onSocketClosed(error);
     failed = true;
     clearTimeout(timer);
     reject(error);
@@ -37,10 +37,10 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
     clearTimeout(timer);
     const connection: Http1Client = new Http1Client({
       wake: () => created.wake(),
-      idle: () => options.idle(connection),
-      closed() {
+      idle: () => options.onIdle(connection),
+      onClosed() {
         created.detach();
-        options.closed(connection);
+        options.onClosed(connection);
         // A reset would make the server log an error for every connection that was merely idle.
         if (connection.backlog > 0) socket.terminate();
         else socket.close();
@@ -69,14 +69,14 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
       session?.data(chunk);
       flushIfLarge(chunk.length);
     },
-    drain: () => session?.drained(),
+    drain: () => session?.onSocketDrain(),
     end: () => session?.inputEnded(),
-    close: (_, error) => (session ? session.lost(error) : fail(error ?? new Error("the connection was closed"))),
+    close: (_, error) => (session ? session.onSocketClosed(error) : fail(error ?? new Error("the connection was closed"))),
     error: (_, error) => fail(error),
     connectError: (_, error) => fail(error),
   };
   const connect = async () =>
-    withAddress(host, port, (hostname) =>
+    withResolvedAddress(host, port, (hostname) =>
       runtime.connect({ hostname, port, socket: handler, ...(tls && { tls: clientTls(tls, host, "http/1.1") }) }),
     );
   connect().catch(fail);

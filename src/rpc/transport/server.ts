@@ -7,7 +7,7 @@ import type { Socket, SocketHandler } from "bun";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Connection } from "../http1/connection.ts";
-import type { Spellings } from "../http1/names.ts";
+import type { HeaderCasing } from "../http1/names.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
 import type { Exchange } from "../model/exchange.ts";
@@ -23,11 +23,11 @@ import { serverTls } from "./tls.ts";
 import { Tunnel } from "./tunnel.ts";
 
 /** Handles HTTP/1.1 upgrade requests. */
-export interface Upgrades {
+export interface UpgradeHandler {
   /** Whether a protocol, in lower case, is supported. If not, the Upgrade header is ignored. */
-  takes(protocol: string): boolean;
+  supports(protocol: string): boolean;
   /** Takes over the socket. `head` has the bytes that followed the request's head. */
-  accept(socket: Tunnel, fields: readonly string[], head: Uint8Array, peer: Peer, spellings: Spellings): void;
+  accept(socket: Tunnel, fields: readonly string[], head: Uint8Array, peer: Peer, headerCasing: HeaderCasing): void;
 }
 
 export interface ListenOptions extends ConnectionOptions {
@@ -42,7 +42,7 @@ export interface ListenOptions extends ConnectionOptions {
   request(stream: Stream, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined;
   /** Handles an HTTP/1.1 request. Without this, only HTTP/2 is served. */
   request1?(exchange: Exchange, fields: string[], end: boolean, peer: Peer): StreamListener | undefined;
-  upgrades?: Upgrades;
+  upgrades?: UpgradeHandler;
   /** The probability that an HTTP/2 request drains its connection, which spreads clients over servers. Default 0. */
   goawayChance?: number;
   /** The idle time before TCP keepalive probes, in milliseconds. Default: off. */
@@ -123,7 +123,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     timeouts.watch(owner);
   };
   const disown = (owner: Owner) => {
-    timeouts.forget(owner);
+    timeouts.unwatch(owner);
     owners.delete(owner);
     if (owners.size === 0) allClosed?.();
   };
@@ -165,13 +165,13 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       {
         wake,
         request: (exchange, fields, end) => options.request1?.(exchange, fields, end, peer),
-        upgrade(fields, rest, unsent, spellings) {
-          if (!upgrades?.takes(fields.at(-1)!.toLowerCase())) return false;
+        upgrade(fields, rest, unsent, headerCasing) {
+          if (!upgrades?.supports(fields.at(-1)!.toLowerCase())) return false;
           const tunnel = new Tunnel(socket, unsent);
           session().detach();
           setOwner(socket, tunnel);
           disown(session());
-          upgrades.accept(tunnel, fields, rest, peer, spellings);
+          upgrades.accept(tunnel, fields, rest, peer, headerCasing);
           return true;
         },
         pause: (paused) => void (paused ? socket.pause() : socket.resume()),
@@ -213,7 +213,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       else if (detected) start(socket, options.request1 ? detected.version : 2).data(detected.bytes);
     },
     drain(socket) {
-      socket.data?.drained();
+      socket.data?.onSocketDrain();
     },
     end(socket) {
       if (socket.data) socket.data.inputEnded();
@@ -223,11 +223,11 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       const owner = socket.data;
       undetected.remove(socket);
       if (!owner) return;
-      owner.lost(error);
+      owner.onSocketClosed(error);
       disown(owner);
     },
     error(socket, error) {
-      socket.data?.lost(error);
+      socket.data?.onSocketClosed(error);
     },
   };
   const { certificateFor } = options;
@@ -289,7 +289,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         for (const owner of owners) {
           owner.terminate();
           // Bun reports the close of a half-closed socket only seconds later.
-          owner.lost();
+          owner.onSocketClosed();
         }
         resolve();
       }, grace);

@@ -2,7 +2,7 @@
 import type { Socket } from "bun";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
-import { atTurnEnd } from "./flush.ts";
+import { scheduleFlush } from "./flush.ts";
 
 /** If handling input leaves more than this many bytes of output, they are written before the end of the event loop turn. */
 const FLUSH_THRESHOLD = 128 * 1024;
@@ -26,7 +26,7 @@ export interface Protocol {
   /** The socket must be reset instead of closed, because the peer can see the failure in no other way. */
   readonly needsReset?: boolean;
   receive(chunk: Uint8Array): void;
-  taken(bytes: number): void;
+  markWritten(bytes: number): void;
   /** The socket has closed. */
   close(error: Http2Error): void;
   /** The peer has half-closed. Without this method, the session closes the socket. */
@@ -37,7 +37,7 @@ export interface Protocol {
   /** The number of open streams. */
   readonly streams: number;
   /** Changes with each new stream. */
-  readonly latest: number;
+  readonly lastStreamId: number;
   /** The peer's first frame or request head has arrived. */
   readonly established: boolean;
   /** Unsent bytes. */
@@ -60,11 +60,11 @@ export class Session<P extends Protocol = Protocol> {
     this.connection = connection;
   }
 
-  /** There is output, or the connection has ended. */
+  /** Schedules a flush. The connection calls this when it has output or has ended. */
   readonly wake = (): void => {
     if (this.#scheduled || this.#blocked || this.#closed) return;
     this.#scheduled = true;
-    atTurnEnd(this.#flush);
+    scheduleFlush(this.#flush);
   };
 
   data(chunk: Uint8Array): void {
@@ -73,12 +73,12 @@ export class Session<P extends Protocol = Protocol> {
     if (this.connection.output.length > FLUSH_THRESHOLD && !this.#blocked && !this.#closed) this.#write();
   }
 
-  drained(): void {
+  onSocketDrain(): void {
     this.#blocked = false;
     this.#write();
   }
 
-  lost(error?: Error): void {
+  onSocketClosed(error?: Error): void {
     if (this.#closed) return;
     this.#closed = true;
     clearInterval(this.#keepalive);
@@ -88,7 +88,7 @@ export class Session<P extends Protocol = Protocol> {
   /** The peer has half-closed. */
   inputEnded(): void {
     if (this.connection.inputEnded) return this.connection.inputEnded();
-    this.lost();
+    this.onSocketClosed();
     this.#socket.terminate();
   }
 
@@ -143,9 +143,9 @@ export class Session<P extends Protocol = Protocol> {
     while (output.length > 0) {
       const written = this.#socket.write(output.bytes, output.start, output.length);
       if (written < 0) return this.#socket.terminate();
-      const whole = written === output.length;
-      connection.taken(written);
-      if (!whole) {
+      const fullyWritten = written === output.length;
+      connection.markWritten(written);
+      if (!fullyWritten) {
         this.#blocked = true;
         return;
       }

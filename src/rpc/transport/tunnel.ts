@@ -7,8 +7,8 @@ import type { TimedConnection } from "./connection-timeouts.ts";
 export class Tunnel extends Duplex implements TimedConnection {
   readonly #socket: Socket<unknown>;
   /** The unsent part of the current write, and its callback. */
-  #rest: Uint8Array | undefined;
-  #written: (() => void) | undefined;
+  #unsent: Uint8Array | undefined;
+  #writeCallback: (() => void) | undefined;
   #closed = false;
   #progress = 0;
 
@@ -20,12 +20,12 @@ export class Tunnel extends Duplex implements TimedConnection {
 
   /** The view that ConnectionTimeouts needs. */
   get connection(): TimedConnection["connection"] {
-    const backlog = this.#rest?.length ?? 0;
+    const backlog = this.#unsent?.length ?? 0;
     return {
       ended: this.#closed,
       established: true,
       streams: 1,
-      latest: 0,
+      lastStreamId: 0,
       backlog,
       progress: this.#progress,
       drain() {},
@@ -42,14 +42,14 @@ export class Tunnel extends Duplex implements TimedConnection {
     this.push(null);
   }
 
-  drained(): void {
-    const rest = this.#rest;
+  onSocketDrain(): void {
+    const rest = this.#unsent;
     if (!rest) return;
-    this.#rest = undefined;
+    this.#unsent = undefined;
     this.#send(rest);
   }
 
-  lost(error?: Error): void {
+  onSocketClosed(error?: Error): void {
     if (this.#closed) return;
     this.#closed = true;
     this.destroy(error);
@@ -64,7 +64,7 @@ export class Tunnel extends Duplex implements TimedConnection {
   }
 
   override _write(chunk: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
-    this.#written = done;
+    this.#writeCallback = done;
     this.#send(chunk);
   }
 
@@ -78,8 +78,8 @@ export class Tunnel extends Duplex implements TimedConnection {
       this.#closed = true;
       this.#socket.terminate();
     }
-    const written = this.#written;
-    this.#written = undefined;
+    const written = this.#writeCallback;
+    this.#writeCallback = undefined;
     written?.();
     done(error);
   }
@@ -93,11 +93,11 @@ export class Tunnel extends Duplex implements TimedConnection {
     }
     this.#progress += count;
     if (count < chunk.length) {
-      this.#rest = chunk.subarray(count);
+      this.#unsent = chunk.subarray(count);
       return;
     }
-    const written = this.#written;
-    this.#written = undefined;
+    const written = this.#writeCallback;
+    this.#writeCallback = undefined;
     written?.();
   }
 }

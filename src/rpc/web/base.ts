@@ -74,7 +74,7 @@ export abstract class WebCall implements StreamListener, CallSink {
 }
 
 /** The value of the first field with the name. */
-export function fieldOf(fields: readonly string[], name: string): string | undefined {
+export function headerValue(fields: readonly string[], name: string): string | undefined {
   for (let i = 0; i < fields.length; i += 2) if (fields[i] === name) return fields[i + 1];
   return undefined;
 }

@@ -12,15 +12,15 @@ import type { RawMessage } from "../model/raw.ts";
 import type { BoundMethod } from "../model/service.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { Code, RpcError } from "../model/types.ts";
-import { fieldOf, WebCall, type WebOptions } from "./base.ts";
+import { headerValue, WebCall, type WebOptions } from "./base.ts";
 
 const jsonCodec: Codec = {
   decode: (desc, bytes) => protobufEs().fromJsonString(desc, new TextDecoder().decode(bytes), { ignoreUnknownFields: true }),
   encode: (desc, message) => new TextEncoder().encode(protobufEs().toJsonString(desc, message)),
   binary: false,
-  malformed: Code.InvalidArgument,
+  decodeErrorCode: Code.InvalidArgument,
 };
-const protoCodec: Codec = { ...binaryCodec, malformed: Code.InvalidArgument };
+const protoCodec: Codec = { ...binaryCodec, decodeErrorCode: Code.InvalidArgument };
 
 /** Each code's name, and its HTTP status in a unary response. */
 const codes: Record<Code, [name: string, status: number]> = {
@@ -54,18 +54,18 @@ const errorOf = ({ code, message, details }: RpcError) => ({
 const codecOf = (contentType: string): Codec => (contentType.includes("json") ? jsonCodec : protoCodec);
 
 /** Validates the headers that all Connect requests share. */
-function problemOf(fields: readonly string[]): RpcError | undefined {
-  const version = fieldOf(fields, "connect-protocol-version");
+function validateHeaders(fields: readonly string[]): RpcError | undefined {
+  const version = headerValue(fields, "connect-protocol-version");
   if (version !== undefined && version !== "1") {
     return new RpcError(Code.InvalidArgument, `connect-protocol-version must be "1": got ${JSON.stringify(version)}`);
   }
-  const timeout = fieldOf(fields, "connect-timeout-ms");
+  const timeout = headerValue(fields, "connect-timeout-ms");
   if (timeout === undefined || /^\d{1,10}$/.test(timeout)) return undefined;
   return new RpcError(Code.InvalidArgument, `protocol error: invalid timeout ${JSON.stringify(timeout)}`);
 }
 
 function timeoutOf(fields: readonly string[]): number | undefined {
-  const value = fieldOf(fields, "connect-timeout-ms");
+  const value = headerValue(fields, "connect-timeout-ms");
   return value === undefined ? undefined : Number(value);
 }
 
@@ -75,7 +75,7 @@ export class ConnectUnaryCall extends WebCall {
   readonly #contentType: string;
   readonly #encoding: string | undefined;
   readonly #acceptsGzip: boolean;
-  readonly #problem: RpcError | undefined;
+  readonly #headerError: RpcError | undefined;
   readonly #parts: Uint8Array[] = [];
   #size = 0;
   #response: RawMessage | undefined;
@@ -88,20 +88,20 @@ export class ConnectUnaryCall extends WebCall {
     peer: Peer,
     options: WebOptions,
     body: { contentType: string; encoding: string | undefined } = {
-      contentType: fieldOf(fields, "content-type")!,
-      encoding: fieldOf(fields, "content-encoding"),
+      contentType: headerValue(fields, "content-type")!,
+      encoding: headerValue(fields, "content-encoding"),
     },
   ) {
     super(exchange, fields, bound, codecOf(body.contentType), peer, options);
     this.#contentType = body.contentType;
     this.#encoding = body.encoding;
-    this.#acceptsGzip = listsGzip(fieldOf(fields, "accept-encoding"));
-    this.#problem = problemOf(fields);
-    this.timeout = this.#problem ? undefined : timeoutOf(fields);
+    this.#acceptsGzip = listsGzip(headerValue(fields, "accept-encoding"));
+    this.#headerError = validateHeaders(fields);
+    this.timeout = this.#headerError ? undefined : timeoutOf(fields);
   }
 
   override start(timeout: number | undefined, end: boolean): void {
-    if (this.#problem) return this.call.finish(this.#problem);
+    if (this.#headerError) return this.call.finish(this.#headerError);
     super.start(timeout, end);
   }
 
@@ -134,9 +134,9 @@ export class ConnectUnaryCall extends WebCall {
     const fields = [":status", String(error ? codes[error.code][1] : 200), "content-type", error ? "application/json" : this.#contentType];
     fields.push("content-length", String(body.length));
     if (flags) fields.push("content-encoding", "gzip");
-    const { headersSet, trailersSet } = this.call;
-    if (headersSet) appendHeaders(fields, headersSet);
-    for (const headers of [trailersSet, error?.metadata]) {
+    const { responseHeadersIfSet, responseTrailersIfSet } = this.call;
+    if (responseHeadersIfSet) appendHeaders(fields, responseHeadersIfSet);
+    for (const headers of [responseTrailersIfSet, error?.metadata]) {
       for (const [name, value] of headers ?? []) fields.push(`trailer-${name}`, value);
     }
     this.exchange.sendHeaders(fields);
@@ -150,24 +150,24 @@ export class ConnectStreamCall extends WebCall {
   readonly #contentType: string;
   readonly #deframer: Deframer;
   readonly #acceptsGzip: boolean;
-  readonly #problem: RpcError | undefined;
+  readonly #headerError: RpcError | undefined;
   #sentHead = false;
 
   constructor(exchange: Exchange, fields: readonly string[], bound: BoundMethod, peer: Peer, options: WebOptions) {
-    const contentType = fieldOf(fields, "content-type")!;
+    const contentType = headerValue(fields, "content-type")!;
     super(exchange, fields, bound, codecOf(contentType), peer, options);
     this.#contentType = contentType;
-    this.#problem = problemOf(fields);
-    this.timeout = this.#problem ? undefined : timeoutOf(fields);
-    this.#acceptsGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(fieldOf(fields, "connect-accept-encoding"));
-    const encoding = fieldOf(fields, "connect-content-encoding");
+    this.#headerError = validateHeaders(fields);
+    this.timeout = this.#headerError ? undefined : timeoutOf(fields);
+    this.#acceptsGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(headerValue(fields, "connect-accept-encoding"));
+    const encoding = headerValue(fields, "connect-content-encoding");
     const frame = (flags: number, data: Uint8Array, cost: number) =>
       this.call.message(flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data, cost);
     this.#deframer = new Deframer(options.maxReceiveSize, { frame });
   }
 
   override start(timeout: number | undefined, end: boolean): void {
-    if (this.#problem) return this.call.finish(this.#problem);
+    if (this.#headerError) return this.call.finish(this.#headerError);
     super.start(timeout, end);
   }
 
@@ -177,30 +177,31 @@ export class ConnectStreamCall extends WebCall {
   }
 
   protected bodyEnd(): void {
-    if (this.#deframer.partial) this.call.finish(new RpcError(Code.InvalidArgument, "the request ended within a message"));
+    if (this.#deframer.hasPartialMessage) this.call.finish(new RpcError(Code.InvalidArgument, "the request ended within a message"));
     else this.call.requestsEnd();
   }
 
   send(message: RawMessage): boolean {
-    this.#head();
+    this.#sendHeadersOnce();
     const { flags, data } = this.frameOf(message, this.#acceptsGzip);
     return this.exchange.sendData(data, false, prefix(data.length, flags));
   }
 
   finish(error: RpcError | undefined): void {
-    this.#head();
+    this.#sendHeadersOnce();
     const metadata: Record<string, string[]> = {};
-    for (const headers of [this.call.trailersSet, error?.metadata]) for (const [name, value] of headers ?? []) metadata[name] = [value];
+    for (const headers of [this.call.responseTrailersIfSet, error?.metadata])
+      for (const [name, value] of headers ?? []) metadata[name] = [value];
     const end = json({ ...(error ? { error: errorOf(error) } : {}), ...(Object.keys(metadata).length > 0 ? { metadata } : {}) });
     this.exchange.sendData(end, true, prefix(end.length, END_STREAM));
   }
 
-  #head(): void {
+  #sendHeadersOnce(): void {
     if (this.#sentHead) return;
     this.#sentHead = true;
     const fields = [":status", "200", "content-type", this.#contentType];
     if (this.#acceptsGzip) fields.push("connect-content-encoding", "gzip");
-    if (this.call.headersSet) appendHeaders(fields, this.call.headersSet);
+    if (this.call.responseHeadersIfSet) appendHeaders(fields, this.call.responseHeadersIfSet);
     this.exchange.sendHeaders(fields);
   }
 }

@@ -13,7 +13,7 @@ const protocols = [
   { matches: /^application\/(proto|json)(; *charset=utf-8)?$/i, unaryOnly: true, Call: ConnectUnaryCall },
 ] as const;
 
-export const isWeb = (contentType: string): boolean => protocols.some(({ matches }) => matches.test(contentType));
+export const isWebContentType = (contentType: string): boolean => protocols.some(({ matches }) => matches.test(contentType));
 
 /** Serves a gRPC-Web or Connect call. Returns undefined if the content type does not suit the method's kind. */
 export function serveWeb(

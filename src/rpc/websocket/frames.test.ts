@@ -2,7 +2,7 @@ import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
-import { cut } from "../testing/cut.ts";
+import { splitAtOffsets } from "../testing/cut.ts";
 import { encodeFrame, FrameParser, Opcode } from "./frames.ts";
 
 type Event = [what: string, data: Uint8Array | number];
@@ -36,7 +36,7 @@ test("messages and pings come out whole, masked or not, wherever the bytes are c
       const sent = messages.map(([opcode, data, mask]) => [opcode, opcode === Opcode.PING ? data.slice(0, 125) : data, mask] as const);
       const wire = Buffer.concat(sent.map(([opcode, data, mask]) => encodeFrame(opcode, data, masked ? mask : undefined)));
       const want = sent.map(([opcode, data]): Event => [opcode === Opcode.PING ? "ping" : `message ${opcode}`, data]);
-      expect(parse(cut(new Uint8Array(wire), cutPoints), masked)).toEqual(want);
+      expect(parse(splitAtOffsets(new Uint8Array(wire), cutPoints), masked)).toEqual(want);
     }),
     { numRuns: rounds(60) },
   );

@@ -81,7 +81,7 @@ export class FrameParser {
   push(chunk: Uint8Array): void {
     const bytes = this.#restLength > 0 ? this.#append(chunk) : chunk;
     if (bytes.length < this.#need) {
-      if (bytes === chunk) this.#keep(chunk);
+      if (bytes === chunk) this.#saveUnparsed(chunk);
       return;
     }
     let at = 0;
@@ -91,10 +91,10 @@ export class FrameParser {
       at += used;
     }
     this.#need -= at;
-    this.#keep(bytes.subarray(at));
+    this.#saveUnparsed(bytes.subarray(at));
   }
 
-  #keep(bytes: Uint8Array): void {
+  #saveUnparsed(bytes: Uint8Array): void {
     this.#rest = bytes.slice();
     this.#restLength = bytes.length;
   }

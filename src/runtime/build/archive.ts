@@ -3,7 +3,7 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { binary } from "../images/bytes.ts";
 import { architecture, digestHex, type ImageConfig } from "../images/oci.ts";
 import type { ImageFiles } from "./image-root.ts";
@@ -42,7 +42,7 @@ export interface BuiltImage {
 const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
 
 function indexOf(manifest: Uint8Array, name: string): Index {
-  const full = normalise(name);
+  const full = normalizeReference(name);
   return {
     schemaVersion: 2,
     mediaType: MediaType.index,

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
 import { architecture, areStrings, historyOf, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
 import { message } from "../model/errors.ts";
@@ -300,7 +300,7 @@ export function findDockerfile(dir: string, given: string | undefined): string |
 /** Builds an image, passes it to `use`, and removes the temporary files. @throws Error for invalid input. */
 export async function buildImage<T>(options: BuildOptions, use: (image: BuiltImage) => Promise<T>): Promise<T> {
   const file = findDockerfile(options.dir, options.file);
-  normalise(options.name);
+  normalizeReference(options.name);
   const workDir = mkdtempSync(join(tmpdir(), "kubun-build-"));
   try {
     const build = new Build(options, workDir, file);

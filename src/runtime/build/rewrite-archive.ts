@@ -2,7 +2,7 @@
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Descriptor, digestOf, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type ArchivedImage, readArchive } from "../images/archive.ts";
 import { binary } from "../images/bytes.ts";
 import { digestHex } from "../images/oci.ts";
@@ -36,11 +36,11 @@ export function rewriteArchive(file: string, images: readonly ArchivedImage[]): 
       if (path === undefined) throw new Error(`layer ${image.config.rootfs.diff_ids[i]} is missing`);
       once(names[i]!, () => tar.addFile({ name: names[i]!, type: "file" }, binary(path), statSync(path).size));
     }
-    list.push({ Config: config, RepoTags: image.names.map(normalise), Layers: names });
+    list.push({ Config: config, RepoTags: image.names.map(normalizeReference), Layers: names });
     if (image.manifestBytes === undefined) continue;
     const [digest, size] = [digestOf(image.manifestBytes), image.manifestBytes.length];
     put(blob(digest), image.manifestBytes);
-    for (const name of image.names.map(normalise))
+    for (const name of image.names.map(normalizeReference))
       manifests.push({
         mediaType: manifest?.mediaType ?? MediaType.manifest,
         digest,

@@ -4,7 +4,7 @@ import { chmodSync, type FSWatcher, lstatSync, mkdirSync, readdirSync, readlinkS
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 
 export interface InstalledPluginsOptions {
@@ -21,14 +21,14 @@ export interface InstalledPluginsOptions {
 const log = logger("cri-runtime");
 
 function launcherScript({ netnsDir, mounts }: InstalledPluginsOptions, plugins: string): string {
-  const binds = mounts().map(({ usual, actual }) => `mount --rbind ${shellWord(actual)} ${shellWord(usual)}`);
+  const binds = mounts().map(({ usual, actual }) => `mount --rbind ${shellQuote(actual)} ${shellQuote(usual)}`);
   return `#!/bin/sh
 set -e
 [ "$1" = --unshared ] || exec unshare --mount --propagation slave "$0" --unshared
 ${binds.join("\n")}
-case $CNI_NETNS in ${shellWord(netnsDir)}/*) export CNI_NETNS="/var/run/netns/\${CNI_NETNS##*/}" ;; esac
-export CNI_PATH=${shellWord(plugins)}:"$CNI_PATH"
-exec ${shellWord(plugins)}/"\${0##*/}"
+case $CNI_NETNS in ${shellQuote(netnsDir)}/*) export CNI_NETNS="/var/run/netns/\${CNI_NETNS##*/}" ;; esac
+export CNI_PATH=${shellQuote(plugins)}:"$CNI_PATH"
+exec ${shellQuote(plugins)}/"\${0##*/}"
 `;
 }
 

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { hasController, killCgroup, oomKills } from "../../platform/linux/cgroup.ts";
 import type { Logger } from "../../platform/log.ts";
-import { alive, bootId, identify, signal } from "../../platform/process.ts";
+import { bootId, identifyProcess, isProcessAlive, signalProcess } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ContainerConfig, ContainerEventType, type LinuxContainerResources, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
@@ -242,13 +242,13 @@ export class Containers {
     }
     if (timeout > 0 && record.startedAt !== undefined) {
       if (!record.asked) {
-        signal(record.init, signalNumber(record.stopSignal) ?? "SIGTERM");
+        signalProcess(record.init, signalNumber(record.stopSignal) ?? "SIGTERM");
         record.asked = true;
         this.#save(record);
       }
       if (await this.#exitsWithin(entry, timeout)) return;
     }
-    signal(record.init, "SIGKILL");
+    signalProcess(record.init, "SIGKILL");
     // In a shared or host PID namespace, other processes survive the init process.
     await killCgroup(record.cgroupPath, KILL_TIMEOUT);
     if (!(await this.#exitsWithin(entry, KILL_TIMEOUT))) {
@@ -355,7 +355,7 @@ export class Containers {
       stdinOnce: record.config.stdinOnce,
       runtime: this.#options.oci,
     });
-    record.init = identify(pid) ?? { pid, start: "" };
+    record.init = identifyProcess(pid) ?? { pid, start: "" };
     this.#save(record);
   }
 
@@ -364,10 +364,15 @@ export class Containers {
     if (record.exit !== undefined || record.bootId !== bootId()) return;
     const pidPath = pidFile(this.dir(record));
     if (record.init === undefined && existsSync(pidPath)) {
-      const found = identify(Number(readFileSync(pidPath, "utf8")));
+      const found = identifyProcess(Number(readFileSync(pidPath, "utf8")));
       if (found !== undefined && readFileSync(`/proc/${found.pid}/cgroup`, "utf8").includes(record.id)) record.init = found;
     }
-    if (record.startedAt === undefined && record.init !== undefined && alive(record.init) && this.#options.oci.isStarted(record.id)) {
+    if (
+      record.startedAt === undefined &&
+      record.init !== undefined &&
+      isProcessAlive(record.init) &&
+      this.#options.oci.isStarted(record.id)
+    ) {
       record.startedAt = now();
       this.#save(record);
     }
@@ -396,7 +401,7 @@ export class Containers {
       return;
     }
     if (entry.creating !== undefined && record.init === undefined) return;
-    const gone = record.bootId !== bootId() || record.init === undefined || !alive(record.init);
+    const gone = record.bootId !== bootId() || record.init === undefined || !isProcessAlive(record.init);
     if (gone)
       this.#confirmGone(entry).catch((error: unknown) => {
         // The next reconcile retries.
@@ -409,8 +414,8 @@ export class Containers {
     const { record } = entry;
     const bundle = this.dir(record);
     const conmon = existsSync(join(bundle, "conmon.pid")) ? Number(readFileSync(join(bundle, "conmon.pid"), "utf8")) : Number.NaN;
-    const monitor = record.bootId === bootId() && Number.isInteger(conmon) ? identify(conmon) : undefined;
-    while (monitor !== undefined && alive(monitor) && this.#exits.read(record.id) === undefined) await delay(5);
+    const monitor = record.bootId === bootId() && Number.isInteger(conmon) ? identifyProcess(conmon) : undefined;
+    while (monitor !== undefined && isProcessAlive(monitor) && this.#exits.read(record.id) === undefined) await delay(5);
     if (record.exit !== undefined) return;
     const file = this.#exits.read(record.id);
     if (file !== undefined) {

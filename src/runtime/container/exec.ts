@@ -4,7 +4,7 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
-import { identify, signal } from "../../platform/process.ts";
+import { identifyProcess, signalProcess } from "../../platform/process.ts";
 import { spawnPiped } from "../../platform/runtime/spawn.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
@@ -51,8 +51,8 @@ export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boo
     ],
     kill() {
       try {
-        const found = identify(Number(readOr(pidFile, "NaN")));
-        if (found !== undefined) signal(found, "SIGKILL");
+        const found = identifyProcess(Number(readOr(pidFile, "NaN")));
+        if (found !== undefined) signalProcess(found, "SIGKILL");
       } catch (error) {
         log.error("Failed to kill exec process", error, { containerID: target.id });
       }

@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cgroups } from "../../platform/linux/cgroup.ts";
-import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import type { Logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import {
@@ -73,7 +73,7 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
   const { id, config, sandbox, sandboxDir, image, user, rootfs, cgroupPath } = parts;
   const security = config.linux?.securityContext;
   for (const mount of config.mounts) {
-    await checkResponsive(mount.hostPath);
+    await checkMountResponsive(mount.hostPath);
     // Other runtimes also create a missing hostPath that has no type.
     if (!existsSync(mount.hostPath)) mkdirSync(mount.hostPath, { recursive: true, mode: 0o755 });
     mount.hostPath = realpathSync(mount.hostPath);

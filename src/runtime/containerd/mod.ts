@@ -21,7 +21,7 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
-import { alive, identify, killAfter, type ProcessId, signal } from "../../platform/process.ts";
+import { identifyProcess, isProcessAlive, killAfter, type ProcessId, signalProcess } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
@@ -67,7 +67,7 @@ async function withClients<T>(o: ContainerdOptions, use: (clients: Clients) => P
 
 /** Finds a running containerd by its PID file, and checks its command line. */
 function findDaemon(o: ContainerdOptions): ProcessId | undefined {
-  const process = identify(Number(readText(pidFile(o)) ?? "NaN"));
+  const process = identifyProcess(Number(readText(pidFile(o)) ?? "NaN"));
   if (process === undefined) return undefined;
   return readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(o.socket) ? process : undefined;
 }
@@ -89,7 +89,7 @@ function spawn(o: ContainerdOptions): ProcessId {
     const argv = [program, "--config", config, "--address", o.socket];
     const { pid } = spawnToFiles(argv, { stdout: output, stderr: output, cwd: "/", detached: true });
     writeAtomic(pidFile(o), String(pid));
-    const found = identify(pid);
+    const found = identifyProcess(pid);
     if (found === undefined) throw new Error(failure(o));
     return found;
   } finally {
@@ -109,8 +109,8 @@ async function waitUntilReady(o: ContainerdOptions, process: ProcessId): Promise
       throw new Error(`containerd is not responding: ${message(cause)} (log: ${logFile(o)})`, { cause });
     });
   };
-  await retry(status, { interval: 10, timeout: START_TIMEOUT, isRetriable: () => alive(process) }).finally(() => {
-    if (!alive(process)) throw new Error(failure(o));
+  await retry(status, { interval: 10, timeout: START_TIMEOUT, isRetriable: () => isProcessAlive(process) }).finally(() => {
+    if (!isProcessAlive(process)) throw new Error(failure(o));
   });
 }
 
@@ -127,7 +127,7 @@ async function launch(o: ContainerdOptions): Promise<void> {
       return await waitUntilReady(o, found);
     } catch (error) {
       // The old process may have been exiting.
-      if (alive(found)) throw error;
+      if (isProcessAlive(found)) throw error;
     }
   }
   await waitUntilReady(o, spawn(o));
@@ -292,7 +292,7 @@ async function removePods(o: ContainerdOptions): Promise<void> {
 }
 
 async function terminate(process: ProcessId): Promise<void> {
-  signal(process, "SIGTERM");
+  signalProcess(process, "SIGTERM");
   await killAfter([process], STOP_TIMEOUT);
 }
 
@@ -302,7 +302,7 @@ async function stopShims(o: ContainerdOptions): Promise<void> {
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     const line = readText(`/proc/${pid}/cmdline`)?.split("\0") ?? [];
     if (!line[0]?.includes("containerd-shim") || !line.includes(o.socket)) continue;
-    const process = identify(Number(pid));
+    const process = identifyProcess(Number(pid));
     if (process) shims.push(process);
   }
   await Promise.all(shims.map(terminate));

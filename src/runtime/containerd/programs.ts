@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { CniCall, CniPrograms } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 
 export interface ProgramsOptions {
   /** A private directory whose path is short enough for a Unix socket. */
@@ -27,7 +27,7 @@ export function servePrograms({ dir, programs, command }: ProgramsOptions, binDi
   mkdirSync(bin, { recursive: true, mode: 0o700 });
   for (const name of programs.keys()) {
     const file = join(bin, name);
-    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(shellWord).join(" ")}\n`);
+    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(shellQuote).join(" ")}\n`);
     chmodSync(file, 0o700);
   }
   for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))

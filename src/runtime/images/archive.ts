@@ -15,7 +15,7 @@ import {
 import { rm } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { type Descriptor, digestOf, type Manifest } from "../../api/rules/image-manifest.ts";
-import { normalise, parseReference } from "../../api/rules/image-reference.ts";
+import { normalizeReference, parseReference } from "../../api/rules/image-reference.ts";
 import { message } from "../model/errors.ts";
 import { bytesOf } from "./bytes.ts";
 import { decompressed } from "./compression.ts";
@@ -207,7 +207,7 @@ async function importAll(store: ImageStore, images: readonly ArchivedImage[], ho
     ready.push({ ...image, layers: await store.addLayers(image.config.rootfs.diff_ids, open, hold) });
   }
   // Add the images last, so that a corrupt archive imports nothing.
-  return ready.map((image) => ({ ...store.add(image), tags: image.names.map(normalise) }));
+  return ready.map((image) => ({ ...store.add(image), tags: image.names.map(normalizeReference) }));
 }
 
 /**

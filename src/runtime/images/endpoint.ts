@@ -1,6 +1,6 @@
 // Authenticated requests for one repository to one host: a registry or a mirror of it.
 import { connect } from "node:net";
-import { type Hop, isLoopback, proxyFor } from "../../platform/outside-fetch.ts";
+import { isLoopback, type PerUrlOptions, proxyFor } from "../../platform/outside-fetch.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { Authorizer, type Credentials, type SendTokenRequest } from "./authorizer.ts";
@@ -72,7 +72,7 @@ export class Endpoint {
       if (this.host.mirrorOf !== undefined) url.searchParams.set("ns", this.host.mirrorOf);
       if (this.#api === undefined && this.host.dialTimeout !== undefined && !proxyFor(url))
         await dial(url, this.host.dialTimeout).catch((error: unknown) => Promise.reject(new ConnectionError(request.method, url, error)));
-      const hop = (at: URL): Hop => {
+      const hop = (at: URL): PerUrlOptions => {
         const authorization = this.#authorizer.authorization(at, at.origin === api.origin);
         sent.set(at.origin, authorization);
         return { authorization, tls: this.#tls(at, api) };
@@ -108,7 +108,7 @@ export class Endpoint {
   }
 
   /** Skips certificate verification for a loopback registry that is configured as http://, but not for its redirects or token server. */
-  #tls(url: URL, api: URL): Hop["tls"] {
+  #tls(url: URL, api: URL): PerUrlOptions["tls"] {
     const isExempt = url.origin === api.origin && isLoopback(url) && this.host.api.startsWith("http:");
     return isExempt ? { ...this.host.tls, rejectUnauthorized: false } : this.host.tls;
   }

@@ -1,6 +1,6 @@
 // Pull errors with containerd's messages, which kubectl's users know.
 
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { message } from "../model/errors.ts";
 
@@ -110,7 +110,7 @@ export function wrapPullError(name: string, error: unknown): RpcError {
   if (error instanceof RpcError) return error;
   let reference = name;
   try {
-    reference = normalise(name);
+    reference = normalizeReference(name);
   } catch {
     return new RpcError(Code.InvalidArgument, message(error), { cause: error });
   }
@@ -121,6 +121,6 @@ export function wrapPullError(name: string, error: unknown): RpcError {
 /** The error for a missing image that a command needs. `error` says why it cannot be pulled either. */
 export const missingImageError = (name: string, error?: unknown) =>
   new Error(
-    `image ${JSON.stringify(normalise(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${message(error)}`}; 'kubun image list' shows the available images`,
+    `image ${JSON.stringify(normalizeReference(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${message(error)}`}; 'kubun image list' shows the available images`,
     { cause: error },
   );

@@ -1,6 +1,6 @@
 // One HTTP request of a pull and its response, with timeouts.
 
-import { type Hop, outsideFetch } from "../../platform/outside-fetch.ts";
+import { externalFetch, type PerUrlOptions } from "../../platform/outside-fetch.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { VERSION } from "../../platform/version.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
@@ -48,7 +48,7 @@ export async function readAll({ body }: Pick<Reply, "body">, what: string, limit
  * @param hop gives the credentials and TLS settings for each URL in the redirect chain
  * @throws UnexpectedStatus, ConnectionError
  */
-export async function exchange<T>(request: HttpRequest, hop: (url: URL) => Hop, read: ReadReply<T>, clock: Clock): Promise<T> {
+export async function exchange<T>(request: HttpRequest, hop: (url: URL) => PerUrlOptions, read: ReadReply<T>, clock: Clock): Promise<T> {
   const { method, signal } = request;
   let url = request.url;
   const abort = new AbortController();
@@ -69,12 +69,12 @@ export async function exchange<T>(request: HttpRequest, hop: (url: URL) => Hop, 
   }
 
   try {
-    const response = await outsideFetch(url, {
+    const response = await externalFetch(url, {
       method,
       headers: { "user-agent": `kubun/${VERSION}`, ...request.headers },
       body: request.body,
       signal: signal ? AbortSignal.any([signal, abort.signal]) : abort.signal,
-      hop(next) {
+      optionsForUrl(next) {
         url = next;
         return hop(next);
       },

@@ -16,7 +16,7 @@ import {
   writeSync,
 } from "node:fs";
 import { posix } from "node:path";
-import { getXattr, listXattrs, mkfifo, mknod, SystemError, setTime, setXattr } from "../../platform/ffi.ts";
+import { getXattr, listXattrs, mkfifo, mknod, SystemError, setFileTimes, setXattr } from "../../platform/ffi.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { binary, bytesOf, follow, quoted } from "./bytes.ts";
 import { type Found, isWhiteout, linkTarget, type MergedLayers, opaqueAttribute, overlayAttributes, statOf } from "./merged-layers.ts";
@@ -73,7 +73,7 @@ class LayerWriter {
 
   /** Directory times are set last, because creating their contents changes them. */
   finish(): void {
-    for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setTime(bytesOf(path), time);
+    for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setFileTimes(bytesOf(path), time);
   }
 
   #resolveDir(entryDir: string): string {
@@ -106,7 +106,7 @@ class LayerWriter {
     if (!stats.isSymbolicLink()) chmodSync(bytesOf(path), Number(stats.mode) & 0o7777);
     for (const name of listXattrs(bytesOf(from))) setAttribute(path, binary(name), getXattr(bytesOf(from), name) ?? Buffer.alloc(0));
     if (stats.isDirectory()) this.#dirTimes.set(path, stats.mtimeNs);
-    else setTime(bytesOf(path), stats.mtimeNs);
+    else setFileTimes(bytesOf(path), stats.mtimeNs);
   }
 
   #whiteout(directory: string, name: string): void {
@@ -202,7 +202,7 @@ class LayerWriter {
     // As in containerd, a time before the epoch or beyond 64 bits of nanoseconds becomes the epoch.
     const time = entry.mtime < 0n || entry.mtime >= 2n ** 63n ? 0n : entry.mtime;
     if (entry.type === "directory") this.#dirTimes.set(path, time);
-    else setTime(bytesOf(path), time);
+    else setFileTimes(bytesOf(path), time);
   }
 }
 

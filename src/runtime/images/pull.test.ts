@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Manifest } from "../../api/rules/image-manifest.ts";
-import { issue } from "../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { type Clock, SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
 import { type Intercept, MockRegistry, type Received } from "../testing/registry.ts";
@@ -230,7 +230,7 @@ describe("authentication", () => {
     const demand = registry.intercept;
     let isRejected = false;
     registry.intercept = (request) => {
-      if (request.method === "GET" && request.kind === "manifests") time.set(11_000);
+      if (request.method === "GET" && request.kind === "manifests") time.stepWallClock(11_000);
       if (request.name !== manifestOf("v1").layers[0]!.digest || isRejected) return demand(request);
       isRejected = true;
       return demand({ ...request, headers: new Headers() });
@@ -334,8 +334,8 @@ describe("a failed request", () => {
 
 describe("TLS", () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "registry-ca", isCa: true, ...times });
-  const serving = issue({ commonName: "registry", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
+  const ca = issueCertificate({ commonName: "registry-ca", isCa: true, ...times });
+  const serving = issueCertificate({ commonName: "registry", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
 
   test("is verified for an https:// host, without retries", async () => {
     using secure = new MockRegistry(serving);

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
-import type { OutsideTls } from "../../platform/outside-fetch.ts";
+import type { ExternalTlsOptions } from "../../platform/outside-fetch.ts";
 import { parseToml } from "../../platform/runtime/toml.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 
@@ -18,7 +18,7 @@ export interface RegistryHost {
   readonly headers: Readonly<Record<string, string>>;
   /** The connection timeout in milliseconds, after which the next host is tried. */
   readonly dialTimeout?: number;
-  readonly tls?: OutsideTls;
+  readonly tls?: ExternalTlsOptions;
 }
 
 /** Where containerd looks by default. */

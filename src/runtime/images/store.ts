@@ -17,7 +17,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { digestOf } from "../../api/rules/image-manifest.ts";
-import { formatReference, normalise, parseReference, repository } from "../../api/rules/image-reference.ts";
+import { formatReference, normalizeReference, parseReference, repository } from "../../api/rules/image-reference.ts";
 import { readJson, readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { bootId } from "../../platform/process.ts";
@@ -140,7 +140,7 @@ export class ImageStore {
       if (matches.length === 1) return matches[0];
       if (bare.length === 64) return undefined;
     }
-    const normalized = normalise(name);
+    const normalized = normalizeReference(name);
     if (normalized.includes("@")) {
       // With both tag and digest, the digest decides.
       const r = parseReference(name);
@@ -347,7 +347,7 @@ export class ImageStore {
     const image = this.find(name);
     if (image === undefined) return false;
     const byId = image.id.startsWith(name.startsWith("sha256:") ? name : `sha256:${name}`);
-    const tag = byId ? undefined : normalise(name);
+    const tag = byId ? undefined : normalizeReference(name);
     if (tag !== undefined && image.tags.some((t) => t !== tag) && image.tags.includes(tag)) {
       image.tags = image.tags.filter((t) => t !== tag);
       this.#save();

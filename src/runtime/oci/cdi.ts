@@ -2,7 +2,7 @@
 // container edits for each "vendor.com/class=name".
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { conform, type Shape } from "../../api/config/shape.ts";
+import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { describeDevice } from "./devices.ts";
 import type { OciDevice, OciDeviceRule, OciHook, OciSpec } from "./types.ts";
@@ -60,7 +60,7 @@ interface CdiDevice {
 async function read(path: string): Promise<CdiFile> {
   const { parseDocument } = await import("../../api/config/documents.ts");
   try {
-    const file = conform<Partial<CdiFile>>(parseDocument(readTextFile(path)) ?? {}, fileShape, "ignore");
+    const file = validateShape<Partial<CdiFile>>(parseDocument(readTextFile(path)) ?? {}, fileShape, "ignore");
     if (!/^[^/]+\/[^/]+$/.test(file.kind ?? "")) throw new Error('its kind must be "vendor.com/class"');
     return file as CdiFile;
   } catch (error) {

@@ -3,7 +3,7 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bindMount, detachAllUnder, mountsUnder } from "../../platform/linux/mount.ts";
-import { removeEmpty } from "../../platform/remove-tree.ts";
+import { removeDirIfEmpty } from "../../platform/remove-tree.ts";
 import type { OciSpec } from "./types.ts";
 
 const DIR = "/run/kubun-roots";
@@ -36,8 +36,9 @@ export function removeExposedRoot(id: string): void {
   detachAllUnder(dir);
   // Earlier versions mounted the root at the directory itself, so it must be gone before anything is deleted.
   if (mountsUnder(dir).length > 0) throw new Error(`failed to unmount everything below ${dir}`);
-  for (const entry of readdirSync(dir, { withFileTypes: true })) (entry.isDirectory() ? removeEmpty : unlinkSync)(join(dir, entry.name));
-  removeEmpty(dir);
+  for (const entry of readdirSync(dir, { withFileTypes: true }))
+    (entry.isDirectory() ? removeDirIfEmpty : unlinkSync)(join(dir, entry.name));
+  removeDirIfEmpty(dir);
   // Other containers may still use the directory.
-  removeEmpty(DIR);
+  removeDirIfEmpty(DIR);
 }

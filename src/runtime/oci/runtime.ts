@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { writeAtomic } from "../../platform/files.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
-import { alive, mustRun, type ProcessId, run } from "../../platform/process.ts";
+import { isProcessAlive, mustRun, type ProcessId, run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { OciResources } from "./types.ts";
 
@@ -77,7 +77,7 @@ export class OciRuntime {
       const byte = Buffer.alloc(1);
       for (;;) {
         // Check before the read: a process that exits immediately has written its byte by then.
-        const ended = !alive(init);
+        const ended = !isProcessAlive(init);
         let n = 0;
         try {
           n = readSync(fd, byte);

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { hasController } from "../../platform/linux/cgroup.ts";
 import type { Logger } from "../../platform/log.ts";
-import { identify, type ProcessId } from "../../platform/process.ts";
+import { identifyProcess, type ProcessId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
@@ -71,7 +71,7 @@ export async function startPauseContainer(
   if ((await runToExit(runtime.command("create", "--bundle", bundle(dir), "--pid-file", pidFile, id), logFile)) !== 0) {
     throw new Error(`can't make the pod's PID namespace: ${lastMessage(readFileSync(logFile, "utf8"))}`);
   }
-  const holder = identify(Number(readFileSync(pidFile, "utf8")));
+  const holder = identifyProcess(Number(readFileSync(pidFile, "utf8")));
   if (holder === undefined) throw new Error("the init process of the pod's PID namespace exited immediately");
   await runtime.start(id, holder);
   return holder;

@@ -5,7 +5,7 @@ import { Errno, SystemError } from "../../platform/ffi.ts";
 import { logger } from "../../platform/log.ts";
 import { retry } from "../../platform/time/wait.ts";
 import type { ExecSession } from "../../rpc/remotecommand/exec-server.ts";
-import { failureStatus, success } from "../../rpc/remotecommand/protocol.ts";
+import { failureStatus, successStatus } from "../../rpc/remotecommand/protocol.ts";
 import { connectAttach, resizeTerminal, STDERR } from "../container/conmon.ts";
 import { message } from "../model/errors.ts";
 
@@ -47,7 +47,7 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
       client.signal.removeEventListener("abort", onDisconnect);
       socket.destroy();
     }
-    client.finish(success);
+    client.finish(successStatus);
   } catch (error) {
     client.finish(failureStatus(message(error)));
   }

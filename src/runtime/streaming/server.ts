@@ -92,9 +92,9 @@ export class StreamingServer {
     const pending = this.#pending.get(token);
     this.#pending.delete(token);
     const upgrade = { request, socket, head };
-    const { acceptExec, acceptPortForward, refuse } = await import("../../rpc/remotecommand/mod.ts");
+    const { acceptExec, acceptPortForward, rejectUpgrade } = await import("../../rpc/remotecommand/mod.ts");
     if (pending === undefined || pending.until < performance.now() || pending.what.kind !== kind) {
-      refuse(upgrade, 404, "no such session, or it has expired");
+      rejectUpgrade(upgrade, 404, "no such session, or it has expired");
       return;
     }
     const { what } = pending;
@@ -108,7 +108,7 @@ export class StreamingServer {
       const client = await accept();
       return client && (await import("./attach.ts")).serveAttach(client, what.request);
     }
-    if (this.#runningExecs >= MAX_EXECS) return refuse(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
+    if (this.#runningExecs >= MAX_EXECS) return rejectUpgrade(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
     this.#runningExecs++;
     // A command that outlives its client must not count toward the limit.
     try {

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
-import { normalise } from "../../api/rules/image-reference.ts";
+import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { ExportedImage } from "../build/archive.ts";
@@ -24,7 +24,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
   const ctr = (...args: string[]) =>
     mustRun([ctrNames.find((name) => which(name)) ?? "ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
   async function exportImage(name: string, dir: string): Promise<ExportedImage> {
-    const full = normalise(name);
+    const full = normalizeReference(name);
     if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full)) throw missingImageError(name);
     const work = mkdtempSync(join(dir, "export-"));
     try {
@@ -44,7 +44,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
         const isPlain = names.length === 0 && !statSync(file).isDirectory() && compressionOfFile(file) === undefined;
         const isNamedInIndex = images.every(({ image }) => image.manifestBytes !== undefined) || !existsSync(join(scratch, "index.json"));
         await ctr("import", isPlain && isNamedInIndex ? file : rewriteArchive(join(scratch, "plain.tar"), images));
-        return images.flatMap(({ image }) => image.names.map(normalise));
+        return images.flatMap(({ image }) => image.names.map(normalizeReference));
       } catch (error) {
         throw new Error(`${file} can't be imported: ${message(error).replace(/^ctr .*: ctr: /s, "")}`, { cause: error });
       } finally {

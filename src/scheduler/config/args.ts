@@ -31,7 +31,7 @@ function validateResources(resources: readonly ResourceSpec[] = [], at: string, 
   });
 }
 
-export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]> } = {
+export const pluginArgsValidators: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]> } = {
   DefaultPreemption({ minCandidateNodesPercentage: percentage = 10, minCandidateNodesAbsolute: count = 100 }, at, errors) {
     validateRange(percentage, 0, 100, `${at}.minCandidateNodesPercentage`, errors);
     if (count < 0) errors.invalid(`${at}.minCandidateNodesAbsolute`, count, "not in valid range [0, inf)");
@@ -63,11 +63,11 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
     });
   },
   NodeResourcesFit({ ignoredResources = [], ignoredResourceGroups = [], scoringStrategy }, at, errors) {
-    ignoredResources.forEach((name, i) => errors.names(`${at}.ignoredResources[${i}]`, name, qualifiedName(name)));
+    ignoredResources.forEach((name, i) => errors.invalidEach(`${at}.ignoredResources[${i}]`, name, qualifiedName(name)));
     ignoredResourceGroups.forEach((group, i) => {
       const field = `${at}.ignoredResourceGroups[${i}]`;
       if (group.includes("/")) errors.invalid(field, group, "resource group name can't contain '/'");
-      errors.names(field, group, qualifiedName(group));
+      errors.invalidEach(field, group, qualifiedName(group));
     });
     if (!scoringStrategy) return;
     const { type = "", resources, requestedToCapacityRatio } = scoringStrategy;
@@ -85,7 +85,7 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
       const field = `${at}.defaultConstraints[${i}]`;
       if (!(c.maxSkew > 0)) errors.invalid(`${field}.maxSkew`, c.maxSkew ?? 0, "not in valid range (0, inf)");
       if (!c.topologyKey) errors.required(`${field}.topologyKey`, "can not be empty");
-      else errors.names(`${field}.topologyKey`, c.topologyKey, qualifiedName(c.topologyKey));
+      else errors.invalidEach(`${field}.topologyKey`, c.topologyKey, qualifiedName(c.topologyKey));
       if (!c.whenUnsatisfiable) errors.required(`${field}.whenUnsatisfiable`, "can not be empty");
       else if (!actions.includes(c.whenUnsatisfiable)) errors.notSupported(`${field}.whenUnsatisfiable`, c.whenUnsatisfiable, actions);
       if (c.labelSelector)

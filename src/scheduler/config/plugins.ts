@@ -37,11 +37,11 @@ const builtInPlugins: Readonly<Record<string, BuiltIn>> = {
 
 const { DeferredPodScheduling: _, ...withoutResizes } = builtInPlugins;
 
-export const builtInWith = (gates: FeatureGates): Readonly<Record<string, BuiltIn>> =>
+export const builtInPluginsFor = (gates: FeatureGates): Readonly<Record<string, BuiltIn>> =>
   gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? builtInPlugins : withoutResizes;
 
 export const isBuiltIn = (name: string, point: ExtensionPoint, gates: FeatureGates): boolean =>
-  builtInWith(gates)[name]?.points.includes(point) ?? false;
+  builtInPluginsFor(gates)[name]?.points.includes(point) ?? false;
 
 const defaults: PluginRef[] = Object.entries(builtInPlugins).map(([name, { weight }]) => ({ name, ...(weight ? { weight } : {}) }));
 
@@ -54,18 +54,20 @@ function mergePluginSet({ enabled = [], disabled = [] }: PluginSet = {}): Plugin
 }
 
 /**
- * Returns a profile's plugins for each extension point, in order and with their weights. `has` is whether a plugin
+ * Returns a profile's plugins for each extension point, in order and with their weights. `implementsPoint` is whether a plugin
  * implements a point.
  */
-export function pluginsAt(
+export function resolvePluginSets(
   sets: PluginSets = {},
-  has: (name: string, point: ExtensionPoint) => boolean,
+  implementsPoint: (name: string, point: ExtensionPoint) => boolean,
 ): (point: ExtensionPoint) => Required<PluginRef>[] {
   const multiPoint = mergePluginSet(sets.multiPoint);
   return (point) => {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
     const disabledNames = new Set(disabled.map((p) => p.name));
-    const fromMultiPoint = disabledNames.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !disabledNames.has(p.name));
+    const fromMultiPoint = disabledNames.has("*")
+      ? []
+      : multiPoint.filter((p) => implementsPoint(p.name, point) && !disabledNames.has(p.name));
     const enabledNames = new Set(enabled.map((p) => p.name));
     const isMultiPoint = (p: PluginRef) => fromMultiPoint.some((g) => g.name === p.name);
     return [

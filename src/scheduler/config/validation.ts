@@ -1,13 +1,13 @@
 // Validates a KubeSchedulerConfiguration, with upstream's messages (pkg/scheduler/apis/config/validation/validation.go).
 
-import { mismatches, type Shape } from "../../api/config/shape.ts";
+import { type Shape, shapeMismatches } from "../../api/config/shape.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { qualifiedName } from "../../api/names.ts";
 import { Errors } from "../../api/validation/errors.ts";
-import { isExtended } from "../../api/validation/resource-names.ts";
-import { argsChecks } from "./args.ts";
-import { builtInWith, pluginsAt } from "./plugins.ts";
+import { isExtendedResource } from "../../api/validation/resource-names.ts";
+import { pluginArgsValidators } from "./args.ts";
+import { builtInPluginsFor, resolvePluginSets } from "./plugins.ts";
 import {
   argsShapes,
   configurationShape,
@@ -20,10 +20,10 @@ import {
 } from "./types.ts";
 
 /** Whether a custom plugin implements an extension point. Undefined if there is no such plugin. */
-export type Extends = (name: string, point: ExtensionPoint) => boolean | undefined;
+export type ImplementsExtensionPoint = (name: string, point: ExtensionPoint) => boolean | undefined;
 
 const schemaErrors = (value: unknown, shape: Shape, path: string): string[] =>
-  Array.from(mismatches(value, shape, path), ({ message }) => message);
+  Array.from(shapeMismatches(value, shape, path), ({ message }) => message);
 
 /** Reports unknown fields and wrong types. */
 export const configurationSchemaErrors = (config: unknown): string[] => schemaErrors(config, configurationShape, "");
@@ -40,7 +40,11 @@ const pairedPoints: Partial<Record<ExtensionPoint, ExtensionPoint>> = {
 };
 
 /** Returns all validation errors. `custom` has one entry per profile. */
-export function configurationErrors(config: SchedulerConfiguration, custom: readonly Extends[], gates: FeatureGates): string[] {
+export function configurationErrors(
+  config: SchedulerConfiguration,
+  custom: readonly ImplementsExtensionPoint[],
+  gates: FeatureGates,
+): string[] {
   const errors = new Errors(gates);
   const { profiles = [{}], podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } = config;
   const argsSchemaErrors: string[] = [];
@@ -70,22 +74,28 @@ function validatePercentage(value: number | undefined, at: string, errors: Error
 }
 
 /** Returns schema errors, and adds all other validation errors to `errors`. */
-function validatePluginConfig({ pluginConfig = [] }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): string[] {
+function validatePluginConfig(
+  { pluginConfig = [] }: ProfileConfig,
+  path: string,
+  extendsPoint: ImplementsExtensionPoint,
+  errors: Errors,
+): string[] {
   const malformed: string[] = [];
   pluginConfig.forEach(({ name, args }, i) => {
     const at = `${path}.pluginConfig[${i}]`;
     if (pluginConfig.findIndex((p) => p.name === name) < i) errors.duplicate(at, name);
     if (name in argsShapes) {
-      const known = name as keyof PluginArgs;
-      const found = schemaErrors(args ?? {}, argsShapes[known], `${at}.args`);
+      const builtInName = name as keyof PluginArgs;
+      const argsErrors = schemaErrors(args ?? {}, argsShapes[builtInName], `${at}.args`);
       const kind = (args as { kind?: string } | undefined)?.kind;
       if (kind !== undefined && kind !== `${name}Args`)
-        found.push(`${at}.args: args for plugin ${name} were not of type ${name}Args, got ${kind}`);
-      if (found.length === 0) (argsChecks[known] as (a: object, at: string, e: Errors) => void)(args ?? {}, `${at}.args`, errors);
-      malformed.push(...found);
+        argsErrors.push(`${at}.args: args for plugin ${name} were not of type ${name}Args, got ${kind}`);
+      if (argsErrors.length === 0)
+        (pluginArgsValidators[builtInName] as (a: object, at: string, e: Errors) => void)(args ?? {}, `${at}.args`, errors);
+      malformed.push(...argsErrors);
     } else if (removedPlugins.includes(name)) errors.invalid(at, name, WAS_REMOVED);
-    else if (name in builtInWith(errors.gates)) errors.invalid(at, name, "this plugin takes no arguments");
-    else if (extendsPoint(name, "filter") === undefined) errors.invalid(at, name, unknown(name));
+    else if (name in builtInPluginsFor(errors.gates)) errors.invalid(at, name, "this plugin takes no arguments");
+    else if (extendsPoint(name, "filter") === undefined) errors.invalid(at, name, unknownPluginMessage(name));
   });
   return malformed;
 }
@@ -96,11 +106,16 @@ const WAS_REMOVED =
 const unimplemented: Readonly<Record<string, string>> = {
   GangScheduling: "its feature gate is disabled by default, and the plugin is not implemented",
 };
-const unknown = (name: string) =>
+const unknownPluginMessage = (name: string) =>
   Object.hasOwn(unimplemented, name) ? unimplemented[name]! : "no such plugin: load custom plugins with --plugin";
 
-function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): void {
-  const builtIn = builtInWith(errors.gates);
+function validatePlugins(
+  { plugins: sets = {} }: ProfileConfig,
+  path: string,
+  extendsPoint: ImplementsExtensionPoint,
+  errors: Errors,
+): void {
+  const builtIn = builtInPluginsFor(errors.gates);
   const implementsPoint = (name: string, point: ExtensionPoint) => builtIn[name]?.points.includes(point) ?? extendsPoint(name, point);
   for (const point of [...extensionPoints, "multiPoint"] as const) {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
@@ -108,7 +123,7 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
     enabled.forEach(({ name, weight = 0 }, i) => {
       const field = `${at}.enabled[${i}]`;
       if (removedPlugins.includes(name)) errors.invalid(field, name, WAS_REMOVED);
-      else if (!(name in builtIn) && extendsPoint(name, "filter") === undefined) errors.invalid(field, name, unknown(name));
+      else if (!(name in builtIn) && extendsPoint(name, "filter") === undefined) errors.invalid(field, name, unknownPluginMessage(name));
       else if (point !== "multiPoint" && !implementsPoint(name, point)) errors.invalid(field, name, `the plugin does not extend ${point}`);
       if (enabled.findIndex((p) => p.name === name) < i) errors.duplicate(field, name);
       if (weight < 0 || weight > 1000) errors.invalid(`${field}.weight`, weight, "not in valid range [0, 1000]");
@@ -116,10 +131,10 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
     disabled.forEach(({ name }, i) => {
       // Disabling an unimplemented upstream plugin is harmless.
       if (name !== "*" && !(name in builtIn) && !Object.hasOwn(unimplemented, name) && extendsPoint(name, "filter") === undefined)
-        errors.invalid(`${at}.disabled[${i}]`, name, unknown(name));
+        errors.invalid(`${at}.disabled[${i}]`, name, unknownPluginMessage(name));
     });
   }
-  const pluginsFor = pluginsAt(sets, (name, point) => implementsPoint(name, point) ?? false);
+  const pluginsFor = resolvePluginSets(sets, (name, point) => implementsPoint(name, point) ?? false);
   const names = (point: ExtensionPoint) => new Set(pluginsFor(point).map((p) => p.name));
   for (const [dependentPoint, mainPoint] of Object.entries(pairedPoints) as [ExtensionPoint, ExtensionPoint][]) {
     const [atDependentPoint, atMainPoint] = [names(dependentPoint), names(mainPoint)];
@@ -157,8 +172,8 @@ function validateExtenders(list: readonly ExtenderConfig[], errors: Errors): voi
     (extender.managedResources ?? []).forEach(({ name }, n) => {
       const field = `${at}.managedResources[${n}].name`;
       const nameErrors = qualifiedName(name);
-      errors.names(field, name, nameErrors);
-      if (nameErrors.length === 0 && !isExtended(name)) errors.invalid(field, name, "is an invalid extended resource name");
+      errors.invalidEach(field, name, nameErrors);
+      if (nameErrors.length === 0 && !isExtendedResource(name)) errors.invalid(field, name, "is an invalid extended resource name");
       if (managed.has(name)) errors.invalid(field, name, "duplicate extender managed resource name");
       managed.add(name);
     });

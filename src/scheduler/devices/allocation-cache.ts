@@ -18,7 +18,7 @@ export class AllocationCache {
   #bySpec = new Map<string, WeakMap<core.Node, Entry>>();
 
   /** The cached results for claims with these specs. */
-  for(claims: readonly resource.ResourceClaim[]): WeakMap<core.Node, Entry> {
+  resultsForClaims(claims: readonly resource.ResourceClaim[]): WeakMap<core.Node, Entry> {
     const key = JSON.stringify(claims.map((c) => c.spec));
     let known = this.#bySpec.get(key);
     if (!known) {

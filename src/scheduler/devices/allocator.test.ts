@@ -12,7 +12,7 @@ import { Selectors } from "./selectors.ts";
 
 const DRIVER = "gpu.example.com";
 const testNode = { metadata: { name: "n", labels: { zone: "a" } } } as unknown as core.Node;
-const allFeatures = { partitionable: true, taints: true, shared: true };
+const allFeatures = { partitionable: true, taints: true, consumableCapacity: true };
 
 interface Cluster {
   slices: dra.ResourceSlice[];
@@ -26,10 +26,14 @@ interface Cluster {
 const contextFor = ({ slices, taken = [], classes = { any: {} }, features = allFeatures }: Cluster): AllocatorContext => ({
   features,
   pools: new Pools(slices, features),
-  selectors: new Selectors(features.shared),
-  inUse: { has: (id) => taken.includes(id.split("/").at(-1)!), shared: () => undefined, version: () => 0 },
-  classOf: (name) => (classes[name] ? { metadata: { name }, spec: classes[name] } : undefined),
-  newId: () => "part",
+  selectors: new Selectors(features.consumableCapacity),
+  allocatedState: {
+    isExclusivelyAllocated: (id) => taken.includes(id.split("/").at(-1)!),
+    consumedCapacity: () => undefined,
+    poolVersion: () => 0,
+  },
+  getDeviceClass: (name) => (classes[name] ? { metadata: { name }, spec: classes[name] } : undefined),
+  newShareId: () => "part",
 });
 
 function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationResult[] | undefined {

@@ -4,9 +4,9 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Quantity } from "../../api/quantity.ts";
-import { skipsNodeOperations } from "../../api/rules/declared-features.ts";
+import { supportsOptionalNodeOperations } from "../../api/rules/declared-features.ts";
 import { untoleratedTaints } from "../../api/rules/device-taints.ts";
-import { consumedBy, formatCapacities } from "./capacity.ts";
+import { capacityConsumedBy, formatCapacities } from "./capacity.ts";
 import { type Constraint, constraintOf } from "./constraints.ts";
 import { Counters } from "./counters.ts";
 import {
@@ -19,7 +19,7 @@ import {
   type RequestData,
 } from "./model.ts";
 import type { Pools } from "./pools.ts";
-import { type DeviceResult, resultOf } from "./result.ts";
+import { buildAllocationResult, type DeviceResult } from "./result.ts";
 import type { Selectors } from "./selectors.ts";
 
 const MAX_DEVICES_PER_CLAIM = 32;
@@ -29,10 +29,10 @@ export interface AllocatorContext {
   readonly features: Features;
   readonly pools: Pools;
   readonly selectors: Selectors;
-  readonly inUse: AllocatedState;
-  classOf(name: string): resource.DeviceClass | undefined;
+  readonly allocatedState: AllocatedState;
+  getDeviceClass(name: string): resource.DeviceClass | undefined;
   /** Generates a share ID. */
-  newId(): string;
+  newShareId(): string;
 }
 
 interface ClaimState {
@@ -46,26 +46,26 @@ interface ClaimState {
   readonly selectedRequests: RequestData[];
 }
 
-/** "too many" means that a claim would exceed its device limit. */
+/** "done": all devices were allocated. "none": no allocation exists. "too many": a claim would exceed its device limit. */
 type Outcome = "done" | "none" | "too many";
 
 /** Returns one result per claim, or undefined if no allocation exists. Yields regularly, so that the caller can pause or abort. */
-export type Search = Generator<void, resource.AllocationResult[] | undefined>;
+export type AllocationSearch = Generator<void, resource.AllocationResult[] | undefined>;
 
-export function* allocate(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): Search {
-  const pools = context.pools.for(node);
-  const allocator = new Allocator(pools, context, context.features.optionalNodeOperations === true && skipsNodeOperations(node));
+export function* allocate(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): AllocationSearch {
+  const pools = context.pools.forNode(node);
+  const allocator = new Allocator(pools, context, context.features.optionalNodeOperations === true && supportsOptionalNodeOperations(node));
   const states: ClaimState[] = [];
   for (const claim of claims) {
     states.push(allocator.prepareClaim(claim));
     yield;
   }
   if ((yield* allocator.allocateRequest(states, 0, 0)) !== "done") {
-    if (pools.some((p) => p.unusable === "invalid")) throw new InvalidPools();
+    if (pools.some((p) => p.unusableReason === "invalid")) throw new InvalidPools();
     return undefined;
   }
   return states.map(({ claim, deviceResults, selectedRequests }) =>
-    resultOf(claim, deviceResults, selectedRequests, node, context.features),
+    buildAllocationResult(claim, deviceResults, selectedRequests, node, context.features),
   );
 }
 
@@ -92,7 +92,7 @@ class Allocator {
     this.#skipsNodeOperations = skipsNodeOperations;
     this.#pools = pools;
     this.#context = context;
-    this.#counters = new Counters(context.inUse);
+    this.#counters = new Counters(context.allocatedState);
   }
 
   /** Throws an AllocationError if the claim cannot be satisfied on any node. */
@@ -115,46 +115,46 @@ class Allocator {
     return { claim, name, requests: alternatives, constraints: parsed, deviceResults: [], selectedRequests: [] };
   }
 
-  #requestData(claim: string, name: string, request: RequestData["request"], admin: boolean): RequestData {
+  #requestData(claim: string, name: string, request: RequestData["request"], adminAccess: boolean): RequestData {
     const prefix = `${claim}, request ${name.split("/").at(-1)}`;
     const { deviceClassName, allocationMode, count = 1 } = request;
-    const found = this.#context.classOf(deviceClassName);
+    const found = this.#context.getDeviceClass(deviceClassName);
     if (!found)
       throw new AllocationError(
         `${prefix}: could not retrieve device class ${deviceClassName}: deviceclass.resource.k8s.io ${JSON.stringify(deviceClassName)} not found`,
       );
-    const requestData: RequestData = { name, request, class: found, admin, count, all: undefined, selected: new Map() };
+    const requestData: RequestData = { name, request, class: found, adminAccess, count, allDevices: undefined, selectorMatches: new Map() };
     if (allocationMode !== "All") return requestData;
-    const all: Candidate[] = [];
+    const allDevices: Candidate[] = [];
     for (const pool of this.#pools) {
-      if (pool.unusable) {
-        const state = pool.unusable === "incomplete" ? "being updated" : "invalid";
+      if (pool.unusableReason) {
+        const state = pool.unusableReason === "incomplete" ? "being updated" : "invalid";
         throw new AllocationError(`${prefix}: asks for all devices, but resource pool ${pool.id} is currently ${state}`);
       }
       for (const candidate of pool.candidates)
-        if (this.#isSelectable(claim, requestData, candidate) && this.#consumedCapacity(requestData, candidate)) all.push(candidate);
+        if (this.#isSelectable(claim, requestData, candidate) && this.#consumedCapacity(requestData, candidate)) allDevices.push(candidate);
     }
-    return { ...requestData, count: all.length, all };
+    return { ...requestData, count: allDevices.length, allDevices };
   }
 
-  #isSelectable(claim: string, { class: deviceClass, request, selected }: RequestData, candidate: Candidate): boolean {
-    const known = selected.get(candidate.id);
+  #isSelectable(claim: string, { class: deviceClass, request, selectorMatches }: RequestData, candidate: Candidate): boolean {
+    const known = selectorMatches.get(candidate.id);
     if (known !== undefined) return known;
     const { selectors, features } = this.#context;
     const found =
       (features.bindingConditions || !candidate.device.bindingConditions?.length) &&
       selectors.match(deviceClass.spec.selectors, candidate, `class ${deviceClass.metadata.name}`) &&
       selectors.match(request.selectors, candidate, claim);
-    selected.set(candidate.id, found);
+    selectorMatches.set(candidate.id, found);
     return found;
   }
 
   /** The capacity that the request would consume, or undefined if too little is left. */
   #consumedCapacity({ request }: RequestData, candidate: Candidate): Record<string, Quantity> | undefined {
-    if (!this.#context.features.shared) return {};
-    const used = new Map(this.#context.inUse.shared(candidate.id));
+    if (!this.#context.features.consumableCapacity) return {};
+    const used = new Map(this.#context.allocatedState.consumedCapacity(candidate.id));
     for (const [name, amount] of this.#allocatingCapacity.get(candidate.id) ?? []) used.set(name, (used.get(name) ?? 0n) + amount);
-    return consumedBy(request.capacity, candidate.device, used, this.#context.features.fractional);
+    return capacityConsumedBy(request.capacity, candidate.device, used, this.#context.features.fractionalCapacityRange);
   }
 
   *allocateRequest(states: readonly ClaimState[], claimIndex: number, requestIndex: number): Generator<void, Outcome> {
@@ -176,29 +176,29 @@ class Allocator {
     return tooMany ? "too many" : "none";
   }
 
-  /** `taken` is how many devices the request already has. Their order is irrelevant, so the search resumes at index `from`. */
+  /** `allocatedCount` is how many devices the request already has. Their order is irrelevant, so the search resumes at index `from`. */
   *#allocateOne(
     states: readonly ClaimState[],
     claimIndex: number,
     requestIndex: number,
-    taken: number,
+    allocatedCount: number,
     from: number,
   ): Generator<void, Outcome> {
     if (++this.#steps % STEPS_PER_YIELD === 0) yield;
     const current = states[claimIndex]!;
     const requestData = current.selectedRequests[requestIndex]!;
-    if (requestData.all?.length === 0) return "none";
-    if (taken >= requestData.count) return yield* this.allocateRequest(states, claimIndex, requestIndex + 1);
-    if (current.deviceResults.length + requestData.count - taken > MAX_DEVICES_PER_CLAIM) return "too many";
-    if (requestData.all) {
-      const candidate = requestData.all[taken]!;
+    if (requestData.allDevices?.length === 0) return "none";
+    if (allocatedCount >= requestData.count) return yield* this.allocateRequest(states, claimIndex, requestIndex + 1);
+    if (current.deviceResults.length + requestData.count - allocatedCount > MAX_DEVICES_PER_CLAIM) return "too many";
+    if (requestData.allDevices) {
+      const candidate = requestData.allDevices[allocatedCount]!;
       const undo = this.#allocateDevice(current, requestData, candidate);
       if (undo === "refused")
         throw new AllocationError(
           `${current.name}, request ${requestData.name.split("/").at(-1)}: cannot add device ${candidate.id} because a claim constraint would not be satisfied`,
         );
       if (!undo) return "none";
-      const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, taken + 1, 0);
+      const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, allocatedCount + 1, 0);
       if (outcome !== "done") undo();
       return outcome;
     }
@@ -209,7 +209,7 @@ class Allocator {
         if (this.#deviceInUse(current, requestData, candidate) || !this.#isSelectable(current.name, requestData, candidate)) continue;
         const undo = this.#allocateDevice(current, requestData, candidate);
         if (typeof undo !== "function") continue;
-        const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, taken + 1, index);
+        const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, allocatedCount + 1, index);
         if (outcome === "done") return outcome;
         undo();
         if (outcome === "too many") return outcome;
@@ -217,26 +217,26 @@ class Allocator {
     return "none";
   }
 
-  #deviceInUse(current: ClaimState, { admin }: RequestData, { id }: Candidate): boolean {
+  #deviceInUse(current: ClaimState, { adminAccess }: RequestData, { id }: Candidate): boolean {
     const consumers = this.#allocatingDevices.get(id);
-    return admin ? !!consumers?.has(current) : this.#context.inUse.has(id) || !!consumers?.size;
+    return adminAccess ? !!consumers?.has(current) : this.#context.allocatedState.isExclusivelyAllocated(id) || !!consumers?.size;
   }
 
   /** Returns a function that undoes the allocation, "refused" if it violates a constraint, or undefined if the device is unavailable. */
   #allocateDevice(current: ClaimState, requestData: RequestData, candidate: Candidate): (() => void) | "refused" | undefined {
     if (candidate.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations) return undefined;
-    const { features, newId } = this.#context;
+    const { features, newShareId } = this.#context;
     const { device } = candidate;
     if (this.#deviceInUse(current, requestData, candidate)) return undefined;
     const consumed = this.#consumedCapacity(requestData, candidate);
     if (!consumed) return undefined;
-    const isShared = features.shared && device.allowMultipleAllocations === true;
+    const isShared = features.consumableCapacity && device.allowMultipleAllocations === true;
     // A shared device consumes its counters only for its first allocation.
     const consumesCounters =
       !!device.consumesCounters?.length &&
-      !(isShared && (this.#allocatingCapacity.has(candidate.id) || this.#context.inUse.shared(candidate.id)));
+      !(isShared && (this.#allocatingCapacity.has(candidate.id) || this.#context.allocatedState.consumedCapacity(candidate.id)));
     if (features.taints && untoleratedTaints(requestData.request.tolerations, device.taints).length > 0) return undefined;
-    if (consumesCounters && !(features.partitionable && this.#counters.take(candidate))) return undefined;
+    if (consumesCounters && !(features.partitionable && this.#counters.tryConsume(candidate))) return undefined;
     const violated = current.constraints.findIndex((c) => !c.add(requestData.name, candidate));
     if (violated >= 0) {
       for (const c of current.constraints.slice(0, violated)) c.remove(requestData.name);
@@ -250,7 +250,7 @@ class Allocator {
     current.deviceResults.push({
       requestData,
       candidate,
-      ...(isShared ? { shareID: newId(), consumedCapacity: formatCapacities(consumed) } : {}),
+      ...(isShared ? { shareID: newShareId(), consumedCapacity: formatCapacities(consumed) } : {}),
     });
     return () => {
       current.deviceResults.pop();

@@ -14,7 +14,7 @@ export const bindingDeadline = ({ status }: Claim, timeout: number): number =>
   Date.parse(status?.allocation?.allocationTimestamp ?? "") + timeout;
 
 /** Checks the binding conditions of a claim's devices. `timeout` is in milliseconds, counted from the allocationTimestamp. */
-export function readiness(claim: Claim, now: number, timeout: number): "ready" | "waiting" | Error {
+export function checkBindingConditions(claim: Claim, now: number, timeout: number): "ready" | "waiting" | Error {
   const { name } = claim.metadata;
   for (const result of resultsWithConditions(claim)) {
     const reported = claim.status?.devices?.find((device) => deviceId(device) === deviceId(result) && device.shareID === result.shareID);

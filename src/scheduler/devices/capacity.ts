@@ -40,9 +40,9 @@ function allows(policy: resource.CapacityRequestPolicy | undefined, { nano: amou
 
 /**
  * The capacities that a request consumes, or undefined if the device lacks one or has too little left. `used` is what
- * other claims consume, in billionths.
+ * other claims consume, in nano-units.
  */
-export function consumedBy(
+export function capacityConsumedBy(
   request: resource.CapacityRequirements | undefined,
   { capacity = {} }: resource.Device,
   used: ReadonlyMap<string, bigint> | undefined,

@@ -18,7 +18,7 @@ export class ClaimTracker {
   readonly #pending = new Map<string, Claim>();
   readonly #devices = new AllocatedDevices();
   readonly #listeners = new Set<() => void>();
-  readonly inUse: AllocatedState = this.#devices;
+  readonly allocatedState: AllocatedState = this.#devices;
 
   constructor(lister: Lister<Claim>) {
     this.#lister = lister;
@@ -91,15 +91,15 @@ class AllocatedDevices implements AllocatedState {
 
   readonly #versions = new Map<string, number>();
 
-  version(pool: string): number {
+  poolVersion(pool: string): number {
     return this.#versions.get(pool) ?? 0;
   }
 
-  has(id: DeviceId): boolean {
+  isExclusivelyAllocated(id: DeviceId): boolean {
     return this.#exclusive.has(id);
   }
 
-  shared(id: DeviceId): ReadonlyMap<string, bigint> | undefined {
+  consumedCapacity(id: DeviceId): ReadonlyMap<string, bigint> | undefined {
     return this.#shares.get(id)?.used;
   }
 
@@ -108,7 +108,8 @@ class AllocatedDevices implements AllocatedState {
     const current = (allocation?.devices?.results ?? []).filter((r) => !r.adminAccess);
     const before = this.#byClaim.get(claim) ?? [];
     if (deepEqual(current, before)) return;
-    for (const { driver, pool } of [...current, ...before]) this.#versions.set(`${driver}/${pool}`, this.version(`${driver}/${pool}`) + 1);
+    for (const { driver, pool } of [...current, ...before])
+      this.#versions.set(`${driver}/${pool}`, this.poolVersion(`${driver}/${pool}`) + 1);
     for (const result of current) this.#add(result, 1);
     for (const result of before) this.#add(result, -1);
     if (current.length > 0) this.#byClaim.set(claim, current);

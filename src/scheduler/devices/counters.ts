@@ -6,15 +6,15 @@ import { type AllocatedState, type Candidate, deviceId, type Pool } from "./mode
 type AvailableCounters = Map<string, bigint>;
 
 export class Counters {
-  readonly #inUse: AllocatedState;
+  readonly #allocatedState: AllocatedState;
   readonly #pools = new Map<string, AvailableCounters>();
 
-  constructor(inUse: AllocatedState) {
-    this.#inUse = inUse;
+  constructor(allocatedState: AllocatedState) {
+    this.#allocatedState = allocatedState;
   }
 
   /** Subtracts the device's consumption. Returns false, and changes nothing, if too little is left. */
-  take(candidate: Candidate): boolean {
+  tryConsume(candidate: Candidate): boolean {
     const available = this.#available(candidate.pool);
     const consumption = consumed(candidate);
     if (consumption.some(([name, amount]) => (available.get(name) ?? 0n) < amount)) return false;
@@ -38,7 +38,7 @@ export class Counters {
     for (const { spec } of pool.slices)
       for (const device of spec.devices ?? []) {
         const id = deviceId({ driver: pool.driver, pool: pool.name, device: device.name });
-        if (!this.#inUse.has(id) && !this.#inUse.shared(id)) continue;
+        if (!this.#allocatedState.isExclusivelyAllocated(id) && !this.#allocatedState.consumedCapacity(id)) continue;
         for (const [name, amount] of consumed({ device })) available.set(name, (available.get(name) ?? 0n) - amount);
       }
     return available;

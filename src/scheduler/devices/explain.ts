@@ -11,9 +11,9 @@ const formatCount = (n: number, what: string) => (n === 0 ? [] : [`${n} ${what}`
 
 /** Names the first request that fails by itself, or reports that the requests fail only together. */
 export function explainAllocationFailure(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): string {
-  const pools = context.pools.for(node);
+  const pools = context.pools.forNode(node);
   const all = pools.flatMap((p) => p.candidates);
-  const unusable = pools.filter((p) => p.unusable).map((p) => `pool ${p.id} is ${p.unusable}`);
+  const unusable = pools.filter((p) => p.unusableReason).map((p) => `pool ${p.id} is ${p.unusableReason}`);
   const available = `${all.length === 0 ? "no devices are" : all.length === 1 ? "1 device is" : `${all.length} devices are`} here`;
   for (const claim of claims)
     for (const { name, exactly, firstAvailable = [] } of claim.spec.devices?.requests ?? []) {
@@ -32,16 +32,16 @@ function explainRequest(
   request: Request,
   all: readonly Candidate[],
   claim: string,
-  { classOf, selectors, inUse, features }: AllocatorContext,
+  { getDeviceClass, selectors, allocatedState, features }: AllocatorContext,
 ) {
   const { deviceClassName, count = 1, allocationMode, tolerations } = request;
   const isAdmin = "adminAccess" in request && request.adminAccess;
   const excluded = { class: 0, selector: 0, taken: 0, tainted: 0 };
   let usable = 0;
   for (const candidate of all) {
-    if (!selectors.match(classOf(deviceClassName)?.spec.selectors, candidate, `class ${deviceClassName}`)) excluded.class++;
+    if (!selectors.match(getDeviceClass(deviceClassName)?.spec.selectors, candidate, `class ${deviceClassName}`)) excluded.class++;
     else if (!selectors.match(request.selectors, candidate, `claim ${claim}`)) excluded.selector++;
-    else if (!isAdmin && inUse.has(candidate.id)) excluded.taken++;
+    else if (!isAdmin && allocatedState.isExclusivelyAllocated(candidate.id)) excluded.taken++;
     else if (features.taints && untoleratedTaints(tolerations, candidate.device.taints).length > 0) excluded.tainted++;
     else usable++;
   }

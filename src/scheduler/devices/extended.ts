@@ -2,13 +2,17 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { toValue } from "../../api/quantity.ts";
-import { classProviding, EXTENDED_CLAIM, mayComeFromDevices } from "../../api/rules/extended-resources.ts";
+import {
+  deviceClassForResource,
+  EXTENDED_RESOURCE_CLAIM_ANNOTATION,
+  isDraExtendedResourceName,
+} from "../../api/rules/extended-resources.ts";
 import { initAndRegularContainers, isSidecar } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 import type { NodeState, Refused } from "../framework/plugin.ts";
 
 /** Maps the name of each extended resource to the DeviceClass that provides it. */
-export type Provided = ReadonlyMap<string, string>;
+export type DeviceClassByResource = ReadonlyMap<string, string>;
 
 export interface ExtendedClaim {
   /** The claim has a placeholder name and UID until it is created. */
@@ -17,32 +21,40 @@ export interface ExtendedClaim {
 }
 
 /** The resources that the pod requests and a DeviceClass provides. */
-export function providedTo(pod: core.Pod, classes: readonly resource.DeviceClass[]): Provided {
-  const provided = new Map<string, string>();
+export function draExtendedResources(pod: core.Pod, classes: readonly resource.DeviceClass[]): DeviceClassByResource {
+  const classByResource = new Map<string, string>();
   for (const { resources } of initAndRegularContainers(pod.spec))
     for (const [name, amount] of Object.entries(resources?.requests ?? {})) {
-      const className = mayComeFromDevices(name) && toValue(amount) > 0 ? classProviding(name, classes) : undefined;
-      if (className) provided.set(name, className);
+      const className = isDraExtendedResourceName(name) && toValue(amount) > 0 ? deviceClassForResource(name, classes) : undefined;
+      if (className) classByResource.set(name, className);
     }
-  return provided;
+  return classByResource;
 }
 
 const allocatable = ({ status }: core.Node, name: string): number => toValue(status?.allocatable?.[name] ?? "0");
 
 /** The resources that DRA provides on this node, because no device plugin does. */
-export const fromDevicesOn = (node: core.Node, provided: Provided): Provided =>
-  new Map([...provided].filter(([name]) => allocatable(node, name) === 0));
+export const draResourcesOnNode = (node: core.Node, classByResource: DeviceClassByResource): DeviceClassByResource =>
+  new Map([...classByResource].filter(([name]) => allocatable(node, name) === 0));
 
 /** Rejects a node if its device plugin provides one of the resources, but has too few left. */
-export function exhaustedOn(at: NodeState, pod: core.Pod, provided: Provided): Refused | undefined {
-  const requested = (name: string): number => [pod, ...at.pods].reduce((sum, { spec }) => sum + (podRequests(spec).get(name) ?? 0), 0);
-  const name = [...provided.keys()].find((name) => allocatable(at.node, name) > 0 && requested(name) > allocatable(at.node, name));
+export function checkDevicePluginCapacity(
+  nodeState: NodeState,
+  pod: core.Pod,
+  classByResource: DeviceClassByResource,
+): Refused | undefined {
+  const requested = (name: string): number =>
+    [pod, ...nodeState.pods].reduce((sum, { spec }) => sum + (podRequests(spec).get(name) ?? 0), 0);
+  const name = [...classByResource.keys()].find(
+    (name) => allocatable(nodeState.node, name) > 0 && requested(name) > allocatable(nodeState.node, name),
+  );
   if (!name) return undefined;
-  return { reason: `Insufficient ${name}`, resolvable: podRequests(pod.spec).get(name)! <= allocatable(at.node, name) };
+  return { reason: `Insufficient ${name}`, resolvable: podRequests(pod.spec).get(name)! <= allocatable(nodeState.node, name) };
 }
 
 export const isExtendedClaimOf = ({ metadata }: resource.ResourceClaim, pod: core.Pod): boolean =>
-  metadata.annotations?.[EXTENDED_CLAIM] === "true" && !!metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
+  metadata.annotations?.[EXTENDED_RESOURCE_CLAIM_ANNOTATION] === "true" &&
+  !!metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
 
 interface Request {
   name: string;
@@ -85,11 +97,11 @@ function requestsFor(pod: core.Pod, resourceName: string): { requests: Request[]
   };
 }
 
-export function extendedClaim(pod: core.Pod, provided: Provided): ExtendedClaim {
+export function extendedClaim(pod: core.Pod, classByResource: DeviceClassByResource): ExtendedClaim {
   const { namespace, name = "", uid = "" } = pod.metadata;
-  const parts = [...provided.keys()]
+  const parts = [...classByResource.keys()]
     .sort()
-    .map((resourceName) => ({ deviceClassName: provided.get(resourceName)!, ...requestsFor(pod, resourceName) }));
+    .map((resourceName) => ({ deviceClassName: classByResource.get(resourceName)!, ...requestsFor(pod, resourceName) }));
   const requests = parts.flatMap(({ deviceClassName, requests }) =>
     requests.map(
       ({ name, count }): resource.DeviceRequest => ({ name, exactly: { deviceClassName, allocationMode: "ExactCount", count } }),
@@ -100,7 +112,7 @@ export function extendedClaim(pod: core.Pod, provided: Provided): ExtendedClaim 
     name: "<extended-resources>",
     uid: `${uid} extended`,
     generateName: `${name}-extended-resources-`,
-    annotations: { [EXTENDED_CLAIM]: "true" },
+    annotations: { [EXTENDED_RESOURCE_CLAIM_ANNOTATION]: "true" },
     ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller: true }],
   };
   return {

@@ -6,7 +6,7 @@ import type { Lister } from "../../client/store.ts";
 import { AllocationCache } from "./allocation-cache.ts";
 import type { AllocatorContext } from "./allocator.ts";
 import { ClaimTracker } from "./claims.ts";
-import { type Provided, providedTo } from "./extended.ts";
+import { type DeviceClassByResource, draExtendedResources } from "./extended.ts";
 import type { Features } from "./model.ts";
 import { Pools } from "./pools.ts";
 import type { Selectors } from "./selectors.ts";
@@ -18,7 +18,7 @@ export interface DeviceListers {
   readonly taintRules?: Lister<resource.DeviceTaintRule> | undefined;
 }
 
-const none: Provided = new Map();
+const none: DeviceClassByResource = new Map();
 
 export class Inventory {
   readonly claims: ClaimTracker;
@@ -39,9 +39,9 @@ export class Inventory {
   }
 
   /** The extended resources of a pod that DeviceClasses provide. */
-  providedTo(pod: core.Pod): Provided {
+  draExtendedResources(pod: core.Pod): DeviceClassByResource {
     const { classes } = this.#listers;
-    return this.#features.extendedResources && classes.size > 0 ? providedTo(pod, classes.list()) : none;
+    return this.#features.extendedResources && classes.size > 0 ? draExtendedResources(pod, classes.list()) : none;
   }
 
   /** Call this when a ResourceSlice or a DeviceTaintRule changes. */
@@ -54,14 +54,14 @@ export class Inventory {
     this.#allocations.clear();
   }
 
-  cachedAllocations(claims: readonly resource.ResourceClaim[]): ReturnType<AllocationCache["for"]> {
-    return this.#allocations.for(claims);
+  cachedAllocations(claims: readonly resource.ResourceClaim[]): ReturnType<AllocationCache["resultsForClaims"]> {
+    return this.#allocations.resultsForClaims(claims);
   }
 
   /** Loads CEL on first use, because most clusters never need it. */
   async allocatorContext(): Promise<AllocatorContext> {
     const { Selectors } = await import("./selectors.ts");
-    this.#selectors ??= new Selectors(this.#features.shared);
+    this.#selectors ??= new Selectors(this.#features.consumableCapacity);
     const { slices, taintRules } = this.#listers;
     this.#pools ??= new Pools(
       slices.list().map((slice) => withRuleTaints(slice, taintRules?.list() ?? [])),
@@ -71,9 +71,9 @@ export class Inventory {
       features: this.#features,
       pools: this.#pools,
       selectors: this.#selectors,
-      inUse: this.claims.inUse,
-      classOf: (name) => this.#listers.classes.get(name),
-      newId: () => crypto.randomUUID(),
+      allocatedState: this.claims.allocatedState,
+      getDeviceClass: (name) => this.#listers.classes.get(name),
+      newShareId: () => crypto.randomUUID(),
     };
   }
 }

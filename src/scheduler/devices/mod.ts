@@ -7,7 +7,7 @@ import type { Profile } from "../framework/profile.ts";
 import { type DeviceListers, Inventory } from "./inventory.ts";
 import type { DeviceEvent } from "./model.ts";
 import { DynamicResources, type DynamicResourcesOptions } from "./plugin.ts";
-import { NAME, withDevices } from "./profile.ts";
+import { DYNAMIC_RESOURCES_PLUGIN, withDynamicResources } from "./profile.ts";
 
 export interface DeviceInformers {
   readonly resourceClaims: Informer<resource.ResourceClaim>;
@@ -29,9 +29,9 @@ export class Devices {
     this.#inventory = new Inventory(listers, {
       partitionable: gates.enabled("DRAPartitionableDevices"),
       taints: gates.enabled("DRADeviceTaints"),
-      shared: gates.enabled("DRAConsumableCapacity"),
+      consumableCapacity: gates.enabled("DRAConsumableCapacity"),
       bindingConditions: gates.enabled("DRADeviceBindingConditions"),
-      fractional: gates.enabled("DRAFractionalCapacityRange"),
+      fractionalCapacityRange: gates.enabled("DRAFractionalCapacityRange"),
       optionalNodeOperations: gates.enabled("DRAOptionalNodeOperations"),
       extendedResources: gates.enabled("DRAExtendedResource"),
       compactConfig: gates.has("CompactDeviceConfig"),
@@ -40,17 +40,20 @@ export class Devices {
 
   /** Adds the DynamicResources plugin to the profile if the pod needs it. */
   profileFor(pod: core.Pod, profile: Profile): Profile {
-    const provided = this.#inventory.providedTo(pod);
-    if (!pod.spec.resourceClaims?.length && provided.size === 0) return profile;
+    const extendedResources = this.#inventory.draExtendedResources(pod);
+    if (!pod.spec.resourceClaims?.length && extendedResources.size === 0) return profile;
     let withPlugin = this.#profiles.get(profile);
     if (!withPlugin) {
       const { filterTimeout, bindingTimeout } = profile;
-      withPlugin = withDevices(profile, new DynamicResources(this.#inventory, { ...this.#options, filterTimeout, bindingTimeout }));
+      withPlugin = withDynamicResources(
+        profile,
+        new DynamicResources(this.#inventory, { ...this.#options, filterTimeout, bindingTimeout }),
+      );
       this.#profiles.set(profile, withPlugin);
     }
-    if (provided.size === 0 || !profile.on.filter.has(NAME)) return withPlugin;
+    if (extendedResources.size === 0 || !profile.enabledPlugins.filter.has(DYNAMIC_RESOURCES_PLUGIN)) return withPlugin;
     // The plugin checks these resources in the place of NodeResourcesFit.
-    return { ...withPlugin, ignores: (name) => provided.has(name) || profile.ignores(name) };
+    return { ...withPlugin, ignoresResource: (name) => extendedResources.has(name) || profile.ignoresResource(name) };
   }
 
   /** Tracks claims and devices, and emits the events that may help pending pods. Returns functions that unsubscribe. */

@@ -20,11 +20,11 @@ export interface Features {
   /** DRADeviceTaints */
   taints: boolean;
   /** DRAConsumableCapacity: devices for several claims. */
-  shared: boolean;
+  consumableCapacity: boolean;
   /** DRADeviceBindingConditions: devices that must become ready first. */
   bindingConditions?: boolean;
   /** DRAFractionalCapacityRange: capacities in steps of thousandths. */
-  fractional?: boolean;
+  fractionalCapacityRange?: boolean;
   /** DRAOptionalNodeOperations: devices that need no driver on the node. */
   optionalNodeOperations?: boolean;
   /** DRAExtendedResource */
@@ -49,7 +49,7 @@ export interface Pool {
   readonly driver: string;
   readonly name: string;
   /** Why no device can be allocated from the pool. */
-  readonly unusable: "incomplete" | "invalid" | undefined;
+  readonly unusableReason: "incomplete" | "invalid" | undefined;
   readonly candidates: readonly Candidate[];
   /** All slices of the pool's generation, which hold its shared counters. */
   readonly slices: readonly resource.ResourceSlice[];
@@ -61,21 +61,21 @@ export interface RequestData {
   readonly name: string;
   readonly request: resource.ExactDeviceRequest | resource.DeviceSubRequest;
   readonly class: resource.DeviceClass;
-  readonly admin: boolean;
+  readonly adminAccess: boolean;
   readonly count: number;
   /** The matching devices, if allocationMode is All. */
-  readonly all: readonly Candidate[] | undefined;
+  readonly allDevices: readonly Candidate[] | undefined;
   /** Caches whether the selectors match each device. */
-  readonly selected: Map<DeviceId, boolean>;
+  readonly selectorMatches: Map<DeviceId, boolean>;
 }
 
 export interface AllocatedState {
   /** Whether the device is allocated exclusively. */
-  has(id: DeviceId): boolean;
-  /** The consumed capacities of a shared device, in billionths. */
-  shared(id: DeviceId): ReadonlyMap<string, bigint> | undefined;
+  isExclusivelyAllocated(id: DeviceId): boolean;
+  /** The consumed capacities of a shared device, in nano-units. */
+  consumedCapacity(id: DeviceId): ReadonlyMap<string, bigint> | undefined;
   /** Increases whenever one of the pool's devices is allocated or released. */
-  version(pool: string): number;
+  poolVersion(pool: string): number;
 }
 
 /** The claim, its class or a selector is invalid, so the allocation fails on every node. */

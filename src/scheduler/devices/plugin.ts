@@ -3,7 +3,7 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
-import { skipsNodeOperations } from "../../api/rules/declared-features.ts";
+import { supportsOptionalNodeOperations } from "../../api/rules/declared-features.ts";
 import { matchesTerm } from "../../api/rules/node-affinity.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { keyOf } from "../../client/resources.ts";
@@ -11,13 +11,28 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { Attempt, Change, NodeState, Refused, SchedulerPlugin } from "../framework/plugin.ts";
 import type { NodeAllocation } from "./allocation-cache.ts";
-import { type AllocatorContext, allocate, InvalidPools, type Search } from "./allocator.ts";
-import { bindingDeadline, hasBindingConditions, readiness } from "./binding-conditions.ts";
+import { type AllocationSearch, type AllocatorContext, allocate, InvalidPools } from "./allocator.ts";
+import { bindingDeadline, checkBindingConditions, hasBindingConditions } from "./binding-conditions.ts";
 import { explainAllocationFailure } from "./explain.ts";
-import { type ExtendedClaim, exhaustedOn, extendedClaim, fromDevicesOn, isExtendedClaimOf, type Provided } from "./extended.ts";
+import {
+  checkDevicePluginCapacity,
+  type DeviceClassByResource,
+  draResourcesOnNode,
+  type ExtendedClaim,
+  extendedClaim,
+  isExtendedClaimOf,
+} from "./extended.ts";
 import type { Inventory } from "./inventory.ts";
 import { AllocationError, type DeviceEvent } from "./model.ts";
-import { createExtended, deallocate, discard, isReservedFor, recordExtended, release, reserve } from "./writes.ts";
+import {
+  createExtendedClaim,
+  deallocate,
+  deleteExtendedClaim,
+  isReservedFor,
+  patchExtendedClaimStatus,
+  reserveClaim,
+  unreserveClaim,
+} from "./writes.ts";
 
 type Claim = resource.ResourceClaim;
 
@@ -39,11 +54,11 @@ export interface DynamicResourcesOptions {
   gates: FeatureGates;
   clock: Clock;
   /** Aborting this signal stops the wait for binding conditions. */
-  end?: AbortSignal | undefined;
+  signal?: AbortSignal | undefined;
   /** Records an event of type Normal for the pod. */
   recordEvent?(pod: core.Pod, reason: string, message: string): void;
   /** Set when explaining a pod: gives more detailed reasons than upstream, and writes nothing. */
-  explains?: boolean;
+  explainMode?: boolean;
   warn(message: string, error: unknown): void;
 }
 
@@ -60,7 +75,7 @@ interface ClaimsToAllocate {
 interface State {
   /** The pod's claims, in the order of its spec. PreBind replaces each claim with the updated object from the API server. */
   readonly claims: Claim[];
-  readonly provided: Provided;
+  readonly extendedResources: DeviceClassByResource;
   toAllocateOn(node: core.Node): ClaimsToAllocate;
   /** Each node's allocation, or the reason why it has none. */
   readonly nodeAllocations: Map<string, { toAllocate: ClaimsToAllocate; allocation: NodeAllocation }>;
@@ -69,7 +84,7 @@ interface State {
   /** Undefined if nothing has to be allocated. */
   readonly context: AllocatorContext | undefined;
   /** The allocations on the chosen node, by claim UID. */
-  chosen: ReadonlyMap<string, resource.AllocationResult>;
+  chosenAllocations: ReadonlyMap<string, resource.AllocationResult>;
   /** The claim for extended resources on the chosen node. */
   extended?: ExtendedClaim | undefined;
 }
@@ -96,8 +111,8 @@ export class DynamicResources implements SchedulerPlugin {
       const claim = this.#inventory.claims.get(`${namespace}/${claimName}`);
       if (!claim) throw new Error(`resourceclaim.resource.k8s.io ${JSON.stringify(claimName)} not found`);
       if (claim.metadata.deletionTimestamp) throw new Error(`resourceclaim ${JSON.stringify(claimName)} is being deleted`);
-      const isOwn = claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
-      if (podClaim.resourceClaimName === undefined && !isOwn)
+      const isOwnedByPod = claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
+      if (podClaim.resourceClaimName === undefined && !isOwnedByPod)
         throw new Error(`ResourceClaim ${namespace}/${claimName} was not created for pod ${namespace}/${name} (pod is not owner)`);
       return [claim];
     });
@@ -126,18 +141,18 @@ export class DynamicResources implements SchedulerPlugin {
       for (const [request, name] of classesOf(claim))
         if (!this.#inventory.hasClass(name)) return `request ${request}: device class ${name} does not exist`;
     }
-    const provided = this.#inventory.providedTo(attempt.pod);
-    if (provided.size > 0) await this.#deleteStaleExtendedClaims(attempt.pod);
-    const context = toAllocate.length + provided.size > 0 ? await this.#inventory.allocatorContext() : undefined;
-    const toAllocateOn = this.#toAllocateOn(attempt.pod, toAllocate, provided);
+    const extendedResources = this.#inventory.draExtendedResources(attempt.pod);
+    if (extendedResources.size > 0) await this.#deleteStaleExtendedClaims(attempt.pod);
+    const context = toAllocate.length + extendedResources.size > 0 ? await this.#inventory.allocatorContext() : undefined;
+    const toAllocateOn = this.#toAllocateOn(attempt.pod, toAllocate, extendedResources);
     const state: State = {
       claims,
-      provided,
+      extendedResources,
       toAllocateOn,
       nodeAllocations: new Map(),
       unavailableClaims: new Set(),
       context,
-      chosen: new Map(),
+      chosenAllocations: new Map(),
     };
     attempt.state.set(this, state);
     return undefined;
@@ -147,16 +162,16 @@ export class DynamicResources implements SchedulerPlugin {
   async #deleteStaleExtendedClaims(pod: core.Pod): Promise<void> {
     const { claims } = this.#inventory;
     for (const claim of claims.inNamespace(pod.metadata.namespace).filter((one) => isExtendedClaimOf(one, pod))) {
-      if (!this.#options.explains) await discard(this.#options.transport, claim);
+      if (!this.#options.explainMode) await deleteExtendedClaim(this.#options.transport, claim);
       claims.onDelete(claim);
     }
   }
 
   /** The claims to allocate depend on the node, because a node's device plugins may provide some of the extended resources. */
-  #toAllocateOn(pod: core.Pod, podClaims: readonly Claim[], provided: Provided): State["toAllocateOn"] {
+  #toAllocateOn(pod: core.Pod, podClaims: readonly Claim[], extendedResources: DeviceClassByResource): State["toAllocateOn"] {
     const byResources = new Map<string, ClaimsToAllocate>();
     return (node) => {
-      const onNode = fromDevicesOn(node, provided);
+      const onNode = draResourcesOnNode(node, extendedResources);
       const key = [...onNode.keys()].join();
       if (!byResources.has(key)) {
         const extended = onNode.size > 0 ? extendedClaim(pod, onNode) : undefined;
@@ -178,13 +193,13 @@ export class DynamicResources implements SchedulerPlugin {
     const state = this.#state(attempt);
     if (!state.context) return undefined;
     const search = this.#search(state, node, state.context);
-    return search.next().done ? undefined : finish(search);
+    return search.next().done ? undefined : finishSearchAsync(search);
   }
 
   /** Stores the node's result in `state`. Yields at the end of each time slice. */
   *#search(state: State, node: core.Node, context: AllocatorContext): Generator<void, void> {
     const name = node.metadata.name!;
-    const version = context.pools.for(node).reduce((sum, pool) => sum + context.inUse.version(pool.id), 0);
+    const version = context.pools.forNode(node).reduce((sum, pool) => sum + context.allocatedState.poolVersion(pool.id), 0);
     const toAllocate = state.toAllocateOn(node);
     const cached = toAllocate.cache.get(node);
     if (cached?.version === version) return void state.nodeAllocations.set(name, { toAllocate, allocation: cached.allocation });
@@ -194,15 +209,16 @@ export class DynamicResources implements SchedulerPlugin {
     const allocation = (a: NodeAllocation) => {
       state.nodeAllocations.set(name, { toAllocate, allocation: a });
       // Results with shared devices cannot be cached, because each needs new share IDs.
-      if (a !== TIMED_OUT && !context.features.shared) toAllocate.cache.set(node, { allocation: a, version });
+      if (a !== TIMED_OUT && !context.features.consumableCapacity) toAllocate.cache.set(node, { allocation: a, version });
     };
     try {
-      const search: Search = allocate(node, toAllocate.claims, context);
+      const search: AllocationSearch = allocate(node, toAllocate.claims, context);
       for (;;) {
         const { done, value } = search.next();
         if (done)
           return allocation(
-            value ?? (this.#options.explains ? explainAllocationFailure(node, toAllocate.claims, context) : "cannot allocate all claims"),
+            value ??
+              (this.#options.explainMode ? explainAllocationFailure(node, toAllocate.claims, context) : "cannot allocate all claims"),
           );
         const now = performance.now();
         if (filterTimeout > 0 && now - startedAt > filterTimeout) {
@@ -215,7 +231,7 @@ export class DynamicResources implements SchedulerPlugin {
         sliceStartedAt = performance.now();
       }
     } catch (error) {
-      const rejectsNode = error instanceof InvalidPools || (this.#options.explains && error instanceof AllocationError);
+      const rejectsNode = error instanceof InvalidPools || (this.#options.explainMode && error instanceof AllocationError);
       if (!rejectsNode) throw error;
       allocation(error.message);
     }
@@ -231,7 +247,7 @@ export class DynamicResources implements SchedulerPlugin {
   filter(attempt: Attempt, nodeState: NodeState): string | Refused | undefined {
     const { node } = nodeState;
     const state = this.#state(attempt);
-    const exhausted = exhaustedOn(nodeState, attempt.pod, state.provided);
+    const exhausted = checkDevicePluginCapacity(nodeState, attempt.pod, state.extendedResources);
     if (exhausted) return exhausted;
     const unavailable = state.claims.filter(
       (claim) => !isAvailableOnNode(claim.status?.allocation, node) || this.#readiness(claim) instanceof Error,
@@ -246,18 +262,18 @@ export class DynamicResources implements SchedulerPlugin {
     return unavailable.length > 0 ? "resourceclaim not available on the node" : undefined;
   }
 
-  #readiness(claim: Claim): ReturnType<typeof readiness> {
+  #readiness(claim: Claim): ReturnType<typeof checkBindingConditions> {
     const { gates, clock, bindingTimeout } = this.#options;
-    return gates.enabled("DRADeviceBindingConditions") ? readiness(claim, clock.now(), bindingTimeout) : "ready";
+    return gates.enabled("DRADeviceBindingConditions") ? checkBindingConditions(claim, clock.now(), bindingTimeout) : "ready";
   }
 
   /** Deallocates an unused claim whose devices make the pod unschedulable. */
   async postFilter(attempt: Attempt): Promise<string | undefined> {
-    const { unavailableClaims, claims, provided } = this.#state(attempt);
+    const { unavailableClaims, claims, extendedResources } = this.#state(attempt);
     const isFree = ({ status }: Claim) => (status?.reservedFor ?? []).every((r) => r.uid === attempt.pod.metadata.uid);
     const claim = [...unavailableClaims].find(isFree);
     if (!claim && this.#options.gates.has("NoDeallocationMessage")) return undefined;
-    if (!claim) return claims.length + provided.size === 0 ? "no new claims to deallocate" : "still not schedulable";
+    if (!claim) return claims.length + extendedResources.size === 0 ? "no new claims to deallocate" : "still not schedulable";
     this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, await deallocate(this.#options.transport, claim));
     return "deallocation of ResourceClaim completed";
   }
@@ -289,27 +305,27 @@ export class DynamicResources implements SchedulerPlugin {
     if (!toAllocate || typeof allocation !== "object") return "claim allocation not found for node";
     const { gates, clock } = this.#options;
     const stamp = gates.enabled("DRADeviceBindingConditions") ? { allocationTimestamp: timestamp(clock.now()) } : {};
-    state.chosen = new Map(toAllocate.claims.map(({ metadata }, i) => [metadata.uid!, { ...allocation[i]!, ...stamp }]));
+    state.chosenAllocations = new Map(toAllocate.claims.map(({ metadata }, i) => [metadata.uid!, { ...allocation[i]!, ...stamp }]));
     state.extended = toAllocate.extended;
     for (const claim of toAllocate.claims)
       this.#inventory.claims.signalPendingAllocation({
         ...claim,
-        status: { ...claim.status, allocation: state.chosen.get(claim.metadata.uid!)! },
+        status: { ...claim.status, allocation: state.chosenAllocations.get(claim.metadata.uid!)! },
       });
     return undefined;
   }
 
   unreserve(attempt: Attempt): void {
-    const { claims, chosen } = this.#state(attempt);
+    const { claims, chosenAllocations } = this.#state(attempt);
     const { transport, warn } = this.#options;
-    for (const uid of chosen.keys()) this.#inventory.claims.removePendingAllocation(uid);
+    for (const uid of chosenAllocations.keys()) this.#inventory.claims.removePendingAllocation(uid);
     for (const claim of claims) {
       if (isExtendedClaimOf(claim, attempt.pod))
-        discard(transport, claim).catch((error) =>
+        deleteExtendedClaim(transport, claim).catch((error) =>
           warn(`Failed to delete ResourceClaim ${keyOf(claim)} of a pod that was not bound`, error),
         );
       else if (claim.status?.allocation && isReservedFor(claim, attempt.pod))
-        release(transport, claim, attempt.pod).then(
+        unreserveClaim(transport, claim, attempt.pod).then(
           (written) => this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, written),
           (error) => warn(`ResourceClaim ${keyOf(claim)} is still reserved for a pod that was not bound`, error),
         );
@@ -318,59 +334,59 @@ export class DynamicResources implements SchedulerPlugin {
 
   async preBind(attempt: Attempt, node: string): Promise<void> {
     const state = this.#state(attempt);
-    const { claims, chosen, extended } = state;
+    const { claims, chosenAllocations, extended } = state;
     for (const [i, claim] of claims.entries()) {
       if (isReservedFor(claim, attempt.pod)) continue;
       const { uid } = claim.metadata;
-      const written = await reserve(this.#options.transport, claim, attempt.pod, chosen.get(uid!));
+      const written = await reserveClaim(this.#options.transport, claim, attempt.pod, chosenAllocations.get(uid!));
       this.#inventory.claims.removePendingAllocation(uid!, written);
       claims[i] = written;
     }
     if (extended) await this.#bindExtended(attempt.pod, state, extended);
     if (!this.#options.gates.enabled("DRADeviceBindingConditions") || !claims.some(hasBindingConditions)) return;
     this.#options.recordEvent?.(attempt.pod, "BindingConditionsPending", `waiting for binding conditions for device on node ${node}`);
-    for (const claim of claims) await this.#untilReady(claim);
+    for (const claim of claims) await this.#waitForBindingConditions(claim);
   }
 
-  async #bindExtended(pod: core.Pod, { claims, chosen }: State, extended: ExtendedClaim): Promise<void> {
+  async #bindExtended(pod: core.Pod, { claims, chosenAllocations }: State, extended: ExtendedClaim): Promise<void> {
     const { transport, clock } = this.#options;
     const placeholder = extended.claim.metadata.uid!;
-    const created = await createExtended(transport, extended);
+    const created = await createExtendedClaim(transport, extended);
     const last = claims.push(created) - 1;
-    const written = await reserve(transport, created, pod, chosen.get(placeholder));
+    const written = await reserveClaim(transport, created, pod, chosenAllocations.get(placeholder));
     claims[last] = written;
     // Until the cache has the claim, only the pending allocation under the placeholder UID stops other pods from allocating its devices.
-    await this.#until(() => this.#inventory.claims.get(keyOf(written)) !== undefined, clock.now() + CACHE_TIMEOUT);
+    await this.#waitUntil(() => this.#inventory.claims.get(keyOf(written)) !== undefined, clock.now() + CACHE_TIMEOUT);
     this.#inventory.claims.removePendingAllocation(written.metadata.uid!, written);
     this.#inventory.claims.removePendingAllocation(placeholder);
-    await recordExtended(transport, pod, written, extended);
+    await patchExtendedClaimStatus(transport, pod, written, extended);
   }
 
-  async #untilReady(claim: Claim): Promise<void> {
+  async #waitForBindingConditions(claim: Claim): Promise<void> {
     const { clock, bindingTimeout } = this.#options;
-    const check = (): ReturnType<typeof readiness> => {
+    const check = (): ReturnType<typeof checkBindingConditions> => {
       const latest = this.#inventory.claims.get(keyOf(claim));
       const isStillAllocated = latest?.metadata.uid === claim.metadata.uid && latest?.status?.allocation;
       return isStillAllocated ? this.#readiness(latest) : new Error(`claim ${keyOf(claim)} lost its devices in the meantime`);
     };
-    await this.#until(() => check() !== "waiting", bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout);
-    const found = check();
-    if (found !== "ready") throw found === "waiting" ? new Error(`device binding timeout: claim=${claim.metadata.name}`) : found;
+    await this.#waitUntil(() => check() !== "waiting", bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout);
+    const outcome = check();
+    if (outcome !== "ready") throw outcome === "waiting" ? new Error(`device binding timeout: claim=${claim.metadata.name}`) : outcome;
   }
 
   /** Resolves when `predicate` becomes true after a claim changes, at the deadline, or when the scheduler stops. */
-  async #until(predicate: () => boolean, deadline: number): Promise<void> {
-    const { clock, end } = this.#options;
-    if (predicate() || end?.aborted) return;
+  async #waitUntil(predicate: () => boolean, deadline: number): Promise<void> {
+    const { clock, signal } = this.#options;
+    if (predicate() || signal?.aborted) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const wake = (): void => resolve();
     const stopListening = this.#inventory.claims.onChange(() => predicate() && wake());
     const timer = clock.after(deadline - clock.now(), wake);
-    end?.addEventListener("abort", wake);
+    signal?.addEventListener("abort", wake);
     await promise;
     stopListening();
     timer.cancel();
-    end?.removeEventListener("abort", wake);
+    signal?.removeEventListener("abort", wake);
   }
 
   helps(
@@ -382,7 +398,7 @@ export class DynamicResources implements SchedulerPlugin {
         return event.change !== "taints";
       case "pod":
         // A removed pod may free resources of a device plugin.
-        return this.#inventory.providedTo(pod).size > 0;
+        return this.#inventory.draExtendedResources(pod).size > 0;
       case "deviceclass":
       case "resourceslice":
         return true;
@@ -399,13 +415,13 @@ export class DynamicResources implements SchedulerPlugin {
   }
 }
 
-async function finish(search: Generator<void, void>): Promise<void> {
+async function finishSearchAsync(search: Generator<void, void>): Promise<void> {
   while (!search.next().done) await new Promise((resolve) => setImmediate(resolve));
 }
 
 const isAvailableOnNode = (allocation: resource.AllocationResult | undefined, node: core.Node): boolean =>
   (!allocation?.nodeSelector || allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node))) &&
-  (skipsNodeOperations(node) || !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
+  (supportsOptionalNodeOperations(node) || !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
 
 /** Returns the name of each request and subrequest, with the name of its DeviceClass. */
 const classesOf = ({ spec }: Claim): [request: string, name: string][] =>

@@ -42,7 +42,7 @@ export class Pools {
   }
 
   /** Returns the node's pools, each in its newest generation. */
-  for(node: core.Node): Pool[] {
+  forNode(node: core.Node): Pool[] {
     let pools = this.#poolsByNode.get(node);
     if (!pools) {
       pools = this.#gather(node);
@@ -52,10 +52,10 @@ export class Pools {
   }
 
   #gather(node: core.Node): Pool[] {
-    const found = new Map<string, Slice[]>();
+    const relevantSlices = new Map<string, Slice[]>();
     for (const slice of [...(this.#byNode.get(node.metadata.name!) ?? []), ...this.#nonLocalSlices].sort(byName))
-      if (this.#isRelevant(slice, node)) append(found, poolOf(slice), slice);
-    const pools = [...found].flatMap(([id, slices]) => this.#pool(id, slices, node) ?? []);
+      if (this.#isRelevant(slice, node)) append(relevantSlices, poolOf(slice), slice);
+    const pools = [...relevantSlices].flatMap(([id, slices]) => this.#pool(id, slices, node) ?? []);
     // Prefer devices without binding conditions.
     const needsBinding = (pool: Pool) => pool.candidates.some(({ device }) => hasBindingConditions(device));
     return [...pools.filter((p) => !needsBinding(p)), ...pools.filter(needsBinding)];
@@ -67,20 +67,20 @@ export class Pools {
     return spec.perDeviceNodeSelection ? (spec.devices ?? []).some((d) => nodeMatches(d, node)) : nodeMatches(spec, node);
   }
 
-  #pool(id: string, found: readonly Slice[], node: core.Node): Pool | undefined {
-    const generation = Math.max(...found.map((s) => s.spec.pool.generation));
+  #pool(id: string, relevantSlices: readonly Slice[], node: core.Node): Pool | undefined {
+    const generation = Math.max(...relevantSlices.map((s) => s.spec.pool.generation));
     const all = this.#byPool.get(id)!;
     // The newest generation has no slice for this node.
     if (all.some((s) => s.spec.pool.generation > generation)) return undefined;
     const current = (s: Slice) => s.spec.pool.generation === generation;
     const slices = all.filter(current);
-    const currentSlices = found.filter(current);
+    const currentSlices = relevantSlices.filter(current);
     const { driver, pool: spec } = currentSlices[0]!.spec;
     const pool = { id, driver, name: spec.name, slices };
-    if (slices.length !== spec.resourceSliceCount) return { ...pool, unusable: "incomplete", candidates: [] };
-    if (!isValid(currentSlices, slices, this.#features)) return { ...pool, unusable: "invalid", candidates: [] };
+    if (slices.length !== spec.resourceSliceCount) return { ...pool, unusableReason: "incomplete", candidates: [] };
+    if (!isValid(currentSlices, slices, this.#features)) return { ...pool, unusableReason: "invalid", candidates: [] };
     const candidates: Candidate[] = [];
-    const result: Pool = { ...pool, unusable: undefined, candidates };
+    const result: Pool = { ...pool, unusableReason: undefined, candidates };
     const needsBinding = (slice: Slice) => (slice.spec.devices ?? []).some(hasBindingConditions);
     for (const slice of [...currentSlices.filter((s) => !needsBinding(s)), ...currentSlices.filter(needsBinding)])
       for (const device of slice.spec.devices ?? [])

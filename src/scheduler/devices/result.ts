@@ -12,7 +12,7 @@ export interface DeviceResult {
 }
 
 /** `selectedRequests` has the chosen subrequest of each request. */
-export function resultOf(
+export function buildAllocationResult(
   { spec }: resource.ResourceClaim,
   deviceResults: readonly DeviceResult[],
   selectedRequests: readonly RequestData[],
@@ -24,12 +24,12 @@ export function resultOf(
   const nodeSelector = createNodeSelector(deviceResults, node);
   return {
     devices: {
-      results: deviceResults.map(({ requestData: { name, request, admin }, candidate, ...share }) => ({
+      results: deviceResults.map(({ requestData: { name, request, adminAccess }, candidate, ...share }) => ({
         request: name,
         driver: candidate.driver,
         pool: candidate.pool.name,
         device: candidate.device.name,
-        ...(admin ? { adminAccess: true } : {}),
+        ...(adminAccess ? { adminAccess: true } : {}),
         ...(request.tolerations?.length ? { tolerations: request.tolerations } : {}),
         ...(candidate.device.bindingConditions?.length
           ? { bindingConditions: candidate.device.bindingConditions, bindingFailureConditions: candidate.device.bindingFailureConditions }

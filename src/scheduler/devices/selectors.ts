@@ -1,6 +1,6 @@
 // Evaluates the CEL selectors of classes and requests. Each expression is compiled once.
-import { compileSelector, deviceValue, selects } from "../../api/cel/devices.ts";
-import type { Compiled } from "../../api/cel/mod.ts";
+import { compileSelector, deviceMatches, deviceValue } from "../../api/cel/devices.ts";
+import type { CompiledExpression } from "../../api/cel/mod.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import { AllocationError, type Candidate } from "./model.ts";
@@ -9,14 +9,14 @@ import { AllocationError, type Candidate } from "./model.ts";
 const MAX_CACHED = 256;
 
 export class Selectors {
-  readonly #shared: boolean;
-  readonly #compiled = new LruCache<Compiled | { error: string }>(MAX_CACHED);
+  readonly #consumableCapacity: boolean;
+  readonly #compiled = new LruCache<CompiledExpression | { error: string }>(MAX_CACHED);
   /** The CEL value of each device. It records the driver, because slices of different drivers may share one device object. */
   readonly #values = new WeakMap<resource.Device, { driver: string; value: ReturnType<typeof deviceValue> }>();
 
-  /** `shared` is whether devices can be shared between claims (consumable capacity). It is passed to `compileSelector`. */
-  constructor(shared: boolean) {
-    this.#shared = shared;
+  /** @param consumableCapacity whether the DRAConsumableCapacity feature gate is enabled */
+  constructor(consumableCapacity: boolean) {
+    this.#consumableCapacity = consumableCapacity;
   }
 
   /** Whether all selectors match the device. Throws an AllocationError that names `owner` if one fails to compile or run. */
@@ -26,7 +26,7 @@ export class Selectors {
       const compiled = this.#compile(cel.expression);
       if ("error" in compiled) throw new AllocationError(`${owner}: selector #${i}: CEL compile error: ${compiled.error}`);
       try {
-        return selects(compiled, this.#valueOf(driver, device));
+        return deviceMatches(compiled, this.#valueOf(driver, device));
       } catch (error) {
         throw new AllocationError(`${owner}: selector #${i}: CEL runtime error: ${(error as Error).message}`);
       }
@@ -34,18 +34,18 @@ export class Selectors {
   }
 
   #valueOf(driver: string, device: resource.Device) {
-    let known = this.#values.get(device);
-    if (known?.driver !== driver) {
-      known = { driver, value: deviceValue(driver, device) };
-      this.#values.set(device, known);
+    let cached = this.#values.get(device);
+    if (cached?.driver !== driver) {
+      cached = { driver, value: deviceValue(driver, device) };
+      this.#values.set(device, cached);
     }
-    return known.value;
+    return cached.value;
   }
 
-  #compile(expression: string): Compiled | { error: string } {
+  #compile(expression: string): CompiledExpression | { error: string } {
     let compiled = this.#compiled.get(expression);
     if (!compiled) {
-      compiled = compileSelector(expression, this.#shared);
+      compiled = compileSelector(expression, this.#consumableCapacity);
       this.#compiled.set(expression, compiled);
     }
     return compiled;

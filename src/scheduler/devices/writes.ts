@@ -22,7 +22,7 @@ export const isReservedFor = ({ status }: Claim, { metadata }: core.Pod): boolea
  * Adds the pod to `reservedFor`, stores a new `allocation`, and returns the updated claim. Throws if the claim was
  * allocated, deallocated or deleted concurrently.
  */
-export async function reserve(
+export async function reserveClaim(
   api: ApiTransport,
   claim: Claim,
   pod: core.Pod,
@@ -52,7 +52,7 @@ export async function reserve(
 }
 
 /** Removes the pod from `reservedFor`. The claim stays allocated. */
-export function release(api: ApiTransport, claim: Claim, pod: core.Pod): Promise<Claim> {
+export function unreserveClaim(api: ApiTransport, claim: Claim, pod: core.Pod): Promise<Claim> {
   const reservedFor = [{ $patch: "delete", uid: pod.metadata.uid }];
   return api.patch<Claim>({ ...targetOf(claim), subresource: "status" }, "strategic", {
     metadata: { uid: claim.metadata.uid },
@@ -65,13 +65,13 @@ export const deallocate = (api: ApiTransport, claim: Claim): Promise<Claim> =>
   api.update<Claim>({ ...targetOf(claim), subresource: "status" }, { ...claim, status: {} });
 
 /** Creates the claim for a pod's extended resources, not yet allocated. */
-export function createExtended(api: ApiTransport, { claim }: ExtendedClaim): Promise<Claim> {
+export function createExtendedClaim(api: ApiTransport, { claim }: ExtendedClaim): Promise<Claim> {
   const { name: _, uid: __, ...metadata } = claim.metadata;
   return api.create<Claim>({ ...resourceClaims, namespace: metadata.namespace }, { ...claim, metadata });
 }
 
 /** Records which requests of the claim each container gets. The kubelet reads this. */
-export async function recordExtended(api: ApiTransport, pod: core.Pod, claim: Claim, { mappings }: ExtendedClaim): Promise<void> {
+export async function patchExtendedClaimStatus(api: ApiTransport, pod: core.Pod, claim: Claim, { mappings }: ExtendedClaim): Promise<void> {
   const { namespace, name = "", uid } = pod.metadata;
   const extendedResourceClaimStatus = { resourceClaimName: claim.metadata.name, requestMappings: mappings };
   await api.patch({ ...pods, namespace, name, subresource: "status" }, "strategic", {
@@ -81,7 +81,7 @@ export async function recordExtended(api: ApiTransport, pod: core.Pod, claim: Cl
 }
 
 /** Removes the finalizer from a claim that a failed scheduling attempt created, and deletes the claim, which frees its devices. */
-export async function discard(api: ApiTransport, claim: Claim): Promise<void> {
+export async function deleteExtendedClaim(api: ApiTransport, claim: Claim): Promise<void> {
   try {
     await api.patch(targetOf(claim), "strategic", {
       metadata: { uid: claim.metadata.uid, "$deleteFromPrimitiveList/finalizers": [FINALIZER] },

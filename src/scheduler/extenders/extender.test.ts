@@ -54,9 +54,9 @@ test("an extender filters, prioritizes and binds, by names of nodes", async () =
 test("an extender is called only for pods with its managed resources, and may fail if it is ignorable", async () => {
   await using e = extender({});
   const manages = (name: string) => ({ filterVerb: "filter", managedResources: [{ name }] });
-  const more = { "example.com/a": "9", "example.com/b": "9" };
+  const extraAllocatable = { "example.com/a": "9", "example.com/b": "9" };
   const extenders = [e.config({ ...manages("example.com/a"), ignorable: true }), e.config(manages("example.com/b"))];
-  await using c = await clusterWith(configured(...extenders), node("n", { more }));
+  await using c = await clusterWith(configured(...extenders), node("n", { extraAllocatable }));
   await c.create(pod("plain"));
   await c.bound("plain");
   expect(e.requests).toEqual([]);

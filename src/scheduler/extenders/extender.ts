@@ -123,8 +123,8 @@ export class Extender {
       : { NodeNameToVictims: encode((v) => [...v.pods]) };
     const result = lowerCaseKeys(await this.#send(this.#config.preemptVerb!, { Pod: pod, ...args }));
     return new Map(
-      Object.entries((result.nodenametometavictims ?? {}) as Record<string, object>).map(([node, left]) => {
-        const pods = (lowerCaseKeys(left).pods ?? []) as object[];
+      Object.entries((result.nodenametometavictims ?? {}) as Record<string, object>).map(([node, nodeVictims]) => {
+        const pods = (lowerCaseKeys(nodeVictims).pods ?? []) as object[];
         return [node, pods.map((p) => String(lowerCaseKeys(p).uid))] as const;
       }),
     );

@@ -3,7 +3,7 @@
 import { parseDuration } from "../../api/codec/time.ts";
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { isBuiltIn, pluginsAt } from "../config/plugins.ts";
+import { isBuiltIn, resolvePluginSets } from "../config/plugins.ts";
 import {
   type ExtensionPoint,
   extensionPoints,
@@ -34,32 +34,32 @@ export interface Profile {
   readonly schedulerName: string;
   readonly gates: FeatureGates;
   /** The enabled built-in plugins, by extension point. */
-  readonly on: Readonly<Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>>;
+  readonly enabledPlugins: Readonly<Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>>;
   /** Returns a plugin's score weight, or 0 if the plugin does not score. */
   weight(plugin: string): number;
   /** Undefined for the kernel's built-in strategy: LeastAllocated, with equal weights for CPU and memory. */
-  readonly fit: FitScoring | undefined;
+  readonly fitScoring: FitScoring | undefined;
   /** NodeResourcesBalancedAllocation's resources. Undefined for CPU and memory. */
-  readonly balanced: readonly string[] | undefined;
+  readonly balancedResources: readonly string[] | undefined;
   /** Since 1.36, NodeResourcesBalancedAllocation scores how much a pod changes a node's balance. */
   readonly scoresBalanceChange: boolean;
   /** How VolumeBinding scores the utilization of storage. Undefined without StorageCapacityScoring. */
   readonly storageShape: FitScoring["shape"] | undefined;
   /** Whether NodeResourcesFit ignores the extended resource. */
-  ignores(resource: string): boolean;
+  ignoresResource(resource: string): boolean;
   readonly addedAffinity: core.NodeAffinity | undefined;
   /** PodTopologySpread's default constraints. Undefined if `defaultingType` is System. */
   readonly defaultConstraints: readonly core.TopologySpreadConstraint[] | undefined;
   readonly hardPodAffinityWeight: number;
   readonly ignorePreferredTermsOfExistingPods: boolean;
   /** Seconds that volumes may take to be bound. */
-  readonly bindTimeout: number;
+  readonly volumeBindTimeoutSeconds: number;
   /** The timeout for allocating devices on one node, in milliseconds; 0 disables it. */
   readonly filterTimeout: number;
   /** Milliseconds that a device may take to meet its binding conditions. */
   readonly bindingTimeout: number;
   /** DefaultPreemption's minCandidateNodesPercentage and minCandidateNodesAbsolute. */
-  readonly candidates: { readonly percentage: number; readonly absolute: number };
+  readonly minCandidateNodes: { readonly percentage: number; readonly absolute: number };
   /** 0 adapts the percentage to the cluster's size. */
   readonly percentageOfNodesToScore: number;
   /** The plugins that implement `SchedulerPlugin`, in order: custom plugins, and DynamicResources for pods with claims. */
@@ -80,7 +80,7 @@ const isDefault = (resources: readonly Required<ResourceSpec>[]) =>
 const withDefaults = (resources: readonly ResourceSpec[] = []) =>
   resources.length === 0 ? defaultResources : resources.map((r) => ({ name: r.name, weight: r.weight || 1 }));
 
-function fitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): FitScoring | undefined {
+function compileFitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): FitScoring | undefined {
   const resources = withDefaults(s?.resources);
   const type = (s?.type ?? "LeastAllocated") as FitScoring["type"];
   if (type === defaultFit.type && isDefault(resources)) return undefined;
@@ -104,7 +104,10 @@ function newProfile(
   managed: ReadonlySet<string> = new Set(),
 ): Profile {
   const args = <N extends keyof PluginArgs>(name: N) => (config.pluginConfig?.find((p) => p.name === name)?.args ?? {}) as PluginArgs[N];
-  const pluginsFor = pluginsAt(config.plugins, (name, point) => extendsPoint(custom.get(name), point) ?? isBuiltIn(name, point, gates));
+  const pluginsFor = resolvePluginSets(
+    config.plugins,
+    (name, point) => extendsPoint(custom.get(name), point) ?? isBuiltIn(name, point, gates),
+  );
   const names = (point: ExtensionPoint) => new Set(pluginsFor(point).map((p) => p.name));
   const weights = new Map(pluginsFor("score").map((p) => [p.name, p.weight]));
   const { ignoredResources = [], ignoredResourceGroups = [] } = args("NodeResourcesFit");
@@ -122,22 +125,22 @@ function newProfile(
   return {
     schedulerName: config.schedulerName ?? "default-scheduler",
     gates,
-    on: { preEnqueue: names("preEnqueue"), filter: names("filter"), postFilter: names("postFilter"), bind: names("bind") },
+    enabledPlugins: { preEnqueue: names("preEnqueue"), filter: names("filter"), postFilter: names("postFilter"), bind: names("bind") },
     weight: (plugin) => weights.get(plugin) ?? 0,
-    fit: fitScoring(args("NodeResourcesFit")),
-    balanced: isDefault(balanced) ? undefined : balanced.map((r) => r.name),
+    fitScoring: compileFitScoring(args("NodeResourcesFit")),
+    balancedResources: isDefault(balanced) ? undefined : balanced.map((r) => r.name),
     scoresBalanceChange: gates.has("BalanceChangeScored"),
     storageShape: gates.enabled("StorageCapacityScoring") ? curveOf(shape.length > 0 ? shape : mostFreeStorage) : undefined,
-    ignores: (name) =>
+    ignoresResource: (name) =>
       managed.has(name) || (name.includes("/") && (ignoredResources.includes(name) || ignoredResourceGroups.includes(name.split("/")[0]!))),
     addedAffinity: args("NodeAffinity").addedAffinity,
     defaultConstraints: spread.defaultingType === "List" ? (spread.defaultConstraints ?? []) : undefined,
     hardPodAffinityWeight: affinity.hardPodAffinityWeight ?? 1,
     ignorePreferredTermsOfExistingPods: affinity.ignorePreferredTermsOfExistingPods ?? false,
-    bindTimeout: args("VolumeBinding").bindTimeoutSeconds ?? 600,
+    volumeBindTimeoutSeconds: args("VolumeBinding").bindTimeoutSeconds ?? 600,
     filterTimeout: parseDuration(args("DynamicResources").filterTimeout ?? "10s") / 1e6,
     bindingTimeout: parseDuration(args("DynamicResources").bindingTimeout ?? "10m") / 1e6,
-    candidates: { percentage: preemption.minCandidateNodesPercentage ?? 10, absolute: preemption.minCandidateNodesAbsolute ?? 100 },
+    minCandidateNodes: { percentage: preemption.minCandidateNodesPercentage ?? 10, absolute: preemption.minCandidateNodesAbsolute ?? 100 },
     percentageOfNodesToScore: config.percentageOfNodesToScore ?? percentage,
     plugins: customAt,
     kernelOnly: extensionPoints.every((point) => point === "preEnqueue" || point === "queueSort" || customAt[point].length === 0),

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { query } from "./run.ts";
+import { compileJq } from "./run.ts";
 
 const node = {
   metadata: { name: "n-1", annotations: { "a.b/c": "5" }, finalizers: [] },
@@ -32,12 +32,12 @@ test.each<[expression: string, values: unknown[] | undefined]>([
   ["1 - 2 - 3", [-4]],
   ["[1, 2, 3][1:] | add", [5]],
 ])("%s", (expression, values) => {
-  expect(query(expression)(node)).toEqual(values);
+  expect(compileJq(expression)(node)).toEqual(values);
 });
 
 test("an unsupported expression is rejected when it is compiled", () => {
-  expect(() => query(".a | reduce .[] as $x (0; . + $x)")).toThrow("reduce is not supported");
-  expect(() => query(".a | frobnicate")).toThrow("function not defined: frobnicate/0");
-  expect(() => query(".a[")).toThrow("unexpected");
-  expect(() => query("")).toThrow('unexpected "end"');
+  expect(() => compileJq(".a | reduce .[] as $x (0; . + $x)")).toThrow("reduce is not supported");
+  expect(() => compileJq(".a | frobnicate")).toThrow("function not defined: frobnicate/0");
+  expect(() => compileJq(".a[")).toThrow("unexpected");
+  expect(() => compileJq("")).toThrow('unexpected "end"');
 });

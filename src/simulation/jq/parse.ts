@@ -2,19 +2,21 @@
 // variables are rejected.
 
 export type Expr =
+  /** The identity filter, `.`. */
   | { type: "self" }
+  /** Recursive descent, `..`. */
   | { type: "all" }
   | { type: "value"; value: unknown }
   | { type: "text"; parts: (string | Expr)[] }
-  | { type: "field"; of: Expr; key: Expr }
-  | { type: "slice"; of: Expr; from?: Expr; to?: Expr }
-  | { type: "each"; of: Expr }
-  | { type: "try"; of: Expr }
-  | { type: "minus"; of: Expr }
+  | { type: "field"; operand: Expr; key: Expr }
+  | { type: "slice"; operand: Expr; from?: Expr; to?: Expr }
+  | { type: "each"; operand: Expr }
+  | { type: "try"; operand: Expr }
+  | { type: "minus"; operand: Expr }
   | { type: "binary"; operator: string; left: Expr; right: Expr }
-  | { type: "list"; of?: Expr }
+  | { type: "list"; operand?: Expr }
   | { type: "object"; entries: [key: Expr, value: Expr][] }
-  | { type: "if"; condition: Expr; met: Expr; otherwise: Expr }
+  | { type: "if"; condition: Expr; thenBranch: Expr; elseBranch: Expr }
   | { type: "call"; name: string; args: Expr[] };
 
 const self: Expr = { type: "self" };
@@ -22,7 +24,14 @@ const TOKEN =
   /\s*(?:#[^\n]*\s*)*(\.\.|\.?[A-Za-z_]\w*|\.|[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?|"|==|!=|<=|>=|\/\/|[-+*/%<>|,;:()[\]{}?$@]|$)/y;
 
 /** Operators by increasing precedence. `|` and `,` bind less tightly than all of them. */
-const levels: readonly (readonly string[])[] = [["//"], ["or"], ["and"], ["==", "!=", "<", "<=", ">", ">="], ["+", "-"], ["*", "/", "%"]];
+const precedenceLevels: readonly (readonly string[])[] = [
+  ["//"],
+  ["or"],
+  ["and"],
+  ["==", "!=", "<", "<=", ">", ">="],
+  ["+", "-"],
+  ["*", "/", "%"],
+];
 const unsupportedKeywords = new Set(["def", "reduce", "foreach", "as", "label", "import", "include", "try", "catch"]);
 
 class Parser {
@@ -79,7 +88,7 @@ class Parser {
   }
 
   #operators(level: number): Expr {
-    const operators = levels[level];
+    const operators = precedenceLevels[level];
     if (!operators) return this.#unary();
     let left = this.#operators(level + 1);
     while (operators.includes(this.#token)) {
@@ -92,31 +101,31 @@ class Parser {
   }
 
   #unary(): Expr {
-    return this.#accept("-") ? { type: "minus", of: this.#unary() } : this.#postfix(this.#term());
+    return this.#accept("-") ? { type: "minus", operand: this.#unary() } : this.#postfix(this.#term());
   }
 
-  #postfix(of: Expr): Expr {
+  #postfix(operand: Expr): Expr {
     for (;;) {
-      if (/^\.[A-Za-z_]/.test(this.#token)) of = { type: "field", of, key: { type: "value", value: this.#next().slice(1) } };
-      else if (this.#accept("?")) of = { type: "try", of };
+      if (/^\.[A-Za-z_]/.test(this.#token)) operand = { type: "field", operand, key: { type: "value", value: this.#next().slice(1) } };
+      else if (this.#accept("?")) operand = { type: "try", operand };
       else if (this.#token === ".") {
         this.#next();
-        if (this.#is('"')) of = { type: "field", of, key: this.#text() };
+        if (this.#is('"')) operand = { type: "field", operand, key: this.#text() };
         else if (!this.#is("[")) this.#fail("expected a field after the dot");
-      } else if (this.#accept("[")) of = this.#index(of);
-      else return of;
+      } else if (this.#accept("[")) operand = this.#index(operand);
+      else return operand;
     }
   }
 
   /** Parses what follows "[". */
-  #index(of: Expr): Expr {
-    if (this.#accept("]")) return { type: "each", of };
+  #index(operand: Expr): Expr {
+    if (this.#accept("]")) return { type: "each", operand };
     const from = this.#token === ":" ? undefined : this.#pipe();
-    if (this.#accept("]")) return { type: "field", of, key: from! };
+    if (this.#accept("]")) return { type: "field", operand, key: from! };
     this.#expect(":");
     const to = this.#token === "]" ? undefined : this.#pipe();
     this.#expect("]");
-    return { type: "slice", of, ...(from ? { from } : {}), ...(to ? { to } : {}) };
+    return { type: "slice", operand, ...(from ? { from } : {}), ...(to ? { to } : {}) };
   }
 
   #term(): Expr {
@@ -125,7 +134,7 @@ class Parser {
     if (/^\.[A-Za-z_]/.test(token)) return self;
     if (token === ".") {
       this.#next();
-      return this.#token === '"' ? { type: "field", of: self, key: this.#text() } : self;
+      return this.#token === '"' ? { type: "field", operand: self, key: this.#text() } : self;
     }
     if (/^[0-9]/.test(token)) return { type: "value", value: Number(this.#next()) };
     if (this.#accept("..")) return { type: "all" };
@@ -136,9 +145,9 @@ class Parser {
     }
     if (this.#accept("[")) {
       if (this.#accept("]")) return { type: "list" };
-      const of = this.#pipe();
+      const operand = this.#pipe();
       this.#expect("]");
-      return { type: "list", of };
+      return { type: "list", operand };
     }
     if (this.#accept("{")) return this.#object();
     if (/^[A-Za-z_]/.test(token)) return this.#word(this.#next());
@@ -163,11 +172,11 @@ class Parser {
   #condition(): Expr {
     const condition = this.#pipe();
     this.#expect("then");
-    const met = this.#pipe();
-    if (this.#accept("elif")) return { type: "if", condition, met, otherwise: this.#condition() };
-    const otherwise = this.#accept("else") ? this.#pipe() : self;
+    const thenBranch = this.#pipe();
+    if (this.#accept("elif")) return { type: "if", condition, thenBranch, elseBranch: this.#condition() };
+    const elseBranch = this.#accept("else") ? this.#pipe() : self;
     this.#expect("end");
-    return { type: "if", condition, met, otherwise };
+    return { type: "if", condition, thenBranch, elseBranch };
   }
 
   #object(): Expr {
@@ -180,7 +189,7 @@ class Parser {
         this.#expect(")");
       } else if (/^[A-Za-z_]/.test(this.#token)) key = { type: "value", value: this.#next() };
       else this.#fail(`unexpected ${JSON.stringify(this.#token || "end")} as a key`);
-      entries.push([key, this.#accept(":") ? this.#operators(0) : { type: "field", of: self, key }]);
+      entries.push([key, this.#accept(":") ? this.#operators(0) : { type: "field", operand: self, key }]);
       if (this.#token !== "}") this.#expect(",");
     }
     return { type: "object", entries };

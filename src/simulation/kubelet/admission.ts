@@ -4,23 +4,23 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
-import { amount } from "../../api/rules/resources.ts";
+import { resourceAmount } from "../../api/rules/resources.ts";
 import { ActuatedResources } from "../../pod/actuated.ts";
 import type { AdmissionContext } from "../../pod/admission.ts";
 import { POD_LEVEL, withAllocation } from "../../pod/allocations.ts";
 import { podResourcesStatus } from "../../pod/pod-resources-status.ts";
 import { findContainer } from "../../pod/runtime-pod.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
-import { isObserved, restoredRuntime, statusesOf } from "./runtime.ts";
+import { isGenerationObserved, restoredRuntime, statusesOf } from "./runtime.ts";
 
 export function admissionContextOf(node: core.Node, gates: FeatureGates): AdmissionContext {
   const { pods = "0", cpu = "0", memory = "0", ...rest } = node.status?.allocatable ?? {};
   return {
-    allocatable: { "ephemeral-storage": "0", ...rest, pods: amount("pods", pods), cpu, memory },
+    allocatable: { "ephemeral-storage": "0", ...rest, pods: resourceAmount("pods", pods), cpu, memory },
     node,
     sysctls: new SysctlAllowlist([], gates),
     apparmor: true,
-    pressure: () => [],
+    pressureConditions: () => [],
   };
 }
 
@@ -28,7 +28,7 @@ const amountsOf = ({ requests, limits }: core.ResourceRequirements = {}) => ({ r
 
 /** Returns the pod with the allocated resources from its status in its spec, or the same object if no resize is pending. */
 export function withReportedResources(pod: core.Pod, gates: FeatureGates): core.Pod {
-  if (!pod.status?.startTime || (isObserved(pod) && !condition(pod, "PodResizePending"))) return pod;
+  if (!pod.status?.startTime || (isGenerationObserved(pod) && !condition(pod, "PodResizePending"))) return pod;
   const [rt, statuses] = [restoredRuntime(pod), statusesOf(pod)];
   const allocated = new Map<string, core.ResourceRequirements>();
   for (const { name } of longRunningContainers(pod.spec)) {

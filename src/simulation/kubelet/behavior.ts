@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { duration, integer, type Option } from "../../api/options/option.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
-import { annotationFor } from "../../api/rules/simulated.ts";
+import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 
 export interface Behavior {
   /** Milliseconds from the pod's start until the container's. */
@@ -62,8 +62,8 @@ const none: Behavior = {};
 export function behaviorOf({ metadata: { annotations }, spec }: core.Pod, container: core.Container): Behavior {
   if (!annotations) return none;
   const candidates = [
-    annotationFor("simulate", container.name),
-    ...(spec.containers.includes(container) ? [annotationFor("simulate")] : []),
+    simulationAnnotationKey("simulate", container.name),
+    ...(spec.containers.includes(container) ? [simulationAnnotationKey("simulate")] : []),
   ];
   const annotation = candidates.find((name) => name in annotations);
   return annotation === undefined ? none : parse(annotation, annotations[annotation]!);
@@ -75,16 +75,16 @@ const isHelmHook = ({ metadata, spec }: core.Pod): boolean =>
   metadata.annotations?.["helm.sh/hook"] !== undefined && spec.restartPolicy !== "Always";
 
 /** Treats restartPolicy Always as OnFailure for a Job-owned pod, so that it can complete. Tests often omit the policy on such pods. */
-export const completable = (pod: core.Pod): core.Pod =>
+export const withJobRestartPolicy = (pod: core.Pod): core.Pod =>
   (pod.spec.restartPolicy ?? "Always") === "Always" && isOwnedByJob(pod)
     ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } }
     : pod;
 
 /** Whether a container exits with 0 by itself: an init container, or one of a Job's pod or of a Helm hook. */
-export function completes(pod: core.Pod, container: core.Container): boolean {
+export function runsToCompletion(pod: core.Pod, container: core.Container): boolean {
   if (pod.spec.containers.includes(container)) return isOwnedByJob(pod) || isHelmHook(pod);
   return pod.spec.initContainers?.includes(container) === true && !isSidecar(container);
 }
 
 /** A node annotated kubun.dev/simulate=strict runs kubelet admission, and does not start pods that reference missing objects. */
-export const isStrict = (node: core.Node): boolean => node.metadata.annotations?.[annotationFor("simulate")] === "strict";
+export const isStrict = (node: core.Node): boolean => node.metadata.annotations?.[simulationAnnotationKey("simulate")] === "strict";

@@ -47,7 +47,7 @@ class WaitingPods {
     if (this.#keys.get(scope)?.delete(key) && this.#keys.get(scope)!.size === 0) this.#keys.delete(scope);
   }
 
-  in(scope = ""): Iterable<string> {
+  keysFor(scope = ""): Iterable<string> {
     return this.#keys.get(scope) ?? [];
   }
 }
@@ -78,7 +78,7 @@ export class SimulatedKubelet {
   }
 
   start(): void {
-    const retryResizes = (pod: core.Pod) => this.#retry(this.#deferred.in(pod.spec.nodeName));
+    const retryResizes = (pod: core.Pod) => this.#retry(this.#deferred.keysFor(pod.spec.nodeName));
     const removeHandlers = this.#pods.on({
       add: (pod) => this.enqueue(pod),
       update: (before, pod) => {
@@ -130,10 +130,10 @@ export class SimulatedKubelet {
     try {
       // Skip the final status of a pod that is about to be removed, to save a write.
       const needsStatus = !deletionTimestamp || finalizers?.length || isStrict(node);
-      const nextIn = needsStatus && !isTerminal(pod) ? await this.#syncStatus(pod, node) : Number.POSITIVE_INFINITY;
+      const nextSyncDelay = needsStatus && !isTerminal(pod) ? await this.#syncStatus(pod, node) : Number.POSITIVE_INFINITY;
       if (deletionTimestamp && !(deletionGracePeriodSeconds === 0 && finalizers?.length))
         await api.delete({ ...pods, namespace, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
-      if (Number.isFinite(nextIn)) return { requeueAfter: Math.min(nextIn, MAX_WAIT) };
+      if (Number.isFinite(nextSyncDelay)) return { requeueAfter: Math.min(nextSyncDelay, MAX_WAIT) };
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
@@ -145,17 +145,17 @@ export class SimulatedKubelet {
     const { name, namespace, uid, resourceVersion } = pod.metadata;
     const nodeName = node.metadata.name!;
     const startErrors = isStrict(node) ? await this.#startErrors(pod) : undefined;
-    const others = () =>
+    const otherActivePods = () =>
       podsOn(nodeName)
         .filter((other) => other.metadata.uid !== uid && other.status?.startTime && !isTerminal(other))
         .map((other) => withReportedResources(other, gates));
-    const { status, events, nextIn } = syncPod(pod, {
+    const { status, events, nextSyncDelay } = syncPod(pod, {
       node,
       hostIP: nodeIp(nodeName),
       gates,
       now: clock.now(),
       startErrors,
-      others,
+      otherActivePods,
       allocateIP,
     });
     this.#deferred[condition({ status }, "PodResizePending")?.reason === "Deferred" ? "add" : "delete"](nodeName, keyOf(pod));
@@ -165,7 +165,7 @@ export class SimulatedKubelet {
     const written =
       patch && (await informers.transport.patch<core.Pod>({ ...pods, namespace, name: name!, subresource: "status" }, "strategic", body));
     for (const { type, reason, message } of events) recorder.event(referenceTo(pod, pods), type, reason, message);
-    return written && nextIn === 0 ? this.#syncStatus(written, node) : nextIn;
+    return written && nextSyncDelay === 0 ? this.#syncStatus(written, node) : nextSyncDelay;
   }
 
   async #startErrors(pod: core.Pod): Promise<StartErrors> {
@@ -188,13 +188,13 @@ export class SimulatedKubelet {
       secret: (name) => secretInformer.lister.get(`${namespace}/${name}`),
       claim: (name) => claimInformer.lister.get(`${namespace}/${name}`),
     });
-    if (startErrors.mounts.length + startErrors.configs.size === 0) this.#blocked.delete(namespace, keyOf(pod));
+    if (startErrors.mountErrors.length + startErrors.configErrors.size === 0) this.#blocked.delete(namespace, keyOf(pod));
     return startErrors;
   }
 
   /** Retries blocked pods when an object in their namespace changes. Resolves when the informer has synced. */
   #retryBlockedPodsOnChange(informer: Pick<Informer<KubeObject>, "on" | "synced">): Promise<void> {
-    const retry = ({ metadata }: KubeObject) => this.#retry(this.#blocked.in(metadata.namespace));
+    const retry = ({ metadata }: KubeObject) => this.#retry(this.#blocked.keysFor(metadata.namespace));
     this.#removeHandlers.push(informer.on({ add: retry, update: retry }));
     return informer.synced;
   }

@@ -1,11 +1,11 @@
 // Finds the errors that prevent a pod from starting on a strict simulated node: a missing ConfigMap, Secret or key, or an unbound PVC.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { claimOf } from "../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { allContainers } from "../../api/rules/pods.ts";
 import { notFound } from "../../api/status.ts";
 import { ConfigError } from "../../pod/config-error.ts";
-import { environment } from "../../pod/env.ts";
+import { makeEnvironmentVariables } from "../../pod/env.ts";
 import { verifyNonRoot } from "../../pod/non-root.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
 
@@ -18,9 +18,9 @@ export interface ReferencedObjects {
 
 export interface StartErrors {
   /** The messages of FailedMount events. */
-  readonly mounts: readonly string[];
+  readonly mountErrors: readonly string[];
   /** By container, the message of its CreateContainerConfigError. */
-  readonly configs: ReadonlyMap<string, string>;
+  readonly configErrors: ReadonlyMap<string, string>;
 }
 
 type KeyProjection = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
@@ -38,7 +38,7 @@ function missingFrom(
 }
 
 function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjects): string | undefined {
-  const claim = claimOf(pod, volume);
+  const claim = pvcNameOf(pod, volume);
   if (claim !== undefined) {
     const phase = objects.claim(claim)?.status?.phase;
     return phase === "Bound" ? undefined : `PVC ${pod.metadata.namespace}/${claim} is not bound`;
@@ -56,7 +56,7 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
   // Skip fileKeyRef variables, because simulated containers never write env files.
   const env = container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef);
   try {
-    await environment(
+    await makeEnvironmentVariables(
       pod,
       { ...container, env },
       {
@@ -78,14 +78,14 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
 }
 
 export async function startErrorsOf(pod: core.Pod, objects: ReferencedObjects): Promise<StartErrors> {
-  const mounts = usedVolumes(pod).flatMap((volume) => {
+  const mountErrors = usedVolumes(pod).flatMap((volume) => {
     const error = mountError(pod, volume, objects);
     return error ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`] : [];
   });
-  const configs = new Map<string, string>();
+  const configErrors = new Map<string, string>();
   for (const container of allContainers(pod.spec)) {
     const error = await configError(pod, container, objects);
-    if (error) configs.set(container.name, error);
+    if (error) configErrors.set(container.name, error);
   }
-  return { mounts, configs };
+  return { mountErrors, configErrors };
 }

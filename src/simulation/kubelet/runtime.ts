@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { allContainers } from "../../api/rules/pods.ts";
-import { asksRecursiveReadOnly } from "../../pod/container-status.ts";
+import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
 import { containerHash } from "../../pod/labels.ts";
 import { nextRestartCount } from "../../pod/restarts.ts";
 import { emptyRuntimePod, type RuntimeContainer, type RuntimePod, type RuntimeSandbox } from "../../pod/runtime-pod.ts";
@@ -30,7 +30,7 @@ export const newSandbox = (pod: core.Pod, ips: string[]): RuntimeSandbox => ({
   runtimeHandler: "",
 });
 
-function running(pod: core.Pod, spec: core.Container, restartCount: number, startedAt: number): RuntimeContainer {
+function runningContainer(pod: core.Pod, spec: core.Container, restartCount: number, startedAt: number): RuntimeContainer {
   const { name, image = "" } = spec;
   return {
     id: hash("sha256", `${pod.metadata.uid}/${name}/${restartCount}`),
@@ -50,38 +50,39 @@ function running(pod: core.Pod, spec: core.Container, restartCount: number, star
     logPath: "",
     resources: spec.resources ?? {},
     podLimits: pod.spec.resources?.limits,
-    recursiveReadOnly: spec.volumeMounts?.filter(asksRecursiveReadOnly).map(({ mountPath }) => mountPath),
+    recursiveReadOnly: spec.volumeMounts?.filter(requestsRecursiveReadOnly).map(({ mountPath }) => mountPath),
   };
 }
 
 /** Creates a running instance of the container, with the next restart count. */
 export const newContainer = (pod: core.Pod, rt: RuntimePod, spec: core.Container, now: number): RuntimeContainer =>
-  running(pod, spec, nextRestartCount(pod, rt, spec.name), now);
+  runningContainer(pod, spec, nextRestartCount(pod, rt, spec.name), now);
 
 /** Rebuilds a container's latest instance from its status. For a waiting container, `lastState` describes that instance. */
 function restoredContainer(pod: core.Pod, spec: core.Container, status: core.ContainerStatus): RuntimeContainer | undefined {
   const { state = {}, lastState, containerID, image, imageID, restartCount = 0 } = status;
-  const end = state.terminated ?? (state.waiting && containerID ? lastState?.terminated : undefined);
-  const started = state.running ?? end;
+  const terminated = state.terminated ?? (state.waiting && containerID ? lastState?.terminated : undefined);
+  const started = state.running ?? terminated;
   if (!started) return undefined;
-  const run = running(pod, spec, restartCount, Date.parse(started.startedAt ?? "") || 0);
+  const instance = runningContainer(pod, spec, restartCount, Date.parse(started.startedAt ?? "") || 0);
   // In the clone of a real cluster, the status has the image name as normalized by the real runtime, which may differ from the spec.
-  const isSameImage = image === spec.image || (state.running && containerID && !containerID.startsWith(RUNTIME_NAME) && isObserved(pod));
+  const isSameImage =
+    image === spec.image || (state.running && containerID && !containerID.startsWith(RUNTIME_NAME) && isGenerationObserved(pod));
   return {
-    ...run,
-    id: containerID?.replace(/^.*:\/\//, "") ?? run.id,
+    ...instance,
+    id: containerID?.replace(/^.*:\/\//, "") ?? instance.id,
     ...(isSameImage ? {} : { image, imageId: imageID, hash: containerHash({ name: spec.name, image }) }),
-    ...(end && {
+    ...(terminated && {
       state: "exited",
-      finishedAt: Date.parse(end.finishedAt ?? "") || 0,
-      exitCode: end.exitCode,
-      reason: end.reason ?? "",
-      message: end.message ?? "",
+      finishedAt: Date.parse(terminated.finishedAt ?? "") || 0,
+      exitCode: terminated.exitCode,
+      reason: terminated.reason ?? "",
+      message: terminated.message ?? "",
     }),
   };
 }
 
-export const isObserved = ({ metadata, status }: core.Pod): boolean => status?.observedGeneration === metadata.generation;
+export const isGenerationObserved = ({ metadata, status }: core.Pod): boolean => status?.observedGeneration === metadata.generation;
 
 /** Rebuilds the pod's sandbox and containers from its status. Container resources are taken from `pod.spec`. */
 export function restoredRuntime(pod: core.Pod): RuntimePod {
@@ -90,8 +91,8 @@ export function restoredRuntime(pod: core.Pod): RuntimePod {
   const statuses = statusesOf(pod);
   for (const spec of statuses.length > 0 ? allContainers(pod.spec) : []) {
     const status = statuses.find(({ name }) => name === spec.name);
-    const run = status && restoredContainer(pod, spec, status);
-    if (run) rt.containers.push(run);
+    const instance = status && restoredContainer(pod, spec, status);
+    if (instance) rt.containers.push(instance);
   }
   const sandbox = condition(pod, "PodReadyToStartContainers");
   if (sandbox ? sandbox.status === "True" : podIP)

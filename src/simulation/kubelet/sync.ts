@@ -4,7 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { allContainers, isTerminal } from "../../api/rules/pods.ts";
-import { restartsAfter } from "../../api/rules/restarts.ts";
+import { shouldRestartAfterExit } from "../../api/rules/restarts.ts";
 import type { EventType } from "../../client/events.ts";
 import { computePodActions, type PodActions } from "../../pod/actions.ts";
 import { ActuatedResources } from "../../pod/actuated.ts";
@@ -12,13 +12,13 @@ import { admissionFailure } from "../../pod/admission.ts";
 import { Allocations, type PendingResize, resizeMessage } from "../../pod/allocations.ts";
 import { Backoff } from "../../pod/backoff.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
-import { type TerminationCause, timeLeft } from "../../pod/lifecycle.ts";
+import { type TerminationCause, timeUntilActiveDeadline } from "../../pod/lifecycle.ts";
 import type { ProbeResults } from "../../pod/probe-results.ts";
-import { backoffKey, crashLoop, crashLoopWait } from "../../pod/restarts.ts";
+import { backoffKey, crashLoopBackoff, crashLoopWait } from "../../pod/restarts.ts";
 import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { podStatus } from "../../pod/status.ts";
 import { admissionContextOf, withReportedResources } from "./admission.ts";
-import { type Behavior, behaviorOf, completable, completes, isStrict } from "./behavior.ts";
+import { type Behavior, behaviorOf, isStrict, runsToCompletion, withJobRestartPolicy } from "./behavior.ts";
 import type { StartErrors } from "./references.ts";
 import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime } from "./runtime.ts";
 
@@ -30,7 +30,7 @@ export interface SyncInput {
   readonly now: number;
   readonly startErrors?: StartErrors | undefined;
   /** The other pods that hold resources of the node. */
-  others(): core.Pod[];
+  otherActivePods(): core.Pod[];
   allocateIP(): string;
 }
 
@@ -44,7 +44,7 @@ export interface SyncResult {
   readonly status: core.PodStatus;
   readonly events: readonly PodEvent[];
   /** Milliseconds until the status changes by itself, or Infinity. */
-  readonly nextIn: number;
+  readonly nextSyncDelay: number;
 }
 
 /** The exit code of a container that is stopped: 128 + SIGTERM. */
@@ -52,7 +52,7 @@ const SIGTERM_EXIT_CODE = 143;
 /** The minimum run time in milliseconds before an eviction or a restart of all containers. They have no backoff, and would busy-loop. */
 const MIN_LOOP_PERIOD = 1000;
 /** The number of restarts after which the backoff is at its limit. */
-const maxDoublings = Math.ceil(Math.log2(crashLoop.max / crashLoop.initial)) + 1;
+const maxDoublings = Math.ceil(Math.log2(crashLoopBackoff.max / crashLoopBackoff.initial)) + 1;
 
 const probeResults: ProbeResults = { livenessFailed: () => false, startupFailed: () => false, started: () => true };
 
@@ -68,7 +68,7 @@ class PodSync {
   #pod: core.Pod;
   #pendingResize: PendingResize | undefined;
   #termination: TerminationCause | undefined;
-  #nextIn = Number.POSITIVE_INFINITY;
+  #nextSyncDelay = Number.POSITIVE_INFINITY;
 
   constructor(pod: core.Pod, input: SyncInput) {
     this.#input = input;
@@ -89,10 +89,10 @@ class PodSync {
     if (this.#isTerminating()) {
       this.#stopAll();
       this.#reasons.clear();
-      this.#nextIn = Number.POSITIVE_INFINITY;
+      this.#nextSyncDelay = Number.POSITIVE_INFINITY;
       this.#updateStatus({ terminal: true, statusAtDeletion: atDeletion });
     }
-    return { status: this.#pod.status!, events: [...this.#events.values()], nextIn: this.#nextIn };
+    return { status: this.#pod.status!, events: [...this.#events.values()], nextSyncDelay: this.#nextSyncDelay };
   }
 
   #event(type: EventType, reason: string, message: string): void {
@@ -102,14 +102,14 @@ class PodSync {
   /** Whether `time` has been reached. If not, schedules the next sync for no later than `time`. */
   #isDue(time: number): boolean {
     const left = time - this.#input.now;
-    if (left > 0) this.#nextIn = Math.min(this.#nextIn, left);
+    if (left > 0) this.#nextSyncDelay = Math.min(this.#nextSyncDelay, left);
     return left <= 0;
   }
 
   #admit(): void {
-    const { node, gates, others } = this.#input;
+    const { node, gates, otherActivePods } = this.#input;
     if (this.#pod.status?.startTime || this.#pod.metadata.deletionTimestamp || !isStrict(node)) return;
-    const failure = admissionFailure(this.#pod, others(), admissionContextOf(node, gates));
+    const failure = admissionFailure(this.#pod, otherActivePods(), admissionContextOf(node, gates));
     if (!failure) return;
     this.#event("Warning", failure.reason, failure.message);
     this.#termination = { reason: failure.reason, message: `Pod was rejected: ${failure.message}`, rejected: true };
@@ -117,10 +117,10 @@ class PodSync {
 
   /** Returns the pod with its desired resources if they fit on the node, and with its allocated resources otherwise. */
   #allocateResize(desired: core.Pod, allocated: core.Pod): core.Pod {
-    const { node, gates, others } = this.#input;
+    const { node, gates, otherActivePods } = this.#input;
     const allocations = new Allocations();
     allocations.add(allocated);
-    const { pod, pending, resized } = allocations.allocate(desired, others(), admissionContextOf(node, gates));
+    const { pod, pending, resized } = allocations.allocate(desired, otherActivePods(), admissionContextOf(node, gates));
     this.#pendingResize = pending;
     const before = condition(desired, "PodResizePending");
     if (pending && (before?.reason !== pending.reason || before.observedGeneration !== desired.metadata.generation))
@@ -135,7 +135,7 @@ class PodSync {
   #isTerminating(): boolean {
     const pod = this.#pod;
     if (this.#termination || pod.metadata.deletionTimestamp || isTerminal(pod)) return true;
-    const left = timeLeft(pod, pod.status, this.#input.now);
+    const left = timeUntilActiveDeadline(pod, pod.status, this.#input.now);
     if (left === undefined || !this.#isDue(this.#input.now + left)) return false;
     this.#termination = { reason: "DeadlineExceeded", message: "Pod was active on the node longer than the specified deadline" };
     this.#event("Normal", this.#termination.reason, this.#termination.message);
@@ -148,7 +148,8 @@ class PodSync {
 
   #updateStatus(end?: { terminal: true; statusAtDeletion: core.PodStatus | undefined }): void {
     const { gates, now, hostIP } = this.#input;
-    const isReady = (id: string) => !behaviorOf(this.#pod, this.#specOf(this.#rt.containers.find((run) => run.id === id)!)).isUnready;
+    const isReady = (id: string) =>
+      !behaviorOf(this.#pod, this.#specOf(this.#rt.containers.find((instance) => instance.id === id)!)).isUnready;
     const status = podStatus(this.#pod, this.#rt, {
       gates,
       now,
@@ -158,7 +159,7 @@ class PodSync {
       reasons: this.#reasons,
       started: probeResults.started,
       ready: isReady,
-      resources: (run) => this.#resources.resourcesOf(run),
+      resources: (instance) => this.#resources.resourcesOf(instance),
       supportsRecursiveReadOnly: true,
       terminal: false,
       ...(end ?? { pendingResize: this.#pendingResize }),
@@ -167,32 +168,32 @@ class PodSync {
     this.#pod = { ...this.#pod, status };
   }
 
-  #exit(run: RuntimeContainer, exitCode: number, reason = ""): void {
-    Object.assign(run, { state: "exited", exitCode, reason, finishedAt: this.#input.now });
+  #exit(instance: RuntimeContainer, exitCode: number, reason = ""): void {
+    Object.assign(instance, { state: "exited", exitCode, reason, finishedAt: this.#input.now });
   }
 
   #stopAll(): void {
-    for (const run of this.#rt.containers) if (isLive(run)) this.#exit(run, SIGTERM_EXIT_CODE);
+    for (const instance of this.#rt.containers) if (isLive(instance)) this.#exit(instance, SIGTERM_EXIT_CODE);
     for (const sandbox of this.#rt.sandboxes) sandbox.ready = false;
   }
 
   #exitContainers(): void {
-    for (const run of this.#rt.containers.filter(isLive)) {
-      const spec = this.#specOf(run);
+    for (const instance of this.#rt.containers.filter(isLive)) {
+      const spec = this.#specOf(instance);
       const behavior = behaviorOf(this.#pod, spec);
       if (behavior.error) this.#event("Warning", "Failed", `Error: ${behavior.error}`);
-      const exitBehavior: Behavior = run.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
+      const exitBehavior: Behavior = instance.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
       const { exit = 0, runFor, failsPod, isOutOfMemory } = exitBehavior;
-      if (exitBehavior.exit === undefined && runFor === undefined && !completes(this.#pod, spec)) continue;
+      if (exitBehavior.exit === undefined && runFor === undefined && !runsToCompletion(this.#pod, spec)) continue;
       // Defer the exit to the next sync, so that watchers see the Running phase before Succeeded.
-      if (exit === 0 && this.#justStarted.has(run) && !runFor && this.#pod.spec.containers.includes(spec)) {
-        this.#nextIn = 0;
+      if (exit === 0 && this.#justStarted.has(instance) && !runFor && this.#pod.spec.containers.includes(spec)) {
+        this.#nextSyncDelay = 0;
         continue;
       }
-      const evicts = failsPod && restartsAfter(spec, this.#pod.spec, exit);
-      if (!this.#isDue(run.startedAt + (runFor ?? (evicts ? MIN_LOOP_PERIOD : 0)))) continue;
-      this.#exit(run, exit, isOutOfMemory ? "OOMKilled" : "");
-      if (evicts) this.#termination = { reason: "Evicted", message: `Container ${run.name} failed, as its annotation asks.` };
+      const evicts = failsPod && shouldRestartAfterExit(spec, this.#pod.spec, exit);
+      if (!this.#isDue(instance.startedAt + (runFor ?? (evicts ? MIN_LOOP_PERIOD : 0)))) continue;
+      this.#exit(instance, exit, isOutOfMemory ? "OOMKilled" : "");
+      if (evicts) this.#termination = { reason: "Evicted", message: `Container ${instance.name} failed, as its annotation asks.` };
     }
   }
 
@@ -200,22 +201,22 @@ class PodSync {
   #applyActions(): boolean {
     const [pod, rt] = [this.#pod, this.#rt];
     const actions = computePodActions(pod, rt, probeResults);
-    if (actions.reset) return this.#removeAll(actions.reset);
+    if (actions.containersToReset) return this.#removeAll(actions.containersToReset);
     if (actions.killPod && !actions.createSandbox) {
       const isUp = rt.sandboxes.some(({ ready }) => ready);
       this.#stopAll();
       return isUp;
     }
     this.#resources.addRestarts(actions, pod, rt);
-    for (const { container } of actions.kill) this.#exit(container, SIGTERM_EXIT_CODE);
+    for (const { container } of actions.containersToKill) this.#exit(container, SIGTERM_EXIT_CODE);
     const resizes = this.#resources.unappliedResizes(pod, rt);
-    for (const { container, spec } of resizes) this.#resources.applied(pod, container, spec);
-    return this.#start(actions) || actions.kill.length + resizes.length > 0;
+    for (const { container, spec } of resizes) this.#resources.markApplied(pod, container, spec);
+    return this.#start(actions) || actions.containersToKill.length + resizes.length > 0;
   }
 
-  #removeAll(runs: readonly RuntimeContainer[]): boolean {
-    if (!runs.every((run) => run.restartCount === 0 || this.#isDue(run.startedAt + MIN_LOOP_PERIOD))) return false;
-    this.#rt.containers = this.#rt.containers.filter((run) => !runs.includes(run));
+  #removeAll(instances: readonly RuntimeContainer[]): boolean {
+    if (!instances.every((instance) => instance.restartCount === 0 || this.#isDue(instance.startedAt + MIN_LOOP_PERIOD))) return false;
+    this.#rt.containers = this.#rt.containers.filter((instance) => !instances.includes(instance));
     return true;
   }
 
@@ -223,8 +224,8 @@ class PodSync {
     const { startErrors, allocateIP, now } = this.#input;
     const [pod, rt] = [this.#pod, this.#rt];
     if (createSandbox) {
-      for (const message of startErrors?.mounts ?? []) this.#event("Warning", "FailedMount", message);
-      if (startErrors?.mounts.length) return false;
+      for (const message of startErrors?.mountErrors ?? []) this.#event("Warning", "FailedMount", message);
+      if (startErrors?.mountErrors.length) return false;
       this.#stopAll();
       rt.sandboxes = [newSandbox(pod, pod.spec.hostNetwork ? [] : [allocateIP()])];
     }
@@ -236,10 +237,10 @@ class PodSync {
         this.#reasons.set(spec.name, reason);
         continue;
       }
-      const run = newContainer(pod, rt, spec, now);
-      this.#justStarted.add(run);
+      const instance = newContainer(pod, rt, spec, now);
+      this.#justStarted.add(instance);
       this.#reasons.delete(spec.name);
-      rt.containers.unshift(run);
+      rt.containers.unshift(instance);
       hasChanged = true;
     }
     return hasChanged;
@@ -251,13 +252,13 @@ class PodSync {
     const pod = this.#pod;
     const last = findContainer(this.#rt, spec.name);
     const wait = last && crashLoopWait(this.#backoffAfter(last), pod, spec, this.#rt, now);
-    if (wait && !this.#isDue(now + wait.left)) {
-      this.#event("Warning", "BackOff", wait.event);
+    if (wait && !this.#isDue(now + wait.remainingMs)) {
+      this.#event("Warning", "BackOff", wait.eventMessage);
       return wait;
     }
     const target = (spec as core.EphemeralContainer).targetContainerName;
     const noTarget = target && !findContainer(this.#rt, target) ? `unable to find target container ${target}` : undefined;
-    const { startAfter = 0, error = noTarget ?? startErrors?.configs.get(spec.name) } = behaviorOf(pod, spec);
+    const { startAfter = 0, error = noTarget ?? startErrors?.configErrors.get(spec.name) } = behaviorOf(pod, spec);
     if (error) {
       this.#event("Warning", "Failed", `Error: ${error}`);
       return { reason: "CreateContainerConfigError", message: error };
@@ -268,11 +269,11 @@ class PodSync {
 
   /** The backoff that a kubelet would have if every restart so far had followed a crash. */
   #backoffAfter(last: RuntimeContainer): Backoff {
-    const backoff = new Backoff(crashLoop.initial, crashLoop.max);
+    const backoff = new Backoff(crashLoopBackoff.initial, crashLoopBackoff.max);
     for (let i = 0; i < Math.min(last.restartCount, maxDoublings); i++) backoff.next(backoffKey(this.#pod, last), last.startedAt);
     return backoff;
   }
 }
 
 /** Applies all container starts and exits that are due at `input.now`, and returns the resulting pod status and events. */
-export const syncPod = (pod: core.Pod, input: SyncInput): SyncResult => new PodSync(completable(pod), input).run();
+export const syncPod = (pod: core.Pod, input: SyncInput): SyncResult => new PodSync(withJobRestartPolicy(pod), input).run();

@@ -1,12 +1,12 @@
 // Compiles KWOK's Stage objects into rules.
-import { type Compiled, compileExpression, fromPlain, Meter, types } from "../../api/cel/mod.ts";
+import { type CompiledExpression, CostTracker, compileExpression, fromUntypedJson, types } from "../../api/cel/mod.ts";
 import { fieldAt, type KubeObject } from "../../api/object.ts";
 import { duration } from "../../api/options/option.ts";
-import { query } from "../jq/run.ts";
-import type { Functions } from "../template/functions.ts";
-import { template } from "../template/run.ts";
+import { compileJq } from "../jq/run.ts";
+import type { FuncMap } from "../template/functions.ts";
+import { compileGoTemplate } from "../template/run.ts";
 import { quoted, templateFunctions } from "./functions.ts";
-import type { Rule, StageContext, Step } from "./rule.ts";
+import type { StageContext, StageRule, Step } from "./rule.ts";
 import type { ExpressionFrom, MatchExpression, Stage, StageFinalizers, StagePatch, StageStep } from "./types.ts";
 import { yaml } from "./yaml.ts";
 
@@ -16,12 +16,18 @@ type Test = (object: KubeObject) => boolean;
 const CEL_LIMIT = 1_000_000;
 
 function cel(source: string): (object: KubeObject) => unknown {
-  const compiled: Compiled | { error: string } = compileExpression(source, { variables: { self: types.dynType } });
+  const compiled: CompiledExpression | { error: string } = compileExpression(source, { variables: { self: types.dynType } });
   if ("error" in compiled) throw new Error(compiled.error);
-  return (object) => compiled.program((name) => (name === "self" ? fromPlain(object) : undefined), new Meter(CEL_LIMIT));
+  return (object) => compiled.program((name) => (name === "self" ? fromUntypedJson(object) : undefined), new CostTracker(CEL_LIMIT));
 }
 
-function expression({ cel: byCel, jq, key = jq?.key, operator = jq?.operator, values = jq?.values ?? [] }: MatchExpression): Test {
+function compileMatchExpression({
+  cel: byCel,
+  jq,
+  key = jq?.key,
+  operator = jq?.operator,
+  values = jq?.values ?? [],
+}: MatchExpression): Test {
   if (byCel) {
     const run = cel(byCel.expression);
     return (object) => {
@@ -34,7 +40,7 @@ function expression({ cel: byCel, jq, key = jq?.key, operator = jq?.operator, va
     };
   }
   if (!key) throw new Error("a match expression needs a key, jq or cel");
-  const run = query(key);
+  const run = compileJq(key);
   const has = (object: KubeObject) => run(object)?.some((v) => typeof v !== "object" && values.includes(String(v))) ?? false;
   const exists = (object: KubeObject) => (run(object)?.length ?? 0) > 0;
   const isSetOperator = operator === "In" || operator === "NotIn";
@@ -58,14 +64,14 @@ function valueFrom(from: ExpressionFrom | undefined): ((object: KubeObject) => u
   if (from?.cel) return cel(from.cel.expression);
   const source = from?.jq?.expression ?? from?.expressionFrom;
   if (!source) return undefined;
-  const run = query(source);
+  const run = compileJq(source);
   return (object) => run(object)?.[0];
 }
 
-const time = duration(0, "");
+const durationOption = duration(0, "");
 
 /** Compiles a delay. The expression may yield a timestamp or a duration. */
-function milliseconds(
+function compileDelay(
   fixed: number | undefined,
   from: ExpressionFrom | undefined,
 ): (object: KubeObject, now: number) => number | undefined {
@@ -76,7 +82,7 @@ function milliseconds(
     if (typeof evaluated !== "string" || evaluated === "") return evaluated === "" ? undefined : fixed;
     if (/^\d{4}-/.test(evaluated)) return Date.parse(evaluated) - now;
     try {
-      return time.parse(evaluated);
+      return durationOption.parse(evaluated);
     } catch {
       // As in KWOK, an invalid value is ignored.
       return fixed;
@@ -87,8 +93,8 @@ function milliseconds(
 function finalizers({ add = [], remove = [], empty }: StageFinalizers): (present: readonly string[]) => string[] {
   const removed = new Set(remove.map((f) => f.value));
   return (present) => {
-    const left = empty ? [] : present.filter((f) => !removed.has(f));
-    return [...left, ...add.map((f) => f.value).filter((f) => !left.includes(f))];
+    const kept = empty ? [] : present.filter((f) => !removed.has(f));
+    return [...kept, ...add.map((f) => f.value).filter((f) => !kept.includes(f))];
   };
 }
 
@@ -99,21 +105,21 @@ type StepBuilder = (object: KubeObject, context: StageContext) => Step[];
 /** Compiles a template whose output is YAML. */
 function compileTemplate(
   text: string,
-  functions: (context: StageContext, object: KubeObject) => Functions,
+  functions: (context: StageContext, object: KubeObject) => FuncMap,
 ): (o: KubeObject, a: StageContext) => unknown {
   let context!: StageContext;
   let object!: KubeObject;
   // The parser needs the functions' names now, but they are bound to an object only when the template runs.
   const names = Object.keys(functions({ now: "", nodeIp: () => undefined, podIp: () => undefined }, { metadata: {} }));
   const lateBound = Object.fromEntries(names.map((name) => [name, (...args: never[]) => functions(context, object)[name]!(...args)]));
-  const render = template(text.trim(), lateBound);
+  const render = compileGoTemplate(text.trim(), lateBound);
   return (o, a) => {
     [object, context] = [o, a];
     return yaml().decodeYaml(render(o)).value;
   };
 }
 
-function patch({ subresource, root, template: text = "", type = "", impersonation }: StagePatch, builtInKind: boolean): StepBuilder {
+function compilePatch({ subresource, root, template: text = "", type = "", impersonation }: StagePatch, builtInKind: boolean): StepBuilder {
   if (impersonation) throw new Error("impersonation is not supported: all writes are the simulation's own");
   if (!Object.hasOwn(patchTypes, type) || type === "apply") throw new Error(`unknown patch type ${type}`);
   const patchType = patchTypes[type as keyof typeof patchTypes] ?? (builtInKind ? "strategic" : "merge");
@@ -127,16 +133,16 @@ function patch({ subresource, root, template: text = "", type = "", impersonatio
   };
 }
 
-function step(s: StageStep, builtInKind: boolean): StepBuilder[] {
+function compileStep(s: StageStep, builtInKind: boolean): StepBuilder[] {
   const builders: StepBuilder[] = [];
   const { event, finalizers: finalizerChanges, apply } = s;
   if (event) builders.push(() => [{ type: "event", event }]);
   if (finalizerChanges) {
-    const next = finalizers(finalizerChanges);
-    builders.push(() => [{ type: "finalizers", next }]);
+    const updateFinalizers = finalizers(finalizerChanges);
+    builders.push(() => [{ type: "finalizers", updateFinalizers }]);
   }
   if (s.delete) builders.push(() => [{ type: "delete" }]);
-  else if (s.patch) builders.push(patch(s.patch, builtInKind));
+  else if (s.patch) builders.push(compilePatch(s.patch, builtInKind));
   if (apply) {
     if (apply.impersonation) throw new Error("impersonation is not supported: all writes are the simulation's own");
     const patchType = patchTypes[(apply.type ?? "") as keyof typeof patchTypes] ?? "apply";
@@ -192,7 +198,7 @@ function stepsOf({ spec: { steps = [], next } }: Stage): StageStep[] {
  * Returns undefined for a stage without a selector, which KWOK also ignores.
  * @throws {Error} with the stage's name if it is invalid or unsupported
  */
-export function compileStage(stage: Stage): Rule | undefined {
+export function compileStage(stage: Stage): StageRule | undefined {
   const { spec } = stage;
   const name = stage.metadata?.name ?? "";
   try {
@@ -201,17 +207,17 @@ export function compileStage(stage: Stage): Rule | undefined {
     if (!spec.selector) return undefined;
     const { apiGroup = "v1", kind } = spec.resourceRef;
     const { matchLabels = {}, matchAnnotations = {}, matchExpressions = [] } = spec.selector;
-    const tests = [hasAll(matchLabels, "labels"), hasAll(matchAnnotations, "annotations"), ...matchExpressions.map(expression)];
+    const tests = [hasAll(matchLabels, "labels"), hasAll(matchAnnotations, "annotations"), ...matchExpressions.map(compileMatchExpression)];
     const { durationMilliseconds = 0, durationFrom, jitterDurationMilliseconds, jitterDurationFrom } = spec.delay ?? {};
-    const minDelay = milliseconds(durationMilliseconds, durationFrom);
-    const maxDelay = milliseconds(jitterDurationMilliseconds, jitterDurationFrom);
+    const minDelay = compileDelay(durationMilliseconds, durationFrom);
+    const maxDelay = compileDelay(jitterDurationMilliseconds, jitterDurationFrom);
     const weight = valueFrom(spec.weightFrom);
     const isPodOrNode = apiGroup === "v1" && (kind === "Pod" || kind === "Node");
-    const builders = stepsOf(stage).flatMap((s) => step(s, isPodOrNode));
+    const builders = stepsOf(stage).flatMap((s) => compileStep(s, isPodOrNode));
     return {
       name,
       kind: `${apiGroup}/${kind}`,
-      immediate: spec.immediateNextStage ?? false,
+      immediateNextStage: spec.immediateNextStage ?? false,
       matches: (object) => tests.every((test) => test(object)),
       weight(object) {
         const evaluated = weight?.(object);

@@ -1,5 +1,5 @@
 /** The conditions of a healthy node. */
-export const conditionsOfNode = [
+export const healthyNodeConditions = [
   { type: "Ready", status: "True", reason: "KubeletReady", message: "kubelet is posting ready status" },
   {
     type: "MemoryPressure",

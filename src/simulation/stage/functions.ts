@@ -1,7 +1,7 @@
 // KWOK's additional template functions.
 import type { KubeObject } from "../../api/object.ts";
-import type { Functions } from "../template/functions.ts";
-import { conditionsOfNode } from "./conditions.ts";
+import type { FuncMap } from "../template/functions.ts";
+import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext } from "./rule.ts";
 import { yaml } from "./yaml.ts";
 
@@ -15,7 +15,7 @@ export const quoted = (value: unknown): string => {
 
 const started = new Date().toISOString();
 
-export function templateFunctions(context: StageContext, { metadata }: KubeObject): Functions {
+export function templateFunctions(context: StageContext, { metadata }: KubeObject): FuncMap {
   const toList = (address: string | undefined) => (address ? [address] : []);
   const podIp = (node: string, hostNetwork: boolean, uid: string) => context.podIp({ node, hostNetwork: !!hostNetwork, uid });
   const ownNode = () => context.nodeIp(metadata.name ?? "") ?? "";
@@ -28,7 +28,7 @@ export function templateFunctions(context: StageContext, { metadata }: KubeObjec
       return indent > 0 ? `\n${text}`.replaceAll("\n", `\n${" ".repeat(2 * indent)}`) : text;
     },
     Version: () => VERSION,
-    NodeConditions: () => conditionsOfNode,
+    NodeConditions: () => healthyNodeConditions,
     NodeIP: ownNode,
     NodeIPs: () => toList(ownNode()),
     NodeName: () => metadata.name ?? "",

@@ -4,10 +4,10 @@ import { hash } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { supportedFeatures } from "../../api/rules/declared-features.ts";
-import { isNative } from "../../api/rules/resources.ts";
+import { isNativeResource } from "../../api/rules/resources.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/version.ts";
-import { conditionsOfNode } from "./conditions.ts";
-import type { Rule, StageContext } from "./rule.ts";
+import { healthyNodeConditions } from "./conditions.ts";
+import type { StageContext, StageRule } from "./rule.ts";
 
 /** Milliseconds between updates of lastHeartbeatTime in a node's conditions. The node's Lease is renewed separately. */
 const heartbeat: readonly [min: number, max: number] = [600_000, 610_000];
@@ -17,12 +17,12 @@ function rule(
   matches: (node: core.Node) => boolean,
   status: (node: core.Node, context: StageContext) => object,
   [min, max]: readonly [number, number] = [0, 0],
-): Rule {
+): StageRule {
   return {
     name,
     kind: "v1/Node",
-    immediate: false,
-    matches: matches as Rule["matches"],
+    immediateNextStage: false,
+    matches: matches as StageRule["matches"],
     weight: () => 0,
     delay: (_, __, random) => min + random() * (max - min),
     steps: (node, context) => [
@@ -32,7 +32,7 @@ function rule(
 }
 
 const heartbeatConditions = (node: core.Node, now: string) =>
-  conditionsOfNode.map((healthy) => {
+  healthyNodeConditions.map((healthy) => {
     const before = condition(node, healthy.type);
     return {
       ...healthy,
@@ -81,10 +81,10 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
 
 /** Users advertise an extended resource by adding it to the capacity, and the kubelet makes it allocatable. */
 const pendingExtendedResources = ({ status: { capacity = {}, allocatable = {} } = {} }: core.Node): [string, string][] =>
-  Object.entries(capacity).filter(([name, amount]) => !isNative(name) && allocatable[name] !== amount);
+  Object.entries(capacity).filter(([name, amount]) => !isNativeResource(name) && allocatable[name] !== amount);
 
 /** @param internalIpOf the address to publish for a node that has none */
-export const nodeStages = (internalIpOf: (node: core.Node) => string | undefined, version?: KubernetesVersion): Rule[] => [
+export const nodeStages = (internalIpOf: (node: core.Node) => string | undefined, version?: KubernetesVersion): StageRule[] => [
   rule(
     "node-initialize",
     (node) => !isReady(node),

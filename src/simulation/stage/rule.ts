@@ -5,8 +5,8 @@ import type { StageEvent } from "./types.ts";
 
 export type Step =
   | { type: "event"; event: StageEvent }
-  /** `next` maps the current finalizers to the new ones. */
-  | { type: "finalizers"; next: (present: readonly string[]) => readonly string[] }
+  /** `updateFinalizers` maps the current finalizers to the new ones. */
+  | { type: "finalizers"; updateFinalizers: (present: readonly string[]) => readonly string[] }
   | { type: "patch"; patchType: PatchType; body: unknown; subresource?: string }
   /** Creates or changes another object. */
   | { type: "apply"; patchType: "apply" | "merge" | "strategic"; object: KubeObject; subresource?: string }
@@ -22,7 +22,7 @@ export interface StageContext {
   podIp(pod: { node: string; hostNetwork: boolean; uid: string }): string | undefined;
 }
 
-export interface Rule {
+export interface StageRule {
   readonly name: string;
   /** "v1/Pod", "apps/v1/Deployment" */
   readonly kind: string;
@@ -32,19 +32,19 @@ export interface Rule {
   /** In milliseconds. `random` returns numbers in [0, 1). */
   delay(object: KubeObject, now: number, random: () => number): number;
   /** Whether the next stage is matched at once, without waiting for the watch event. */
-  readonly immediate: boolean;
+  readonly immediateNextStage: boolean;
   steps(object: KubeObject, context: StageContext): Step[];
 }
 
 /** Picks one of the matching stages at random, by weight. */
-export function matchStage(rules: readonly Rule[], object: KubeObject, random: () => number): Rule | undefined {
-  const found = rules.filter((rule) => rule.matches(object));
-  if (found.length < 2) return found[0];
-  const weighted = found.map((rule) => ({ rule, weight: rule.weight(object) }));
+export function matchStage(rules: readonly StageRule[], object: KubeObject, random: () => number): StageRule | undefined {
+  const matching = rules.filter((rule) => rule.matches(object));
+  if (matching.length < 2) return matching[0];
+  const weighted = matching.map((rule) => ({ rule, weight: rule.weight(object) }));
   const total = weighted.reduce((sum, { weight = 0 }) => sum + weight, 0);
   if (total === 0) {
-    const known = weighted.filter((w) => w.weight !== undefined);
-    const candidates = known.length > 0 ? known : weighted;
+    const withWeight = weighted.filter((w) => w.weight !== undefined);
+    const candidates = withWeight.length > 0 ? withWeight : weighted;
     return candidates[Math.floor(random() * candidates.length)]!.rule;
   }
   let rest = random() * total;

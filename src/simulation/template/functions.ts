@@ -2,7 +2,7 @@
 import { createHash, randomInt, randomUUID } from "node:crypto";
 import { deepEqual } from "../../api/equal.ts";
 
-export type Functions = Readonly<Record<string, (...args: never[]) => unknown>>;
+export type FuncMap = Readonly<Record<string, (...args: never[]) => unknown>>;
 
 type Dict = Record<string, unknown>;
 
@@ -35,8 +35,8 @@ function printf(format: string, ...args: unknown[]): string {
   );
 }
 
-function index(of: unknown, ...keys: unknown[]): unknown {
-  let value = of;
+function index(input: unknown, ...keys: unknown[]): unknown {
+  let value = input;
   for (const key of keys) {
     if (value === null || value === undefined) return undefined;
     if (Array.isArray(value) && (Number(key) < 0 || Number(key) >= value.length))
@@ -50,12 +50,12 @@ const less = (a: unknown, b: unknown) => (typeof a === "string" ? a < String(b) 
 const text = (value: unknown) => (value === null || value === undefined ? "" : formatValue(value));
 const toInt = (value: unknown) => Math.trunc(Number(value)) || 0;
 const total = (values: unknown[]) => values.reduce((sum: number, v) => sum + toInt(v), 0);
-const indented = (spaces: number, of: unknown) => text(of).replace(/^/gm, " ".repeat(spaces));
+const indented = (spaces: number, input: unknown) => text(input).replace(/^/gm, " ".repeat(spaces));
 
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 const random = (count: number, from: string) => Array.from({ length: count }, () => from[randomInt(from.length)]).join("");
 
-const go: Functions = {
+const go: FuncMap = {
   and: (...args: unknown[]) => args.find((a) => !isTrue(a)) ?? args.at(-1),
   or: (...args: unknown[]) => args.find(isTrue) ?? args.at(-1),
   not: (a: unknown) => !isTrue(a),
@@ -73,21 +73,21 @@ const go: Functions = {
   printf,
 };
 
-const sprig: Functions = {
+const sprig: FuncMap = {
   default: (fallback: unknown, given?: unknown) => (isTrue(given) ? given : fallback),
   coalesce: (...args: unknown[]) => args.find(isTrue),
   empty: (a: unknown) => !isTrue(a),
   ternary: (yes: unknown, no: unknown, test: unknown) => (test ? yes : no),
   dict: (...args: unknown[]) => Object.fromEntries(args.flatMap((a, i) => (i % 2 === 0 ? [[text(a), args[i + 1]]] : []))),
   list: (...args: unknown[]) => args,
-  get: (of: Dict, key: string) => of?.[key] ?? "",
-  hasKey: (of: Dict, key: string) => Object.hasOwn(of ?? {}, key),
-  keys: (of: Dict) => Object.keys(of ?? {}),
-  first: (of: unknown[]) => of?.[0],
-  last: (of: unknown[]) => of?.at(-1),
-  has: (one: unknown, of: unknown[]) => (of ?? []).some((o) => deepEqual(o, one)),
-  join: (between: string, of: unknown[]) => (of ?? []).map(text).join(between),
-  splitList: (between: string, of: string) => of.split(between),
+  get: (input: Dict, key: string) => input?.[key] ?? "",
+  hasKey: (input: Dict, key: string) => Object.hasOwn(input ?? {}, key),
+  keys: (input: Dict) => Object.keys(input ?? {}),
+  first: (input: unknown[]) => input?.[0],
+  last: (input: unknown[]) => input?.at(-1),
+  has: (one: unknown, input: unknown[]) => (input ?? []).some((o) => deepEqual(o, one)),
+  join: (separator: string, input: unknown[]) => (input ?? []).map(text).join(separator),
+  splitList: (separator: string, input: string) => input.split(separator),
   until: (count: number) => [...Array(toInt(count)).keys()],
   quote: (...args: unknown[]) => args.map((a) => JSON.stringify(text(a))).join(" "),
   squote: (...args: unknown[]) => args.map((a) => `'${text(a)}'`).join(" "),
@@ -102,7 +102,7 @@ const sprig: Functions = {
   replace: (old: string, by: string, a: string) => text(a).replaceAll(old, by),
   trunc: (count: number, a: string) => (count < 0 ? a.slice(count) : a.slice(0, count)),
   indent: indented,
-  nindent: (spaces: number, of: unknown) => `\n${indented(spaces, of)}`,
+  nindent: (spaces: number, input: unknown) => `\n${indented(spaces, input)}`,
   toString: text,
   int: toInt,
   int64: toInt,
@@ -126,4 +126,4 @@ const sprig: Functions = {
   sha256sum: (a: string) => createHash("sha256").update(text(a)).digest("hex"),
 };
 
-export const common: Functions = { ...sprig, ...go };
+export const builtinFunctions: FuncMap = { ...sprig, ...go };

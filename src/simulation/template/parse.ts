@@ -12,6 +12,7 @@ export type Value =
 export interface Pipe {
   /** The variables of `$a := …`, `$a = …` or `range $i, $a := …`. */
   variables: string[];
+  /** True for `:=`, which declares the variables, and false for `=`, which assigns to them. */
   declares: boolean;
   /** Each command gets the previous one's result as its last argument. */
   stages: Value[];
@@ -26,7 +27,7 @@ export type Node =
 
 export interface Template {
   nodes: Node[];
-  defined: Map<string, Node[]>;
+  namedTemplates: Map<string, Node[]>;
 }
 
 const WORD =
@@ -59,13 +60,13 @@ class Action {
   fail(reason: string): never {
     throw new Error(`${reason} in {{${this.#text}}}`);
   }
-  get first(): string | undefined {
+  get peekedToken(): string | undefined {
     return this.#words[0];
   }
-  take(): string | undefined {
+  nextToken(): string | undefined {
     return this.#words.shift();
   }
-  end(): void {
+  expectEnd(): void {
     if (this.#words.length > 0) this.fail(`unexpected ${this.#words[0]}`);
   }
 
@@ -73,42 +74,42 @@ class Action {
     const variables: string[] = [];
     let declares = false;
     const sign = this.#words[1] === "," ? this.#words[3] : this.#words[1];
-    if (/^\$\w+$/.test(this.first ?? "") && (sign === ":=" || sign === "=")) {
-      variables.push(this.take()!);
-      if (this.first === ",") {
-        this.take();
-        variables.push(this.take()!);
+    if (/^\$\w+$/.test(this.peekedToken ?? "") && (sign === ":=" || sign === "=")) {
+      variables.push(this.nextToken()!);
+      if (this.peekedToken === ",") {
+        this.nextToken();
+        variables.push(this.nextToken()!);
       }
-      declares = this.take() === ":=";
+      declares = this.nextToken() === ":=";
     }
     const stages: Value[] = [];
     do stages.push(this.#command());
-    while (this.first === "|" && this.take());
-    if (inParentheses ? this.take() !== ")" : this.#words.length > 0) this.fail(`unexpected ${this.first ?? "end"}`);
+    while (this.peekedToken === "|" && this.nextToken());
+    if (inParentheses ? this.nextToken() !== ")" : this.#words.length > 0) this.fail(`unexpected ${this.peekedToken ?? "end"}`);
     return { variables, declares, stages };
   }
 
   #command(): Value {
-    if (this.first === undefined || this.first === "|" || this.first === ")") this.fail("missing value for command");
-    const isCall = /^[A-Za-z_]/.test(this.first) && !["true", "false", "nil"].includes(this.first);
+    if (this.peekedToken === undefined || this.peekedToken === "|" || this.peekedToken === ")") this.fail("missing value for command");
+    const isCall = /^[A-Za-z_]/.test(this.peekedToken) && !["true", "false", "nil"].includes(this.peekedToken);
     if (!isCall) {
       const value = this.#operand();
-      if (this.first !== undefined && this.first !== "|" && this.first !== ")")
+      if (this.peekedToken !== undefined && this.peekedToken !== "|" && this.peekedToken !== ")")
         this.fail(`can't give arguments to ${JSON.stringify(value)}`);
       return value;
     }
-    const name = this.take()!;
+    const name = this.nextToken()!;
     if (!this.#isDefined(name)) this.fail(`function ${JSON.stringify(name)} not defined`);
     const args: Value[] = [];
-    while (this.first !== undefined && this.first !== "|" && this.first !== ")") args.push(this.#operand());
+    while (this.peekedToken !== undefined && this.peekedToken !== "|" && this.peekedToken !== ")") args.push(this.#operand());
     return { type: "call", name, args };
   }
 
   #operand(): Value {
-    const word = this.take()!;
+    const word = this.nextToken()!;
     if (word === "(") {
       const inner: Value = { type: "pipe", pipe: this.pipe(true) };
-      return this.first?.startsWith(".") && this.first !== "." ? this.#fields(inner, this.take()!) : inner;
+      return this.peekedToken?.startsWith(".") && this.peekedToken !== "." ? this.#fields(inner, this.nextToken()!) : inner;
     }
     if (word === ".") return { type: "dot" };
     if (word.startsWith(".")) return this.#fields({ type: "dot" }, word);
@@ -143,15 +144,15 @@ interface OpenBlock {
 
 /** @param isDefined Whether a function with this name exists. */
 export function parse(text: string, isDefined: (name: string) => boolean): Template {
-  const defined = new Map<string, Node[]>();
+  const namedTemplates = new Map<string, Node[]>();
   const open: OpenBlock[] = [{ nodes: [], close: () => {} }];
   const top = () => open.at(-1)!;
 
-  const begin = (type: "if" | "with" | "range", pipe: Pipe, ends = 1) => {
+  const begin = (type: "if" | "with" | "range", pipe: Pipe, chainDepth = 1) => {
     const node = { type, pipe, body: [] as Node[], otherwise: [] as Node[] };
     top().nodes.push(node);
     const close = () => {
-      for (let i = 1; i < ends; i++) open.pop();
+      for (let i = 1; i < chainDepth; i++) open.pop();
     };
     const part: OpenBlock = {
       nodes: node.body,
@@ -159,42 +160,42 @@ export function parse(text: string, isDefined: (name: string) => boolean): Templ
       otherwise(action) {
         open.pop();
         open.push({ nodes: node.otherwise, close });
-        const keyword = action.take();
+        const keyword = action.nextToken();
         if (keyword === undefined) return;
         if (keyword !== "if" && keyword !== "with") action.fail(`unexpected ${keyword} after else`);
         // One {{end}} closes the whole chain.
-        begin(keyword as "if" | "with", action.pipe(), ends + 1);
+        begin(keyword as "if" | "with", action.pipe(), chainDepth + 1);
       },
     };
     open.push(part);
   };
 
-  const act = (action: Action) => {
-    const { first } = action;
-    if (first === "if" || first === "with" || first === "range") {
-      action.take();
-      begin(first, action.pipe());
-    } else if (first === "else") {
-      action.take();
+  const parseAction = (action: Action) => {
+    const { peekedToken } = action;
+    if (peekedToken === "if" || peekedToken === "with" || peekedToken === "range") {
+      action.nextToken();
+      begin(peekedToken, action.pipe());
+    } else if (peekedToken === "else") {
+      action.nextToken();
       const { otherwise } = top();
       if (!otherwise) action.fail("unexpected else");
       otherwise(action);
-    } else if (first === "end") {
+    } else if (peekedToken === "end") {
       if (open.length === 1) action.fail("unexpected end");
       open.pop()!.close();
-    } else if (first === "define" || first === "block") {
-      action.take();
-      const name = JSON.parse(action.take() ?? '""') as string;
+    } else if (peekedToken === "define" || peekedToken === "block") {
+      action.nextToken();
+      const name = JSON.parse(action.nextToken() ?? '""') as string;
       const nodes: Node[] = [];
-      defined.set(name, nodes);
-      if (first === "block") top().nodes.push({ type: "template", name, pipe: action.pipe() });
-      else action.end();
+      namedTemplates.set(name, nodes);
+      if (peekedToken === "block") top().nodes.push({ type: "template", name, pipe: action.pipe() });
+      else action.expectEnd();
       open.push({ nodes, close: () => {} });
-    } else if (first === "template") {
-      action.take();
-      const name = JSON.parse(action.take() ?? '""') as string;
-      top().nodes.push({ type: "template", name, pipe: action.first === undefined ? undefined : action.pipe() });
-    } else if (first === "break" || first === "continue") top().nodes.push({ type: first });
+    } else if (peekedToken === "template") {
+      action.nextToken();
+      const name = JSON.parse(action.nextToken() ?? '""') as string;
+      top().nodes.push({ type: "template", name, pipe: action.peekedToken === undefined ? undefined : action.pipe() });
+    } else if (peekedToken === "break" || peekedToken === "continue") top().nodes.push({ type: peekedToken });
     else top().nodes.push({ type: "print", pipe: action.pipe() });
   };
 
@@ -202,20 +203,20 @@ export function parse(text: string, isDefined: (name: string) => boolean): Templ
   const ACTION = /\{\{(-\s)?\s*(\/\*[\s\S]*?\*\/|(?:"(?:[^"\\]|\\.)*"|`[^`]*`|[^"`])*?)\s*(\s-)?\}\}/g;
   let last = 0;
   let trims = false;
-  const put = (piece: string) => piece && top().nodes.push({ type: "text", text: piece });
+  const appendText = (piece: string) => piece && top().nodes.push({ type: "text", text: piece });
   for (const found of text.matchAll(ACTION)) {
     let before = text.slice(last, found.index);
     if (trims) before = before.trimStart();
     if (found[1]) before = before.trimEnd();
-    put(before);
+    appendText(before);
     trims = found[3] !== undefined;
     last = found.index + found[0].length;
     const inside = found[2]!;
-    if (!inside.startsWith("/*")) act(new Action(inside, isDefined));
+    if (!inside.startsWith("/*")) parseAction(new Action(inside, isDefined));
   }
   const rest = text.slice(last);
   if (rest.includes("{{")) throw new Error(`unclosed action: ${JSON.stringify(rest.slice(rest.indexOf("{{"), rest.indexOf("{{") + 40))}`);
-  put(trims ? rest.trimStart() : rest);
+  appendText(trims ? rest.trimStart() : rest);
   if (open.length > 1) throw new Error("unexpected EOF: an {{end}} is missing");
-  return { nodes: open[0]!.nodes, defined };
+  return { nodes: open[0]!.nodes, namedTemplates };
 }

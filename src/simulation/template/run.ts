@@ -1,5 +1,5 @@
 // Executes Go templates.
-import { common, type Functions, formatValue, isTrue } from "./functions.ts";
+import { builtinFunctions, type FuncMap, formatValue, isTrue } from "./functions.ts";
 import { type Node, type Pipe, parse, type Template, type Value } from "./parse.ts";
 
 /** Variables from outermost to innermost. Later entries shadow earlier ones. */
@@ -13,12 +13,12 @@ class LoopControl extends Error {
   }
 }
 
-class Run {
+class Executor {
   readonly #template: Template;
-  readonly #functions: Functions;
+  readonly #functions: FuncMap;
   #out = "";
 
-  constructor(template: Template, functions: Functions) {
+  constructor(template: Template, functions: FuncMap) {
     this.#template = template;
     this.#functions = functions;
   }
@@ -45,7 +45,7 @@ class Run {
         return;
       }
       case "template": {
-        const found = this.#template.defined.get(node.name);
+        const found = this.#template.namedTemplates.get(node.name);
         if (!found) throw new Error(`template ${JSON.stringify(node.name)} not defined`);
         const data = node.pipe && this.#pipe(node.pipe, dot, scope);
         return this.#nodes(found, data, [{ name: "$", value: data }]);
@@ -68,13 +68,13 @@ class Run {
 
   #range(node: Extract<Node, { pipe: Pipe; body: Node[] }>, dot: unknown, scope: Scope): void {
     const { variables } = node.pipe;
-    const all = this.#pipe({ ...node.pipe, variables: [] }, dot, scope);
+    const iterable = this.#pipe({ ...node.pipe, variables: [] }, dot, scope);
     const entries: [unknown, unknown][] =
-      typeof all === "number"
-        ? Array.from({ length: all }, (_, i) => [i, i])
-        : Array.isArray(all)
-          ? [...all.entries()]
-          : Object.entries((all ?? {}) as object).sort(([a], [b]) => (a < b ? -1 : 1));
+      typeof iterable === "number"
+        ? Array.from({ length: iterable }, (_, i) => [i, i])
+        : Array.isArray(iterable)
+          ? [...iterable.entries()]
+          : Object.entries((iterable ?? {}) as object).sort(([a], [b]) => (a < b ? -1 : 1));
     if (entries.length === 0) return this.#nodes(node.otherwise, dot, scope);
     const depth = scope.length;
     for (const [key, value] of entries) {
@@ -118,9 +118,9 @@ class Run {
       case "variable":
         return this.#variable(value.name, scope).value;
       case "field": {
-        let of = this.#value(value.of, dot, scope);
-        for (const name of value.names) of = (of as Record<string, unknown> | null | undefined)?.[name];
-        return of;
+        let receiver = this.#value(value.of, dot, scope);
+        for (const name of value.names) receiver = (receiver as Record<string, unknown> | null | undefined)?.[name];
+        return receiver;
       }
       case "pipe":
         return this.#pipe(value.pipe, dot, scope);
@@ -139,9 +139,9 @@ class Run {
       }
       return piped.length > 0 ? piped[0] : last;
     }
-    const given = args.map((arg) => this.#value(arg, dot, scope));
+    const argValues = args.map((arg) => this.#value(arg, dot, scope));
     try {
-      return this.#functions[name]!(...([...given, ...piped] as never[]));
+      return this.#functions[name]!(...([...argValues, ...piped] as never[]));
     } catch (error) {
       throw new Error(`error calling ${name}: ${(error as Error).message}`);
     }
@@ -152,8 +152,8 @@ class Run {
  * Compiles a template.
  * @throws {Error} on a syntax error or an undefined function
  */
-export function template(text: string, more: Functions = {}): (data: unknown) => string {
-  const functions: Functions = { ...common, ...more };
+export function compileGoTemplate(text: string, extraFunctions: FuncMap = {}): (data: unknown) => string {
+  const functions: FuncMap = { ...builtinFunctions, ...extraFunctions };
   const parsed = parse(text, (name) => Object.hasOwn(functions, name));
-  return (data) => new Run(parsed, functions).execute(data);
+  return (data) => new Executor(parsed, functions).execute(data);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { template } from "./run.ts";
+import { compileGoTemplate } from "./run.ts";
 
 const data = { name: "web", spec: { containers: [{ name: "a", image: "x" }, { name: "b" }] }, labels: { z: "1", a: "2" }, count: 3 };
 
@@ -21,13 +21,13 @@ test.each<[text: string, out: string]>([
   ["{{ range 3 }}{{ if eq . 1 }}{{ continue }}{{ end }}{{ . }}{{ end }}", "02"],
   ['{{ `raw "text"` }}', 'raw "text"'],
 ])("%s", (text, out) => {
-  expect(template(text)(data)).toBe(out);
+  expect(compileGoTemplate(text)(data)).toBe(out);
 });
 
 test("errors are reported when the template is parsed", () => {
-  expect(() => template("{{ frobnicate 1 }}")).toThrow('function "frobnicate" not defined in {{frobnicate 1}}');
-  expect(() => template("{{ if .a }}")).toThrow("an {{end}} is missing");
-  expect(() => template("{{ .a")).toThrow("unclosed action");
-  expect(() => template("{{ end }}")).toThrow("unexpected end");
-  expect(() => template("{{ $x }}")({})).toThrow('undefined variable "$x"');
+  expect(() => compileGoTemplate("{{ frobnicate 1 }}")).toThrow('function "frobnicate" not defined in {{frobnicate 1}}');
+  expect(() => compileGoTemplate("{{ if .a }}")).toThrow("an {{end}} is missing");
+  expect(() => compileGoTemplate("{{ .a")).toThrow("unclosed action");
+  expect(() => compileGoTemplate("{{ end }}")).toThrow("unexpected end");
+  expect(() => compileGoTemplate("{{ $x }}")({})).toThrow('undefined variable "$x"');
 });

@@ -19,8 +19,8 @@ class Bench {
     return this.state.apply(++this.#index, 1, decodeCommand(encodeCommand(command)), this.now) as { token?: string };
   }
 
-  change(change: AuthChange, by?: AuthInfo) {
-    return this.run({ type: "auth", change, by });
+  change(change: AuthChange, authInfo?: AuthInfo) {
+    return this.run({ type: "auth", change, authInfo });
   }
 
   refused(command: Command): string | undefined {
@@ -28,13 +28,13 @@ class Bench {
       this.run(command);
       return undefined;
     } catch (error) {
-      if (error instanceof Refused) return error.refusal;
+      if (error instanceof Refused) return error.reason;
       throw error;
     }
   }
 
-  refusedChange(change: AuthChange, by?: AuthInfo) {
-    return this.refused({ type: "auth", change, by });
+  refusedChange(change: AuthChange, authInfo?: AuthInfo) {
+    return this.refused({ type: "auth", change, authInfo });
   }
 
   user(name: string, ...roles: string[]) {
@@ -65,12 +65,12 @@ const remove = (key: string, end?: string, prevKv = false) => ({
   end: end === undefined ? undefined : bytes(end),
   prevKv,
 });
-const txn = (success: Extract<Command, { type: "txn" }>["success"], by?: AuthInfo) => ({
+const txn = (success: Extract<Command, { type: "txn" }>["success"], authInfo?: AuthInfo) => ({
   type: "txn" as const,
   compare: [],
   success,
   failure: [],
-  by,
+  authInfo,
 });
 
 function withUsers(): Bench {
@@ -150,10 +150,10 @@ test("a command needs permission for every key in its compares and in both branc
     [{ ...txn([], alice), failure: [put("a")] }, "permission-denied"],
     [{ ...txn([], alice), compare: [{ key: bytes("c"), op: "=", target: "version", value: 0 }] }, "permission-denied"],
     [{ ...txn([], alice), compare: [{ key: bytes("a"), end: bytes("d"), op: "=", target: "version", value: 0 }] }, "permission-denied"],
-    [{ type: "compact", revision: 1, by: alice }, "permission-denied"],
-    [{ type: "alarm", raise: true, alarm: { memberId: 1n, kind: "nospace" }, by: alice }, "permission-denied"],
-    [{ type: "leaseGrant", id: 7n, ttl: 60, by: alice }, undefined],
-    [{ type: "leaseGrant", id: 8n, ttl: 60, by: anonymous }, "user-empty"],
+    [{ type: "compact", revision: 1, authInfo: alice }, "permission-denied"],
+    [{ type: "alarm", raise: true, alarm: { memberId: 1n, kind: "nospace" }, authInfo: alice }, "permission-denied"],
+    [{ type: "leaseGrant", id: 7n, ttl: 60, authInfo: alice }, undefined],
+    [{ type: "leaseGrant", id: 8n, ttl: 60, authInfo: anonymous }, "user-empty"],
     [txn([], anonymous), "user-empty"],
     [txn([put("c")], anonymous), "user-empty"],
     [txn([put("c")], { user: "alice", revision: alice.revision - 1 }), "auth-old-revision"],
@@ -161,8 +161,8 @@ test("a command needs permission for every key in its compares and in both branc
     [txn([put("a")], b.as("root")), undefined],
     // Internal commands have no author.
     [txn([put("a")]), undefined],
-    [{ type: "auth", change: { do: "roleAdd", role: "s" }, by: alice }, "permission-denied"],
-    [{ type: "auth", change: { do: "disable" }, by: anonymous }, "user-empty"],
+    [{ type: "auth", change: { do: "roleAdd", role: "s" }, authInfo: alice }, "permission-denied"],
+    [{ type: "auth", change: { do: "disable" }, authInfo: anonymous }, "user-empty"],
   ];
   for (const [command, refusal] of cases) {
     expect([command, b.refused(command)]).toEqual([command, refusal]);
@@ -175,8 +175,8 @@ test("revoking a lease or attaching keys to it needs permission for its keys", (
   expect(b.refused(txn([put("c", { lease: 7n })], b.as("alice")))).toBeUndefined();
   b.run(txn([put("a", { lease: 7n })]));
   expect(b.refused(txn([put("c", { lease: 7n })], b.as("alice")))).toBe("permission-denied");
-  expect(b.refused({ type: "leaseRevoke", id: 7n, by: b.as("alice") })).toBe("permission-denied");
-  expect(b.refused({ type: "leaseRevoke", id: 7n, by: b.as("root") })).toBeUndefined();
+  expect(b.refused({ type: "leaseRevoke", id: 7n, authInfo: b.as("alice") })).toBe("permission-denied");
+  expect(b.refused({ type: "leaseRevoke", id: 7n, authInfo: b.as("root") })).toBeUndefined();
 });
 
 test("a role change also applies to commands that were proposed before it", () => {
@@ -196,16 +196,16 @@ test("tokens are invalidated by expiry, a password change, user deletion and dis
   const issueToken = (user = "alice") => b.change({ do: "authenticate", user, token: "t" }, anonymous).token!;
   const token = issueToken();
   expect(token).toMatch(/^t\.\d+$/);
-  expect(tokens.use(token, 900)).toBe("alice");
-  expect(tokens.use(token, 1800)).toBe("alice");
-  expect(tokens.use(token, 2800)).toBeUndefined();
+  expect(tokens.lookUpAndRenew(token, 900)).toBe("alice");
+  expect(tokens.lookUpAndRenew(token, 1800)).toBe("alice");
+  expect(tokens.lookUpAndRenew(token, 2800)).toBeUndefined();
   expect(tokens.size).toBe(0);
   const [first, others] = [issueToken(), issueToken("root")];
   b.change({ do: "userPassword", user: "alice", password: "h2" }, b.as("root"));
-  expect([tokens.use(first, 0), tokens.use(others, 0)]).toEqual([undefined, "root"]);
+  expect([tokens.lookUpAndRenew(first, 0), tokens.lookUpAndRenew(others, 0)]).toEqual([undefined, "root"]);
   const second = issueToken();
   b.change({ do: "userDelete", user: "alice" }, b.as("root"));
-  expect(tokens.use(second, 0)).toBeUndefined();
+  expect(tokens.lookUpAndRenew(second, 0)).toBeUndefined();
   b.change({ do: "disable" }, b.as("root"));
   expect(tokens.size).toBe(0);
   // Expired tokens are removed when the next one is assigned.
@@ -234,7 +234,7 @@ test("a snapshot restores users, roles and the revision", () => {
   for (const chunk of chunks) loader.add(chunk, 0);
   loader.finish();
   expect(restored.state.auth.dump()).toEqual(b.state.auth.dump());
-  expect(restored.state.auth.tokens.use(token!, 0)).toBeUndefined();
+  expect(restored.state.auth.tokens.lookUpAndRenew(token!, 0)).toBeUndefined();
   expect(restored.refused(txn([put("a")], restored.as("alice")))).toBe("permission-denied");
   expect(restored.refused(txn([put("c")], restored.as("alice")))).toBeUndefined();
 });

@@ -54,23 +54,23 @@ export class Auth {
   }
 
   /** @throws Refused "user-empty", "auth-old-revision" or "permission-denied" */
-  permit(by: AuthInfo, access: "read" | "write", span: Span): void {
-    if (by.revision === 0) throw new Refused("user-empty");
-    if (by.revision < this.#revision) throw new Refused("auth-old-revision");
-    const allowed = this.#permissionsOf(by.user);
+  requirePermission(caller: AuthInfo, access: "read" | "write", span: Span): void {
+    if (caller.revision === 0) throw new Refused("user-empty");
+    if (caller.revision < this.#revision) throw new Refused("auth-old-revision");
+    const allowed = this.#permissionsOf(caller.user);
     if (!allowed.root && !allowed[access].covers(span)) throw new Refused("permission-denied");
   }
 
   /** Rejects anonymous callers. */
-  requireUser(by: AuthInfo): void {
-    if (by.revision === 0) throw new Refused("user-empty");
+  requireUser(caller: AuthInfo): void {
+    if (caller.revision === 0) throw new Refused("user-empty");
   }
 
   /** @throws Refused "user-empty", "user-not-found" or "permission-denied" */
-  requireRoot(by: AuthInfo): void {
-    if (by.user === "") throw new Refused("user-empty");
-    if (!this.#users.has(by.user)) throw new Refused("user-not-found");
-    if (!this.isRoot(by.user)) throw new Refused("permission-denied");
+  requireRoot(caller: AuthInfo): void {
+    if (caller.user === "") throw new Refused("user-empty");
+    if (!this.#users.has(caller.user)) throw new Refused("user-not-found");
+    if (!this.isRoot(caller.user)) throw new Refused("permission-denied");
   }
 
   isRoot(user: string): boolean {
@@ -112,7 +112,7 @@ export class Auth {
   }
 
   #authenticate(name: string, prefix: string, index: number, now: number): string {
-    this.mayAuthenticate(name);
+    this.requirePasswordUser(name);
     const token = `${prefix}.${index}`;
     this.tokens.assign(token, name, now);
     return token;
@@ -123,7 +123,7 @@ export class Auth {
    *
    * @throws Refused "auth-not-enabled", "auth-failed" or "no-password-user"
    */
-  mayAuthenticate(name: string): User {
+  requirePasswordUser(name: string): User {
     if (!this.#enabled) throw new Refused("auth-not-enabled");
     const user = this.#users.get(name);
     if (!user) throw new Refused("auth-failed");
@@ -232,8 +232,8 @@ export class Auth {
   }
 
   #permissionsOf(name: string): UserPermissions {
-    const known = this.#permissionCache.get(name);
-    if (known) return known;
+    const cached = this.#permissionCache.get(name);
+    if (cached) return cached;
     const user = this.#users.get(name);
     if (!user) throw new Refused("permission-denied");
     const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);

@@ -12,7 +12,7 @@ export class KeyRanges {
       .sort((a, b) => (a.start < b.start ? -1 : a.start > b.start ? 1 : 0));
     for (const { start, end } of sorted) {
       const last = this.#ends.length - 1;
-      if (last >= 0 && reaches(this.#ends[last], start)) {
+      if (last >= 0 && overlapsOrAdjoins(this.#ends[last], start)) {
         const before = this.#ends[last];
         if (before !== undefined && (end === undefined || end > before)) this.#ends[last] = end;
       } else {
@@ -42,7 +42,7 @@ export class KeyRanges {
   }
 }
 
-const reaches = (end: string | undefined, start: string) => end === undefined || end >= start;
+const overlapsOrAdjoins = (end: string | undefined, start: string) => end === undefined || end >= start;
 
 /** The key range that a permission covers. */
 export function spanOfPermission({ key, end }: Permission): Span {

@@ -23,7 +23,7 @@ export class SimpleTokens {
   }
 
   /** Returns the token's user and resets its TTL, or undefined if it is unknown or expired. */
-  use(token: string, now: number): string | undefined {
+  lookUpAndRenew(token: string, now: number): string | undefined {
     const entry = this.#tokens.get(token);
     if (!entry) return undefined;
     this.#tokens.delete(token);

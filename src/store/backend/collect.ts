@@ -5,7 +5,7 @@ import { Version } from "../mvcc/types.ts";
 
 const ITEMS_PER_YIELD = 2048;
 
-const byRevision = (a: Version, b: Version) => a.modRevision - b.modRevision || a.sub - b.sub;
+const byRevision = (a: Version, b: Version) => a.modRevision - b.modRevision || a.subRevision - b.subRevision;
 
 /**
  * Returns the key-value pairs at the compacted revision and every later change, in revision order. Yields periodically to
@@ -14,14 +14,14 @@ const byRevision = (a: Version, b: Version) => a.modRevision - b.modRevision || 
 export function* collectVersions(mvcc: Mvcc): Generator<void, Version[]> {
   const { revision, compactRevision, log } = mvcc;
   const kept: Version[] = [];
-  if (compactRevision > 0) yield* pairsAt(mvcc, compactRevision, (v) => kept.push(v));
+  if (compactRevision > 0) yield* visitKeyValuesAt(mvcc, compactRevision, (v) => kept.push(v));
   // As in etcd since 3.5.19, deletions at the compacted revision can still be watched.
   log.visit(compactRevision, ({ kv }) => {
     if (kv.version === 0) kept.push(kv);
   });
-  const versions = yield* sortInSlices(kept);
+  const versions = yield* sortByRevisionYielding(kept);
   yield* makeRevisionsUnique(versions);
-  yield* changes(log, compactRevision + 1, revision, (v) => versions.push(v));
+  yield* visitChanges(log, compactRevision + 1, revision, (v) => versions.push(v));
   return versions;
 }
 
@@ -34,14 +34,14 @@ function* makeRevisionsUnique(sorted: Version[]): Generator<void, void> {
     const [previous, v] = [sorted[i - 1]!, sorted[i]!];
     if (byRevision(previous, v) >= 0)
       sorted[i] = new Version(
-        v.text,
+        v.keyString,
         v.bytes,
         v.createRevision,
         v.modRevision,
         v.version,
         v.lease,
-        previous.sub + 1,
-        v.valueAt,
+        previous.subRevision + 1,
+        v.valueStart,
         v.valueEnd,
       );
     if (i % ITEMS_PER_YIELD === 0) yield;
@@ -49,7 +49,7 @@ function* makeRevisionsUnique(sorted: Version[]): Generator<void, void> {
 }
 
 /** Visits the pairs as of a revision in key order. Yields as collectVersions() does. */
-export function* pairsAt({ keys }: Mvcc, revision: number, visit: (v: Version) => void): Generator<void, void> {
+export function* visitKeyValuesAt({ keys }: Mvcc, revision: number, visit: (v: Version) => void): Generator<void, void> {
   for (let start: string | undefined = ""; start !== undefined; ) {
     let next: string | undefined;
     let seen = 0;
@@ -68,15 +68,15 @@ export function* pairsAt({ keys }: Mvcc, revision: number, visit: (v: Version) =
 }
 
 /** Visits the changes in a range of revisions. */
-export function* changes(log: EventLog, from: number, to: number, visit: (v: Version) => void): Generator<void, void> {
-  for (let r = Math.max(from, log.first); r <= to; r++) {
+export function* visitChanges(log: EventLog, from: number, to: number, visit: (v: Version) => void): Generator<void, void> {
+  for (let r = Math.max(from, log.firstRevision); r <= to; r++) {
     log.visit(r, ({ kv }) => visit(kv));
     if (r % ITEMS_PER_YIELD === 0) yield;
   }
 }
 
 /** A merge sort by revision that yields regularly. It modifies `items`. */
-export function* sortInSlices(items: Version[]): Generator<void, Version[]> {
+export function* sortByRevisionYielding(items: Version[]): Generator<void, Version[]> {
   let from = items;
   for (let i = 0; i < from.length; i += ITEMS_PER_YIELD) {
     const run = from.slice(i, i + ITEMS_PER_YIELD).sort(byRevision);

@@ -4,7 +4,7 @@ import { Refused } from "../mvcc/errors.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
 import type { Version } from "../mvcc/types.ts";
 import { crc32c } from "../wal/crc32c.ts";
-import { changes, pairsAt, sortInSlices } from "./collect.ts";
+import { sortByRevisionYielding, visitChanges, visitKeyValuesAt } from "./collect.ts";
 import { keyValueSize, putKeyValue, putRevision, revisionSize } from "./record.ts";
 
 export interface HashKv {
@@ -68,17 +68,17 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
     // If no key exists at `revision`, every version that was current at the compacted revision is hashed.
     const fromBeforeCompaction: Version[] = [];
     let hasKeys = false;
-    yield* pairsAt(mvcc, revision, (version) => {
+    yield* visitKeyValuesAt(mvcc, revision, (version) => {
       hasKeys = true;
       if (version.modRevision <= compactRevision) fromBeforeCompaction.push(version);
     });
-    if (!hasKeys) yield* pairsAt(mvcc, compactRevision, (version) => fromBeforeCompaction.push(version));
-    for (const version of yield* sortInSlices(fromBeforeCompaction)) {
+    if (!hasKeys) yield* visitKeyValuesAt(mvcc, compactRevision, (version) => fromBeforeCompaction.push(version));
+    for (const version of yield* sortByRevisionYielding(fromBeforeCompaction)) {
       add(version);
       if (hasher.shouldYield) yield;
     }
   }
-  for (const _ of changes(log, compactRevision + 1, revision, add)) yield;
+  for (const _ of visitChanges(log, compactRevision + 1, revision, add)) yield;
   return { hash: hasher.value, compactRevision, revision };
 }
 

@@ -27,7 +27,7 @@ export function putRevision(v: Version, into: Uint8Array, at: number): void {
   putU32(v.modRevision % TWO_32, into, at + 4);
   into[at + 8] = SEPARATOR;
   putU32(0, into, at + 9);
-  putU32(v.sub, into, at + 13);
+  putU32(v.subRevision, into, at + 13);
   if (v.version === 0) into[at + REVISION_BYTES] = TOMBSTONE;
 }
 
@@ -91,7 +91,7 @@ const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
 
 /** The size in bytes of a version encoded as an mvccpb.KeyValue. */
 export function keyValueSize(v: Version): number {
-  const key = lengthSize(v.text.length);
+  const key = lengthSize(v.keyString.length);
   // A tombstone only stores the key.
   if (v.version === 0) return key;
   const numbers = numberSize(v.createRevision) + numberSize(v.modRevision) + numberSize(v.version);
@@ -112,10 +112,10 @@ function putNumber(tag: number, n: number, into: Uint8Array, at: number): number
 /** Encodes a version as an mvccpb.KeyValue, and returns the offset after it. */
 export function putKeyValue(v: Version, into: Uint8Array, at: number): number {
   let i = at;
-  if (v.text.length > 0) {
-    i = putLength(0x0a, v.text.length, into, i);
-    writeKey(v.text, into, i);
-    i += v.text.length;
+  if (v.keyString.length > 0) {
+    i = putLength(0x0a, v.keyString.length, into, i);
+    writeKey(v.keyString, into, i);
+    i += v.keyString.length;
   }
   if (v.version === 0) return i;
   i = putNumber(0x10, v.createRevision, into, i);
@@ -123,7 +123,7 @@ export function putKeyValue(v: Version, into: Uint8Array, at: number): number {
   i = putNumber(0x20, v.version, into, i);
   if (v.valueLength > 0) {
     i = putLength(0x2a, v.valueLength, into, i);
-    copy.call(v.bytes, into, i, v.valueAt, v.valueEnd);
+    copy.call(v.bytes, into, i, v.valueStart, v.valueEnd);
     i += v.valueLength;
   }
   if (v.lease === 0n) return i;

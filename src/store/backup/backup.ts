@@ -3,17 +3,17 @@
 import { collectVersions } from "../backend/collect.ts";
 import { runCooperatively } from "../backend/slices.ts";
 import type { BoltFile } from "../bolt/writer.ts";
-import { boltFile } from "../bolt/writer.ts";
+import { layOutBoltFile } from "../bolt/writer.ts";
 import type { Member } from "../member/member.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { bucketsOf, type Content, type MemberRecord } from "./content.ts";
+import { type BackendState, bucketsOf, type MemberRecord } from "./content.ts";
 
 /**
  * Returns the member's applied state.
  *
  * @param self used if the state machine has no membership
  */
-export async function contentOf(member: Member, self: MemberRecord): Promise<Content> {
+export async function collectBackendState(member: Member, self: MemberRecord): Promise<BackendState> {
   using _hold = await member.holdHistory();
   const { state } = member;
   const { log } = state.mvcc;
@@ -38,5 +38,5 @@ export async function contentOf(member: Member, self: MemberRecord): Promise<Con
 
 /** The backend file of a member's state. */
 export async function backupOf(member: Member, self: MemberRecord): Promise<BoltFile> {
-  return await runCooperatively(boltFile(bucketsOf(await contentOf(member, self))));
+  return await runCooperatively(layOutBoltFile(bucketsOf(await collectBackendState(member, self))));
 }

@@ -19,7 +19,7 @@ export interface MemberRecord {
 }
 
 /** A store's complete state at one revision. */
-export interface Content {
+export interface BackendState {
   index: number;
   term: number;
   compactRevision: number;
@@ -70,7 +70,7 @@ class VersionPairs implements Pairs {
 }
 
 /** Returns etcd 3.6's buckets, sorted by name. */
-export function bucketsOf(content: Content): BucketSource[] {
+export function bucketsOf(content: BackendState): BucketSource[] {
   const { auth, members } = content;
   const bucket = (name: string, pairs: (readonly [Uint8Array | string, Uint8Array])[]): BucketSource => ({
     name,
@@ -117,7 +117,7 @@ export function bucketsOf(content: Content): BucketSource[] {
   ];
 }
 
-function metaOf({ index, term, compactRevision, members, clusterVersion }: Content): [string, Uint8Array][] {
+function metaOf({ index, term, compactRevision, members, clusterVersion }: BackendState): [string, Uint8Array][] {
   const ids = (learner: boolean) => members.filter((m) => m.isLearner === learner).map((m) => m.id);
   const learners = ids(true);
   const confState = `{"voters":[${ids(false)}]${learners.length > 0 ? `,"learners":[${learners}]` : ""},"auto_leave":false}`;

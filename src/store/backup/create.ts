@@ -34,21 +34,25 @@ export function currentVersions({ mvcc }: StateMachine): Version[] {
  * @param versions one for each key, in any order
  * @param revision becomes both the current and the compacted revision
  */
-export function stateOf(versions: readonly Version[], revision: number, leases: Iterable<{ id: bigint; ttl: number }> = []): StateMachine {
+export function buildStateMachine(
+  versions: readonly Version[],
+  revision: number,
+  leases: Iterable<{ id: bigint; ttl: number }> = [],
+): StateMachine {
   const state = new StateMachine();
   const now = performance.now();
   for (const { id, ttl } of leases) state.lessor.grant(id, ttl, now);
   for (const { lease } of versions) if (lease !== 0n && !state.lessor.has(lease)) state.lessor.grant(lease, UNKNOWN_TTL, now);
   state.mvcc.restore(
     revision,
-    versions.toSorted((a, b) => (a.text < b.text ? -1 : 1)),
+    versions.toSorted((a, b) => (a.keyString < b.keyString ? -1 : 1)),
     [],
   );
   return state;
 }
 
 /** The random cluster ID keeps members of the original cluster from connecting. */
-export const clusterOfOne = (name: string, peerUrls: readonly string[] = [DEFAULT_PEER_URL]): NewCluster =>
+export const singleMemberCluster = (name: string, peerUrls: readonly string[] = [DEFAULT_PEER_URL]): NewCluster =>
   newCluster(name, new Map([[name, peerUrls]]), randomUUID());
 
 export async function writeStateSnapshot(dataDir: string, state: StateMachine): Promise<void> {
@@ -62,7 +66,7 @@ export async function writeStateSnapshot(dataDir: string, state: StateMachine): 
 export function writeEmptyLog(walDir: string, { index, term }: StateMachine, { clusterId, memberId }: Identity): void {
   const visit = { entry() {}, truncate() {}, hardState() {} };
   const hardState = { term, vote: 0n, commit: index };
-  Wal.open(walDir, { create: () => ({ clusterId, memberId, hardState }), after: index, visit }).close();
+  Wal.open(walDir, { create: () => ({ clusterId, memberId, hardState }), snapshotIndex: index, visit }).close();
 }
 
 /** @param dataDir must be absent or empty. It is filled atomically, so that no member starts from a partial directory. */

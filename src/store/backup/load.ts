@@ -80,7 +80,7 @@ function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bu
   };
   for (const v of versionsOf(db)) {
     if (v.modRevision <= compacted) {
-      pairs.set(v.text, v);
+      pairs.set(v.keyString, v);
       if (v.modRevision === compacted) changesAtCompaction.push(v);
       continue;
     }

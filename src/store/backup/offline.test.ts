@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../mod.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
-import { clusterOfOne, createStore, stateOf } from "./create.ts";
+import { buildStateMachine, createStore, singleMemberCluster } from "./create.ts";
 import { offlineSnapshot } from "./offline.ts";
 import { restoreSnapshot } from "./restore.ts";
 
@@ -86,7 +86,7 @@ test("a member of a multi-member cluster and a directory without etcd data are r
 test("a store that was rebuilt from objects keeps all keys of one transaction in its snapshot", async () => {
   const [source, file] = [join(dir, "rebuilt"), join(dir, "rebuilt.db")];
   const versions = ["a", "b", "c"].map((key) => new Version(key, bytes(key), 5, 5, 1, NO_LEASE, 0));
-  await createStore(source, stateOf(versions, 100), clusterOfOne("kubun"));
+  await createStore(source, buildStateMachine(versions, 100), singleMemberCluster("kubun"));
   await writeFile(file, offlineSnapshot(source));
   const restored = await restoreSnapshot(file, {
     dataDir: join(dir, "rebuilt-restored"),

@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { boltFile } from "../bolt/writer.ts";
+import { layOutBoltFile } from "../bolt/writer.ts";
 import { bucketsOf } from "./content.ts";
 import { restoreSnapshot } from "./restore.ts";
 
 /** The backend file of an empty store. */
 function emptyBackend(): Uint8Array {
-  const work = boltFile(
+  const work = layOutBoltFile(
     bucketsOf({
       ...{ index: 1, term: 1, compactRevision: 0, leases: [], alarms: [], members: [], removedMembers: [], versions: [] },
       ...{ auth: { enabled: false, revision: 1, users: [], roles: [] }, clusterVersion: "3.6.0", downgradeTarget: "" },

@@ -23,7 +23,7 @@ export interface RestoreOptions {
   bumpRevision?: number;
 }
 
-export interface Restored {
+export interface RestoreResult {
   clusterId: bigint;
   memberId: bigint;
   revision: number;
@@ -31,7 +31,7 @@ export interface Restored {
 }
 
 /** @throws BootstrapError, CorruptFile, or an Error that says what is wrong */
-export async function restoreSnapshot(path: string, options: RestoreOptions): Promise<Restored> {
+export async function restoreSnapshot(path: string, options: RestoreOptions): Promise<RestoreResult> {
   const cluster = parseInitialCluster(options.initialCluster);
   checkInitialCluster(options.name, options.initialAdvertisePeerUrls, cluster);
   const dataDir = resolve(options.dataDir);
@@ -44,5 +44,5 @@ export async function restoreSnapshot(path: string, options: RestoreOptions): Pr
   loadBackend(file.db, state, performance.now(), options.bumpRevision);
   const created = newCluster(options.name, cluster, options.initialClusterToken);
   await createStore(dataDir, state, created);
-  return { clusterId: created.clusterId, memberId: created.memberId, revision: state.mvcc.revision, keys: state.mvcc.keys.live };
+  return { clusterId: created.clusterId, memberId: created.memberId, revision: state.mvcc.revision, keys: state.mvcc.keys.liveCount };
 }

@@ -4,13 +4,13 @@ import fc from "fast-check";
 import { collectVersions } from "../backend/collect.ts";
 import { decodeKeyValue, decodeRevision, keyValueSize, putKeyValue, putRevision, revisionSize } from "../backend/record.ts";
 import { BoltReader } from "../bolt/reader.ts";
-import { boltFile } from "../bolt/writer.ts";
+import { layOutBoltFile } from "../bolt/writer.ts";
 import type { Command } from "../model/command.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Event } from "../mvcc/types.ts";
 import { Version } from "../mvcc/types.ts";
 import { StateMachine } from "../state/machine.ts";
-import { bucketsOf, type Content } from "./content.ts";
+import { type BackendState, bucketsOf } from "./content.ts";
 import { loadBackend } from "./load.ts";
 
 const bytes = (s: string) => new TextEncoder().encode(s);
@@ -66,7 +66,7 @@ function run(state: StateMachine, commands: readonly Command[]): void {
   }
 }
 
-function contentOf(state: StateMachine, between?: () => void): Content {
+function contentOf(state: StateMachine, between?: () => void): BackendState {
   const { index, term } = state;
   const { compactRevision } = state.mvcc;
   const leases = [...state.lessor.all()].map(({ id, ttl }) => ({ id, ttl }));
@@ -85,8 +85,8 @@ function contentOf(state: StateMachine, between?: () => void): Content {
   };
 }
 
-function reader(content: Content): BoltReader {
-  const file = Buffer.concat(Array.from(finish(boltFile(bucketsOf(content))).chunks(), (c) => c.slice()));
+function reader(content: BackendState): BoltReader {
+  const file = Buffer.concat(Array.from(finish(layOutBoltFile(bucketsOf(content))).chunks(), (c) => c.slice()));
   return new BoltReader({ name: "db", size: file.length, read: (at, length) => file.subarray(at, at + length) });
 }
 
@@ -96,9 +96,9 @@ function visibleState(state: StateMachine) {
   const all = { key: Uint8Array.of(0), end: Uint8Array.of(0) };
   const from = Math.max(1, mvcc.compactRevision);
   const events: string[] = [];
-  mvcc.events(from, mvcc.revision, { start: "", end: undefined }, ({ type, kv }: Event) => {
+  mvcc.visitEvents(from, mvcc.revision, { start: "", end: undefined }, ({ type, kv }: Event) => {
     // The compacted revision is covered by the pairs below.
-    if (kv.modRevision > mvcc.compactRevision) events.push(`${type} ${Buffer.from(kv.key)} ${kv.modRevision}.${kv.sub}`);
+    if (kv.modRevision > mvcc.compactRevision) events.push(`${type} ${Buffer.from(kv.key)} ${kv.modRevision}.${kv.subRevision}`);
   });
   return {
     revision: mvcc.revision,
@@ -160,11 +160,11 @@ test("revisions that a restore had bumped leave a gap, which is taken as compact
   );
   const content = contentOf(state);
   const last = content.versions.at(-1)!;
-  const later = new Version(bytes("k9"), last.bytes, 1_000_006, 1_000_006, last.version, last.lease, last.sub);
+  const later = new Version(bytes("k9"), last.bytes, 1_000_006, 1_000_006, last.version, last.lease, last.subRevision);
   const bumped = { ...content, versions: [...content.versions, later] };
   const restored = new StateMachine();
   loadBackend(reader(bumped), restored, 0);
-  expect([restored.mvcc.revision, restored.mvcc.compactRevision, restored.mvcc.keys.live]).toEqual([1_000_006, 1_000_005, 6]);
+  expect([restored.mvcc.revision, restored.mvcc.compactRevision, restored.mvcc.keys.liveCount]).toEqual([1_000_006, 1_000_005, 6]);
 }, 30_000);
 
 test("a pair is encoded as in etcd", () => {

@@ -32,9 +32,9 @@ export function snapshotStatus(db: BoltReader): SnapshotStatus {
         const revision = decodeRevision(key);
         if (!revision) throw new Error("the key bucket has a key that is not a revision");
         status.revision = revision.main;
-        const { text, version } = decodeKeyValue(revision, value);
-        if (version === 0) live.delete(text);
-        else live.add(text);
+        const { keyString, version } = decodeKeyValue(revision, value);
+        if (version === 0) live.delete(keyString);
+        else live.add(keyString);
       }
       if (bucket === "meta" && Buffer.from(key).toString() === "storageVersion") status.version = Buffer.from(value).toString();
     }

@@ -6,9 +6,9 @@ import fc from "fast-check";
 import { lacks } from "../../testing/needs.ts";
 import { rounds } from "../../testing/seed.ts";
 import { CorruptFile } from "../wal/format.ts";
-import { BRANCH_ELEMENT, fnv1a64, PAGE_HEADER, PAGE_SIZE, Page, putMeta, putNumber, putPageHeader } from "./format.ts";
+import { BRANCH_ELEMENT_SIZE, fnv1a64, PAGE_HEADER_SIZE, PAGE_SIZE, Page, putMeta, putPageHeader, putUint64 } from "./format.ts";
 import { BoltReader } from "./reader.ts";
-import { ArrayPairs, type BoltFile, type BucketSource, boltFile } from "./writer.ts";
+import { ArrayPairs, type BoltFile, type BucketSource, layOutBoltFile } from "./writer.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-bolt-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -17,7 +17,7 @@ type Pair = [key: Uint8Array, value: Uint8Array];
 const bytes = (s: string) => new TextEncoder().encode(s);
 
 function buildFile(buckets: readonly BucketSource[]): BoltFile {
-  const steps = boltFile(buckets);
+  const steps = layOutBoltFile(buckets);
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;
@@ -113,7 +113,7 @@ test("a tree that references pages repeatedly is rejected quickly", () => {
     putMeta(view, id * PAGE_SIZE, id, { pageSize: PAGE_SIZE, root: first, freelist: 0, pages: last + 1, transaction: 1n });
   for (let id = first; id < last; id++) {
     putPageHeader(view, id * PAGE_SIZE, id, Page.branch, 200, 0);
-    for (let i = 0; i < 200; i++) putNumber(view, id * PAGE_SIZE + PAGE_HEADER + i * BRANCH_ELEMENT + 8, id + 1);
+    for (let i = 0; i < 200; i++) putUint64(view, id * PAGE_SIZE + PAGE_HEADER_SIZE + i * BRANCH_ELEMENT_SIZE + 8, id + 1);
   }
   putPageHeader(view, last * PAGE_SIZE, last, Page.leaf, 0, 0);
   expect(() => read(file)).toThrow("a tree with a page in several places");

@@ -11,10 +11,10 @@
 //   freelist  ids u64; with a count of 0xffff the first is the real count
 
 export const PAGE_SIZE = 4096;
-export const PAGE_HEADER = 16;
-export const BRANCH_ELEMENT = 16;
-export const LEAF_ELEMENT = 16;
-export const BUCKET_HEADER = 16;
+export const PAGE_HEADER_SIZE = 16;
+export const BRANCH_ELEMENT_SIZE = 16;
+export const LEAF_ELEMENT_SIZE = 16;
+export const BUCKET_HEADER_SIZE = 16;
 /** The page header has a 16-bit count. */
 export const MAX_ELEMENTS = 0xffff;
 export const BUCKET_FLAG = 1;
@@ -43,15 +43,15 @@ export function fnv1a64(bytes: Uint8Array): bigint {
   return hash;
 }
 
-export function putNumber(view: DataView, at: number, n: number): void {
+export function putUint64(view: DataView, at: number, n: number): void {
   view.setUint32(at, n % 0x1_0000_0000, true);
   view.setUint32(at + 4, Math.floor(n / 0x1_0000_0000), true);
 }
 
-export const getNumber = (view: DataView, at: number) => view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
+export const getUint64 = (view: DataView, at: number) => view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
 export function putPageHeader(view: DataView, at: number, id: number, flags: number, count: number, overflow: number): void {
-  putNumber(view, at, id);
+  putUint64(view, at, id);
   view.setUint16(at + 8, flags, true);
   view.setUint16(at + 10, count, true);
   view.setUint32(at + 12, overflow, true);
@@ -60,32 +60,32 @@ export function putPageHeader(view: DataView, at: number, id: number, flags: num
 /** Writes a meta page. */
 export function putMeta(view: DataView, at: number, id: number, meta: Meta): void {
   putPageHeader(view, at, id, Page.meta, 0, 0);
-  const m = at + PAGE_HEADER;
+  const m = at + PAGE_HEADER_SIZE;
   view.setUint32(m, MAGIC, true);
   view.setUint32(m + 4, VERSION, true);
   view.setUint32(m + 8, meta.pageSize, true);
   view.setUint32(m + 12, 0, true);
-  putNumber(view, m + 16, meta.root);
-  putNumber(view, m + 24, 0);
-  putNumber(view, m + 32, meta.freelist);
-  putNumber(view, m + 40, meta.pages);
+  putUint64(view, m + 16, meta.root);
+  putUint64(view, m + 24, 0);
+  putUint64(view, m + 32, meta.freelist);
+  putUint64(view, m + 40, meta.pages);
   view.setBigUint64(m + 48, meta.transaction, true);
   view.setBigUint64(m + META_BYTES, fnv1a64(new Uint8Array(view.buffer, view.byteOffset + m, META_BYTES)), true);
 }
 
 /** Decodes a meta page, or returns an error message. */
 export function decodeMeta(bytes: Uint8Array): Meta | string {
-  if (bytes.length < PAGE_HEADER + META_BYTES + 8) return "the file ends early";
-  const view = new DataView(bytes.buffer, bytes.byteOffset + PAGE_HEADER, META_BYTES + 8);
+  if (bytes.length < PAGE_HEADER_SIZE + META_BYTES + 8) return "the file ends early";
+  const view = new DataView(bytes.buffer, bytes.byteOffset + PAGE_HEADER_SIZE, META_BYTES + 8);
   if (view.getUint32(0, true) !== MAGIC) return "not a bbolt file (wrong magic)";
   if (view.getUint32(4, true) !== VERSION) return `a bbolt file of version ${view.getUint32(4, true)}, not ${VERSION}`;
-  if (view.getBigUint64(META_BYTES, true) !== fnv1a64(bytes.subarray(PAGE_HEADER, PAGE_HEADER + META_BYTES)))
+  if (view.getBigUint64(META_BYTES, true) !== fnv1a64(bytes.subarray(PAGE_HEADER_SIZE, PAGE_HEADER_SIZE + META_BYTES)))
     return "checksum of the meta page";
   return {
     pageSize: view.getUint32(8, true),
-    root: getNumber(view, 16),
-    freelist: getNumber(view, 32),
-    pages: getNumber(view, 40),
+    root: getUint64(view, 16),
+    freelist: getUint64(view, 32),
+    pages: getUint64(view, 40),
     transaction: view.getBigUint64(48, true),
   };
 }

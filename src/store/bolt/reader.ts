@@ -2,14 +2,14 @@
 // bbolt has no checksums for key-value data, so a corrupted value is not detected.
 import { CorruptFile, viewOf } from "../wal/format.ts";
 import {
-  BRANCH_ELEMENT,
+  BRANCH_ELEMENT_SIZE,
   BUCKET_FLAG,
-  BUCKET_HEADER,
+  BUCKET_HEADER_SIZE,
   decodeMeta,
-  getNumber,
-  LEAF_ELEMENT,
+  getUint64,
+  LEAF_ELEMENT_SIZE,
   type Meta,
-  PAGE_HEADER,
+  PAGE_HEADER_SIZE,
   PAGE_SIZE,
   Page,
 } from "./format.ts";
@@ -68,14 +68,14 @@ export class BoltReader {
   }
 
   *#bucket(header: Uint8Array): Generator<BoltPair> {
-    if (header.length < BUCKET_HEADER) throw this.#corrupt(0, "a bucket's header is cut short");
-    const root = getNumber(viewOf(header), 0);
-    const node = root === 0 ? { bytes: header.subarray(BUCKET_HEADER), at: 0 } : this.#page(root);
-    let before: Uint8Array | undefined;
+    if (header.length < BUCKET_HEADER_SIZE) throw this.#corrupt(0, "a bucket's header is cut short");
+    const root = getUint64(viewOf(header), 0);
+    const node = root === 0 ? { bytes: header.subarray(BUCKET_HEADER_SIZE), at: 0 } : this.#page(root);
+    let previousKey: Uint8Array | undefined;
     for (const pair of this.#walk(node, 0)) {
       if (pair.flags & BUCKET_FLAG) throw this.#corrupt(node.at, "a bucket inside a bucket");
-      if (before && Buffer.compare(before, pair.key) >= 0) throw this.#corrupt(pair.at, "keys out of order");
-      before = pair.key;
+      if (previousKey && Buffer.compare(previousKey, pair.key) >= 0) throw this.#corrupt(pair.at, "keys out of order");
+      previousKey = pair.key;
       yield pair;
     }
   }
@@ -83,7 +83,7 @@ export class BoltReader {
   /** @param remaining a budget of pages, which ends the walk of a corrupt tree that references pages repeatedly */
   *#walk(node: Node, depth: number, remaining = { pages: this.meta.pages }): Generator<BoltPair & { flags: number; at: number }> {
     const { bytes, at } = node;
-    if (bytes.length < PAGE_HEADER) throw this.#corrupt(at, "a page is cut short");
+    if (bytes.length < PAGE_HEADER_SIZE) throw this.#corrupt(at, "a page is cut short");
     const view = viewOf(bytes);
     const kind = view.getUint16(8, true);
     const count = view.getUint16(10, true);
@@ -91,10 +91,10 @@ export class BoltReader {
       if (from + length > bytes.length) throw this.#corrupt(at + element, "an element reaches beyond its page");
       return bytes.subarray(from, from + length);
     };
-    if (PAGE_HEADER + count * LEAF_ELEMENT > bytes.length) throw this.#corrupt(at, `a page with ${count} elements`);
+    if (PAGE_HEADER_SIZE + count * LEAF_ELEMENT_SIZE > bytes.length) throw this.#corrupt(at, `a page with ${count} elements`);
     if (kind === Page.leaf) {
       for (let i = 0; i < count; i++) {
-        const e = PAGE_HEADER + i * LEAF_ELEMENT;
+        const e = PAGE_HEADER_SIZE + i * LEAF_ELEMENT_SIZE;
         const keyAt = e + view.getUint32(e + 4, true);
         const keySize = view.getUint32(e + 8, true);
         const key = slice(keyAt, keySize, e);
@@ -104,7 +104,7 @@ export class BoltReader {
       if (depth === MAX_DEPTH) throw this.#corrupt(at, "the tree is too deep");
       for (let i = 0; i < count; i++) {
         if (remaining.pages-- === 0) throw this.#corrupt(at, "a tree with a page in several places");
-        yield* this.#walk(this.#page(getNumber(view, PAGE_HEADER + i * BRANCH_ELEMENT + 8)), depth + 1, remaining);
+        yield* this.#walk(this.#page(getUint64(view, PAGE_HEADER_SIZE + i * BRANCH_ELEMENT_SIZE + 8)), depth + 1, remaining);
       }
     } else throw this.#corrupt(at, `a page of kind 0x${kind.toString(16)} where a branch or leaf should be`);
   }
@@ -115,7 +115,7 @@ export class BoltReader {
     if (id < 2 || id >= pages) throw this.#corrupt(Math.min(at, this.#source.size), `a reference to page ${id} of ${pages}`);
     let bytes = this.#read(at, pageSize);
     const view = viewOf(bytes);
-    if (getNumber(view, 0) !== id) throw this.#corrupt(at, `page ${id} says it is page ${getNumber(view, 0)}`);
+    if (getUint64(view, 0) !== id) throw this.#corrupt(at, `page ${id} says it is page ${getUint64(view, 0)}`);
     const overflow = view.getUint32(12, true);
     if (id + overflow >= pages) throw this.#corrupt(at, `page ${id} overflows into ${overflow} pages`);
     if (overflow > 0) bytes = this.#read(at, (overflow + 1) * pageSize);
@@ -136,7 +136,7 @@ export class BoltReader {
     const found = [first, second].filter((m) => typeof m === "object").sort((a, b) => Number(b.transaction - a.transaction))[0];
     if (!found) throw this.#corrupt(0, first as string);
     const { pageSize, pages } = found;
-    if (pageSize < 512 || pageSize & (pageSize - 1)) throw this.#corrupt(PAGE_HEADER, `pages of ${pageSize} bytes`);
+    if (pageSize < 512 || pageSize & (pageSize - 1)) throw this.#corrupt(PAGE_HEADER_SIZE, `pages of ${pageSize} bytes`);
     if (pages * pageSize > this.#source.size) throw this.#corrupt(this.#source.size, `the file ends before page ${pages}`);
     return found;
   }

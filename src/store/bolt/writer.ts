@@ -1,17 +1,17 @@
 // Writes a bbolt file sequentially. The meta pages come first and point to the root, so the page layout is computed in
 // advance from the pairs' sizes. Only that layout is kept in memory.
 import {
-  BRANCH_ELEMENT,
+  BRANCH_ELEMENT_SIZE,
   BUCKET_FLAG,
-  BUCKET_HEADER,
-  LEAF_ELEMENT,
+  BUCKET_HEADER_SIZE,
+  LEAF_ELEMENT_SIZE,
   MAX_ELEMENTS,
-  PAGE_HEADER,
+  PAGE_HEADER_SIZE,
   PAGE_SIZE,
   Page,
   putMeta,
-  putNumber,
   putPageHeader,
+  putUint64,
 } from "./format.ts";
 
 /** A bucket's pairs, sorted by unique, non-empty keys. They are read more than once, and must not change. */
@@ -55,7 +55,7 @@ interface Level {
   /** The index of each node's first element (a key-value pair in a leaf, a child node in a branch), followed by the element count. */
   readonly starts: number[];
   /** The index of the first key-value pair in each node's subtree. */
-  readonly first: number[];
+  readonly firstPairs: number[];
   /** The first page number of each node, followed by the next free page number. */
   readonly pages: number[];
 }
@@ -81,7 +81,7 @@ export interface BoltFile {
 }
 
 /** Computes a file's layout. It yields regularly. */
-export function* boltFile(buckets: readonly BucketSource[]): Generator<void, BoltFile> {
+export function* layOutBoltFile(buckets: readonly BucketSource[]): Generator<void, BoltFile> {
   const trees: Tree[] = [];
   let next = FIRST_DATA_PAGE;
   for (const { pairs } of buckets) {
@@ -100,8 +100,8 @@ const rootOf = (tree: Tree) => tree.levels.at(-1)!.pages[0]!;
 const nextPage = (tree: Tree) => tree.levels.at(-1)!.pages.at(-1)!;
 
 function bucketHeader(root: number): Uint8Array {
-  const bytes = new Uint8Array(BUCKET_HEADER);
-  putNumber(new DataView(bytes.buffer), 0, root);
+  const bytes = new Uint8Array(BUCKET_HEADER_SIZE);
+  putUint64(new DataView(bytes.buffer), 0, root);
   return bytes;
 }
 
@@ -110,11 +110,11 @@ function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void
   const levels: Level[] = [];
   let page = firstPage;
   let count = pairs.count;
-  let elementSize = (i: number) => LEAF_ELEMENT + pairs.keySize(i) + pairs.valueSize(i);
+  let elementSize = (i: number) => LEAF_ELEMENT_SIZE + pairs.keySize(i) + pairs.valueSize(i);
   for (;;) {
     const below = levels.at(-1);
     const starts: number[] = [0];
-    let used = PAGE_HEADER;
+    let used = PAGE_HEADER_SIZE;
     const sizes: number[] = [];
     for (let i = 0; i < count; i++) {
       const size = elementSize(i);
@@ -122,7 +122,7 @@ function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void
       if (inPage > 0 && (used + size > PAGE_SIZE || inPage === MAX_ELEMENTS)) {
         starts.push(i);
         sizes.push(used);
-        used = PAGE_HEADER;
+        used = PAGE_HEADER_SIZE;
       }
       used += size;
       if (i % ELEMENTS_PER_YIELD === ELEMENTS_PER_YIELD - 1) yield;
@@ -140,11 +140,11 @@ function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void
       return at;
     });
     pages.push(page);
-    const first = below ? starts.map((s) => below.first[s]!) : starts.slice();
-    levels.push({ starts: [...starts, count], first, pages });
+    const firstPairs = below ? starts.map((s) => below.firstPairs[s]!) : starts.slice();
+    levels.push({ starts: [...starts, count], firstPairs, pages });
     if (starts.length === 1) return { pairs, levels, flags };
     count = starts.length;
-    elementSize = (i) => BRANCH_ELEMENT + pairs.keySize(first[i]!);
+    elementSize = (i) => BRANCH_ELEMENT_SIZE + pairs.keySize(firstPairs[i]!);
   }
 }
 
@@ -183,15 +183,15 @@ function putNode(tree: Tree, height: number, node: number, bytes: Uint8Array): v
   const start = level.starts[node]!;
   const count = level.starts[node + 1]! - start;
   putPageHeader(view, 0, level.pages[node]!, below ? Page.branch : Page.leaf, count, bytes.length / PAGE_SIZE - 1);
-  let data = PAGE_HEADER + count * (below ? BRANCH_ELEMENT : LEAF_ELEMENT);
+  let data = PAGE_HEADER_SIZE + count * (below ? BRANCH_ELEMENT_SIZE : LEAF_ELEMENT_SIZE);
   for (let k = 0; k < count; k++) {
-    const i = below ? below.first[start + k]! : start + k;
+    const i = below ? below.firstPairs[start + k]! : start + k;
     const keySize = pairs.keySize(i);
-    const at = PAGE_HEADER + k * (below ? BRANCH_ELEMENT : LEAF_ELEMENT);
+    const at = PAGE_HEADER_SIZE + k * (below ? BRANCH_ELEMENT_SIZE : LEAF_ELEMENT_SIZE);
     if (below) {
       view.setUint32(at, data - at, true);
       view.setUint32(at + 4, keySize, true);
-      putNumber(view, at + 8, below.pages[start + k]!);
+      putUint64(view, at + 8, below.pages[start + k]!);
     } else {
       view.setUint32(at, flags, true);
       view.setUint32(at + 4, data - at, true);

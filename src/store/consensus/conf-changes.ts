@@ -5,7 +5,7 @@ import type { ConfChange, RaftCore } from "../raft/types.ts";
 import type { Deadlines } from "./deadlines.ts";
 
 interface Driver {
-  applied(): number;
+  appliedIndex(): number;
   stopped(): boolean;
   /** Processes Raft's pending Ready. */
   pump(): void;
@@ -22,14 +22,14 @@ export class ConfChanges {
     this.#driver = driver;
   }
 
-  /** Resolves with the entry's position once it is applied. Rejects with Refused, or with the error of `make`. */
-  async change(make: () => ConfChange): Promise<Position> {
+  /** Resolves with the entry's position once it is applied. Rejects with Refused, or with the error of `buildChange`. */
+  async change(buildChange: () => ConfChange): Promise<Position> {
     const since = performance.now();
     for (;;) {
       if (this.#driver.stopped()) throw new Refused("unavailable");
       // Changes are not forwarded, because their entries do not identify the proposer.
       if (this.#raft.status.role !== "leader") throw new Refused("not-leader");
-      const at = this.#propose(make);
+      const at = this.#propose(buildChange);
       if (at) {
         await this.#deadlines.waitForEntry(at, since);
         return at;
@@ -39,11 +39,11 @@ export class ConfChanges {
     }
   }
 
-  /** Returns undefined while another change is pending, because `make` must build on the configuration that the pending change produces. */
-  #propose(make: () => ConfChange): Position | undefined {
+  /** Returns undefined while another change is pending, because `buildChange` needs the configuration that results from it. */
+  #propose(buildChange: () => ConfChange): Position | undefined {
     const raft = this.#raft;
-    if (raft.metaAt(this.#driver.applied())?.configuration !== raft.configuration) return undefined;
-    const proposed = raft.proposeConfChange(make());
+    if (raft.snapshotMetaAt(this.#driver.appliedIndex())?.configuration !== raft.configuration) return undefined;
+    const proposed = raft.proposeConfChange(buildChange());
     this.#driver.pump();
     if ("at" in proposed) return proposed.at;
     if ("forwarded" in proposed || proposed.refused === "transferring") throw new Refused("not-leader");

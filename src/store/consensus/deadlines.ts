@@ -77,7 +77,7 @@ export class Deadlines {
     return new Promise((resolve, reject) => this.#leaderWaiters.push({ since: performance.now(), resolve, reject }));
   }
 
-  applied(entry: Entry): void {
+  onEntryApplied(entry: Entry): void {
     if (this.#nextEntryWaiters.length > 0) for (const w of this.#nextEntryWaiters.splice(0)) w.resolve();
     if (this.#indexWaiters.length > 0) this.#resolveUpTo(entry.index);
     if (this.#entryWaiters.length === 0) return;
@@ -90,7 +90,7 @@ export class Deadlines {
   }
 
   /** A snapshot replaced the entries up to `index`, so their outcome is unknown. */
-  skipped(index: number): void {
+  onSnapshotInstalled(index: number): void {
     this.#resolveUpTo(index);
     this.#entryWaiters = this.#entryWaiters.filter((w) => {
       if (w.at.index > index) return true;
@@ -100,7 +100,7 @@ export class Deadlines {
   }
 
   /** The entries starting at `from` were removed from the log. */
-  retracted(from: number, error: Refused): void {
+  onEntriesRetracted(from: number, error: Refused): void {
     this.#entryWaiters = this.#entryWaiters.filter((w) => {
       if (w.at.index < from) return true;
       w.reject(error);
@@ -109,7 +109,7 @@ export class Deadlines {
     for (const w of this.#nextEntryWaiters.splice(0)) w.reject(error);
   }
 
-  status({ leader, role }: Status): void {
+  onStatusChange({ leader, role }: Status): void {
     this.#isLeader = role === "leader";
     if (leader === this.#leader) return;
     this.#leader = leader;

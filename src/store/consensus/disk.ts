@@ -4,36 +4,36 @@ import type { Entry, SnapshotMeta } from "../raft/entry.ts";
 import type { HardState } from "../raft/types.ts";
 import { type Wal, WalError } from "../wal/wal.ts";
 
-export interface Write {
+export interface WalWrite {
   /** The sequence number from Raft's Ready. */
-  readonly number: number;
+  readonly sequence: number;
   readonly snapshot: SnapshotMeta | undefined;
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
 }
 
-export interface DiskEvents {
+export interface WalWriteCallbacks {
   /** All writes up to this one are on the disk. */
-  durable(write: number): void;
+  onDurable(write: number): void;
   /** Installs a received snapshot, and resolves once it is durable. */
-  install(meta: SnapshotMeta): Promise<void>;
+  installSnapshot(meta: SnapshotMeta): Promise<void>;
   /** Called when a WAL write fails. No more writes are attempted until retry() or discard() is called. */
-  failed(error: WalError, writes: readonly Write[]): void;
+  onError(error: WalError, writes: readonly WalWrite[]): void;
 }
 
-export class Disk {
+export class WalWriteQueue {
   /** Whether to flush messages before a write blocks the event loop, so that followers write in parallel. */
   flushesMessagesFirst = false;
   readonly #wal: Wal;
-  readonly #events: DiskEvents;
-  #queue: Write[] = [];
+  readonly #events: WalWriteCallbacks;
+  #queue: WalWrite[] = [];
   #running: Promise<void> | undefined;
   #writing = false;
   #failed = false;
   /** The hard state of discarded writes. It is added to the next write. */
   #unsavedHardState: HardState | undefined;
 
-  constructor(wal: Wal, events: DiskEvents) {
+  constructor(wal: Wal, events: WalWriteCallbacks) {
     this.#wal = wal;
     this.#events = events;
   }
@@ -47,7 +47,7 @@ export class Disk {
     return this.#writing;
   }
 
-  add(write: Write): void {
+  add(write: WalWrite): void {
     this.#queue.push(write);
     this.#start();
   }
@@ -94,24 +94,24 @@ export class Disk {
       } catch (error) {
         this.#writing = false;
         this.#failed = true;
-        this.#events.failed(error instanceof WalError ? error : new WalError(String(error), true, error), this.#queue);
+        this.#events.onError(error instanceof WalError ? error : new WalError(String(error), true, error), this.#queue);
         return;
       }
       this.#queue.splice(0, writes.length);
-      this.#events.durable(writes.at(-1)!.number);
+      this.#events.onDurable(writes.at(-1)!.sequence);
     }
   }
 
-  #untilSnapshot(): Write[] {
+  #untilSnapshot(): WalWrite[] {
     const at = this.#queue.findIndex((w) => w.snapshot);
     return at < 0 ? [...this.#queue] : this.#queue.slice(0, at);
   }
 
-  async #persist(writes: readonly Write[]): Promise<void> {
+  async #persist(writes: readonly WalWrite[]): Promise<void> {
     const { snapshot } = writes[0]!;
     if (snapshot) {
-      await this.#events.install(snapshot);
-      this.#wal.restart(snapshot.index, this.#takeHardState(writes) ?? this.#wal.hardState);
+      await this.#events.installSnapshot(snapshot);
+      this.#wal.resetToSnapshot(snapshot.index, this.#takeHardState(writes) ?? this.#wal.hardState);
       if (writes[0]!.entries.length > 0) await this.#wal.append(writes[0]!.entries);
       return;
     }
@@ -120,7 +120,7 @@ export class Disk {
     if (entries.length > 0 || hardState) await this.#wal.append(entries, hardState);
   }
 
-  #takeHardState(writes: readonly Write[]): HardState | undefined {
+  #takeHardState(writes: readonly WalWrite[]): HardState | undefined {
     const state = writes.findLast((w) => w.hardState)?.hardState ?? this.#unsavedHardState;
     this.#unsavedHardState = undefined;
     return state;

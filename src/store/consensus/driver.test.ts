@@ -1,17 +1,17 @@
 // Tests the driver with a real Raft core. The test plays the other members.
 import { expect, test } from "bun:test";
-import type { Host } from "../model/consensus.ts";
+import type { ConsensusHost } from "../model/consensus.ts";
 import { bootstrap } from "../raft/configuration.ts";
 import { type Entry, EntryType } from "../raft/entry.ts";
 import type { Message, Propose } from "../raft/messages.ts";
-import { command, core, sealed } from "../testing/cores.ts";
+import { command, core, encodedCommand } from "../testing/cores.ts";
 
 const ELECTION = 60_000;
 const leader = { from: 1n, to: 2n, term: 2 };
 const heartbeat: Message = { type: "heartbeat", ...leader, commit: 1, round: 0, sentAt: 0 };
 
 /** A follower of member 1, and what it sends. */
-function follower(host: Partial<Host> = {}) {
+function follower(host: Partial<ConsensusHost> = {}) {
   const sent: Message[] = [];
   let notify = () => {};
   const send = (message: Message) => {
@@ -43,7 +43,7 @@ const entriesOf = (proposals: readonly Propose[]): Entry[] =>
 
 test("a proposal that the leader rejects is retried, and resolves when it is applied", async () => {
   const { consensus, proposal } = follower();
-  const answer = consensus.propose(command, sealed());
+  const answer = consensus.propose(command, encodedCommand());
   const first = await proposal();
   consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: first.context, refusal: "too-much-uncommitted" }]);
   const second = await proposal();
@@ -54,16 +54,16 @@ test("a proposal that the leader rejects is retried, and resolves when it is app
   const entries = entriesOf([second]);
   consensus.step([{ type: "append", ...leader, prevIndex: 1, prevTerm: 1, commit: 2, entries }]);
   expect((await answer) as unknown).toBe("applied");
-  expect(consensus.pending).toBe(0);
+  expect(consensus.pendingProposals).toBe(0);
   await consensus.stop();
 });
 
 test("only the proposals of the rejected message are retried", async () => {
   const applied: number[] = [];
   const { consensus, proposal } = follower({ apply: (entry) => applied.push(entry.index) });
-  const one = consensus.propose(command, sealed());
+  const one = consensus.propose(command, encodedCommand());
   const first = await proposal();
-  const two = consensus.propose(command, sealed());
+  const two = consensus.propose(command, encodedCommand());
   const second = await proposal();
   consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: second.context, refusal: "no-leader" }]);
   const again = await proposal();
@@ -77,7 +77,7 @@ test("only the proposals of the rejected message are retried", async () => {
 
 test("a proposal that awaits a retry fails when the member stops", async () => {
   const { consensus, proposal } = follower();
-  const answer = consensus.propose(command, sealed()).catch((error: Error) => error.message);
+  const answer = consensus.propose(command, encodedCommand()).catch((error: Error) => error.message);
   const { context } = await proposal();
   consensus.step([{ type: "proposeRefused", ...leader, term: 0, context, refusal: "transferring" }]);
   await consensus.stop();
@@ -87,7 +87,7 @@ test("a proposal that awaits a retry fails when the member stops", async () => {
 test("a follower does not propose conf changes", async () => {
   const { consensus } = follower();
   const change = { changes: [{ type: "addLearner", id: 4n }], transition: "auto", context: new Uint8Array(0) } as const;
-  await expect(consensus.change(() => change)).rejects.toThrow("etcdserver: not leader");
+  await expect(consensus.proposeConfChange(() => change)).rejects.toThrow("etcdserver: not leader");
   await consensus.stop();
 });
 

@@ -2,7 +2,7 @@
 import { writeOut } from "../../rpc/server.ts";
 import { decodeCommand } from "../model/codec.ts";
 import type { Command, ResultOf } from "../model/command.ts";
-import type { Consensus, Host, Network, ProposalCallbacks, Timing } from "../model/consensus.ts";
+import type { Consensus, ConsensusHost, Network, ProposalCallbacks, Timing } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { decodeConfChange, membersOf } from "../raft/configuration.ts";
 import { type Configuration, type Entry, EntryType, type Position, type SnapshotMeta } from "../raft/entry.ts";
@@ -11,11 +11,11 @@ import type { ConfChange, FollowerStatus, RaftCore, Ready, Status } from "../raf
 import type { Wal, WalError } from "../wal/wal.ts";
 import { ConfChanges } from "./conf-changes.ts";
 import { Deadlines } from "./deadlines.ts";
-import { Disk, type Write } from "./disk.ts";
-import { commandAt } from "./envelope.ts";
+import { type WalWrite, WalWriteQueue } from "./disk.ts";
+import { commandOffset } from "./envelope.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { Proposals } from "./proposals.ts";
-import { Reads } from "./reads.ts";
+import { ReadIndexBatcher } from "./reads.ts";
 import { Ticker } from "./ticker.ts";
 
 /** Milliseconds after which an unanswered ReadIndex is retried. */
@@ -25,12 +25,12 @@ const DISK_RETRY = 1000;
 
 export class RaftConsensus implements Consensus {
   readonly #raft: RaftCore;
-  readonly #host: Host;
+  readonly #host: ConsensusHost;
   readonly #network: Network;
   readonly #timing: Timing;
-  readonly #disk: Disk;
+  readonly #disk: WalWriteQueue;
   readonly #proposals = new Proposals();
-  readonly #reads = new Reads();
+  readonly #reads = new ReadIndexBatcher();
   readonly #deadlines: Deadlines;
   readonly #leadership: LeadershipTransfer;
   readonly #changes: ConfChanges;
@@ -54,7 +54,7 @@ export class RaftConsensus implements Consensus {
   /** The number of late heartbeats, for metrics. */
   lateHeartbeats = 0;
 
-  constructor(raft: RaftCore, wal: Wal, applied: number, host: Host, network: Network, timing: Timing) {
+  constructor(raft: RaftCore, wal: Wal, applied: number, host: ConsensusHost, network: Network, timing: Timing) {
     this.#raft = raft;
     this.#host = host;
     this.#network = network;
@@ -64,23 +64,23 @@ export class RaftConsensus implements Consensus {
     this.#ticker = new Ticker(timing.tickMillis, (now, late) => this.#tick(now, late));
     this.#leadership = new LeadershipTransfer(raft, network, this.#deadlines, () => this.#pump());
     this.#changes = new ConfChanges(raft, this.#deadlines, {
-      applied: () => this.#applied,
+      appliedIndex: () => this.#applied,
       stopped: () => this.#stopped,
       pump: () => this.#pump(),
     });
-    this.#disk = new Disk(wal, {
-      durable: (write) => {
-        raft.durable(write);
-        this.#host.recovered();
+    this.#disk = new WalWriteQueue(wal, {
+      onDurable: (write) => {
+        raft.reportDurable(write);
+        this.#host.onWriteSucceeded();
         this.#pump();
       },
-      install: async (meta) => {
-        await host.install(meta);
+      installSnapshot: async (meta) => {
+        await host.installSnapshot(meta);
         this.#applied = meta.index;
-        this.#deadlines.skipped(meta.index);
-        this.#reads.applied(meta.index);
+        this.#deadlines.onSnapshotInstalled(meta.index);
+        this.#reads.onApplied(meta.index);
       },
-      failed: (error, writes) => this.#diskFailed(error, writes),
+      onError: (error, writes) => this.#diskFailed(error, writes),
     });
     this.#onConfigurationChange(raft.configuration);
     this.#pump();
@@ -107,11 +107,11 @@ export class RaftConsensus implements Consensus {
     return this.#raft.commit;
   }
 
-  get pending(): number {
+  get pendingProposals(): number {
     return this.#proposals.size;
   }
 
-  get failures(): number {
+  get failedProposals(): number {
     return this.#proposals.failures;
   }
 
@@ -132,26 +132,26 @@ export class RaftConsensus implements Consensus {
     return new Promise((resolve, reject) => this.submit(command, data, { resolve, reject }));
   }
 
-  submit<C extends Command>(command: C, data: Uint8Array, settle: ProposalCallbacks<ResultOf<C>>): void {
-    if (this.#stopped) return settle.reject(new Refused("unavailable"));
-    if (this.#proposals.isFull) return settle.reject(new Refused("too-many-requests"));
-    this.#proposals.add(command, data, performance.now(), settle as ProposalCallbacks<unknown>);
-    this.#wake();
+  submit<C extends Command>(command: C, data: Uint8Array, callbacks: ProposalCallbacks<ResultOf<C>>): void {
+    if (this.#stopped) return callbacks.reject(new Refused("unavailable"));
+    if (this.#proposals.isFull) return callbacks.reject(new Refused("too-many-requests"));
+    this.#proposals.add(command, data, performance.now(), callbacks as ProposalCallbacks<unknown>);
+    this.#schedulePump();
   }
 
-  change(make: () => ConfChange): Promise<Position> {
-    return this.#changes.change(make);
+  proposeConfChange(buildChange: () => ConfChange): Promise<Position> {
+    return this.#changes.change(buildChange);
   }
 
   readBarrier(): Promise<void> | undefined {
     if (this.#isSingleMember && this.#applied >= Math.max(this.#lastIndexAtElection, this.#raft.commit) && !this.#stopped) return undefined;
     if (this.#stopped) return Promise.reject(new Refused("unavailable"));
     const done = this.#reads.add(performance.now());
-    this.#wake();
+    this.#schedulePump();
     return done;
   }
 
-  transfer(target: bigint): Promise<void> {
+  transferLeadership(target: bigint): Promise<void> {
     return this.#leadership.transfer(target);
   }
 
@@ -163,8 +163,8 @@ export class RaftConsensus implements Consensus {
     return this.leader === 0n ? this.#deadlines.waitForLeader() : Promise.resolve();
   }
 
-  handOver(): Promise<void> {
-    return this.#leadership.handOver();
+  transferLeadershipBeforeStop(): Promise<void> {
+    return this.#leadership.transferBeforeStop();
   }
 
   abortTransferTo(id: bigint): void {
@@ -185,10 +185,10 @@ export class RaftConsensus implements Consensus {
   }
 
   /** Queues proposals again that could not be sent to the leader. */
-  unsent({ datas }: Propose): void {
-    const lost = datas.flatMap((data) => this.#proposals.take(data) ?? []);
+  requeueUnsent({ datas }: Propose): void {
+    const lost = datas.flatMap((data) => this.#proposals.removeInflight(data) ?? []);
     if (lost.length === 0) return;
-    this.#proposals.putBack(lost);
+    this.#proposals.requeue(lost);
     this.#proposalsPaused = true;
   }
 
@@ -206,8 +206,8 @@ export class RaftConsensus implements Consensus {
   }
 
   /** Returns the snapshot metadata for an applied index. */
-  metaAt(index: number): SnapshotMeta | undefined {
-    return this.#raft.metaAt(index);
+  snapshotMetaAt(index: number): SnapshotMeta | undefined {
+    return this.#raft.snapshotMetaAt(index);
   }
 
   async stop(): Promise<void> {
@@ -225,7 +225,7 @@ export class RaftConsensus implements Consensus {
   }
 
   /** Batches the requests of one event loop turn. On a single member, those that arrive during an fdatasync share the next one. */
-  #wake(): void {
+  #schedulePump(): void {
     if (this.#scheduled || (this.#isSingleMember && this.#disk.busy)) return;
     this.#scheduled = true;
     setImmediate(() => {
@@ -246,19 +246,19 @@ export class RaftConsensus implements Consensus {
         this.#requestReadIndex();
         for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#processReady(ready);
       }
-      if (this.#isRemoved && this.#raft.dismissed) this.#host.dismissed();
+      if (this.#isRemoved && this.#raft.isRemovalComplete) this.#host.onRemovalComplete();
     } finally {
       this.#pumping = false;
     }
   }
 
   #propose(): void {
-    while (this.#proposals.waiting > 0 && !this.#proposalsPaused && !(this.#isSingleMember && this.#disk.busy)) {
-      const batch = this.#proposals.next();
+    while (this.#proposals.queuedCount > 0 && !this.#proposalsPaused && !(this.#isSingleMember && this.#disk.busy)) {
+      const batch = this.#proposals.dequeueBatch();
       const proposed = this.#raft.propose(batch.map((p) => p.data));
       // Raft has no leader or cannot accept more entries now, so requeue the batch.
-      if ("refused" in proposed) return this.#proposals.putBack(batch);
-      this.#proposals.proposed(batch, "forwarded" in proposed ? proposed.context : undefined);
+      if ("refused" in proposed) return this.#proposals.requeue(batch);
+      this.#proposals.markInflight(batch, "forwarded" in proposed ? proposed.context : undefined);
       // Process the Ready first, which starts the write.
       if (this.#isSingleMember) return;
     }
@@ -266,8 +266,8 @@ export class RaftConsensus implements Consensus {
 
   #requestReadIndex(): void {
     const now = performance.now();
-    const context = this.#reads.start(now);
-    if (context !== undefined && !this.#raft.readIndex(context, this.#timing.reads)) this.#reads.retry(now);
+    const context = this.#reads.startRound(now);
+    if (context !== undefined && !this.#raft.readIndex(context, this.#timing.readMode)) this.#reads.retry(now);
   }
 
   #processReady(ready: Ready): void {
@@ -275,19 +275,19 @@ export class RaftConsensus implements Consensus {
     if (ready.status) this.#statusChanged(ready.status);
     if (ready.messages.length > 0) this.#network.send(ready.messages);
     if (ready.write !== undefined) {
-      const { write: number, snapshot, hardState, entries } = ready;
-      this.#disk.add({ number, snapshot, hardState, entries });
+      const { write: sequence, snapshot, hardState, entries } = ready;
+      this.#disk.add({ sequence, snapshot, hardState, entries });
     }
     if (ready.committed.length > 0) this.#apply(ready.committed);
     if (ready.refused.length > 0) {
       // The member that received the forwarded proposals is not the leader, or is overloaded.
       // Retrying before the next tick would fail again.
-      this.#proposals.refused(new Set(ready.refused.map((r) => r.context)));
+      this.#proposals.requeueRejected(new Set(ready.refused.map((r) => r.context)));
       this.#proposalsPaused = true;
     }
-    for (const { context, index } of ready.reads) this.#reads.answered(context, index);
+    for (const { context, index } of ready.reads) this.#reads.onReadIndex(context, index);
     if (ready.reads.length > 0) {
-      this.#reads.applied(this.#applied);
+      this.#reads.onApplied(this.#applied);
       this.#needsPump = true;
     }
   }
@@ -297,28 +297,28 @@ export class RaftConsensus implements Consensus {
       if (entry.type === EntryType.normal) this.#applyCommand(entry);
       else if (entry.type === EntryType.confChange) this.#host.applyConfChange(entry, decodeConfChange(entry.data));
       else this.#host.applyEmpty(entry);
-      this.#deadlines.applied(entry);
+      this.#deadlines.onEntryApplied(entry);
     }
     this.#applied = entries.at(-1)!.index;
     this.#raft.appliedTo(this.#applied);
-    this.#host.applied();
+    this.#host.onBatchApplied();
     // Flush the responses, so that clients continue while this member handles the next batch.
     writeOut();
-    this.#reads.applied(this.#applied);
+    this.#reads.onApplied(this.#applied);
     this.#needsPump = true;
   }
 
   #applyCommand(entry: Entry): void {
-    const proposal = this.#proposals.take(entry.data);
-    const command = proposal ? proposal.command : decodeCommand(entry.data, commandAt(entry.data), true);
+    const proposal = this.#proposals.removeInflight(entry.data);
+    const command = proposal ? proposal.command : decodeCommand(entry.data, commandOffset(entry.data), true);
     let answer: unknown;
     try {
       answer = this.#host.apply(entry, command);
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
-      return proposal?.settle.reject(error);
+      return proposal?.callbacks.reject(error);
     }
-    proposal?.settle.resolve(answer);
+    proposal?.callbacks.resolve(answer);
   }
 
   #onConfigurationChange(configuration: Configuration): void {
@@ -340,9 +340,9 @@ export class RaftConsensus implements Consensus {
     if (status.role === "leader") this.#lastIndexAtElection = this.#raft.lastIndex - 1;
     this.#updateSingleMember();
     this.#proposalsPaused = false;
-    this.#deadlines.status(status);
+    this.#deadlines.onStatusChange(status);
     this.#reads.retry(Number.POSITIVE_INFINITY);
-    this.#host.status(status);
+    this.#host.onStatusChange(status);
     this.#needsPump = true;
   }
 
@@ -352,29 +352,29 @@ export class RaftConsensus implements Consensus {
     this.#raft.tick();
     if (this.#reads.retry(now - READ_RETRY)) this.#slowReads++;
     const { requestTimeout } = this.#deadlines;
-    this.#proposals.expire(now - requestTimeout, (p) => this.#deadlines.timeoutError(p.since));
+    this.#proposals.expire(now - requestTimeout, (p) => this.#deadlines.timeoutError(p.submittedAt));
     this.#reads.expire(now - requestTimeout, () => new Refused("timeout"));
     this.#deadlines.expire(now);
     this.#pump();
   }
 
-  #diskFailed(error: WalError, writes: readonly Write[]): void {
-    this.#host.failed(error);
-    const refusal = () => new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
+  #diskFailed(error: WalError, writes: readonly WalWrite[]): void {
+    this.#host.onWriteFailed(error);
+    const toClientError = () => new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
     const entries = writes.flatMap((w) => w.entries);
     if (error.noSpace && (entries.length === 0 ? this.#isSingleMember : this.#raft.retract(entries[0]!.index))) {
       this.#disk.discard();
       for (const entry of entries) {
-        const proposal = entry.type === EntryType.normal ? this.#proposals.take(entry.data) : undefined;
-        if (proposal) this.#proposals.fail(proposal, refusal());
+        const proposal = entry.type === EntryType.normal ? this.#proposals.removeInflight(entry.data) : undefined;
+        if (proposal) this.#proposals.fail(proposal, toClientError());
       }
-      if (entries.length > 0) this.#deadlines.retracted(entries[0]!.index, refusal());
+      if (entries.length > 0) this.#deadlines.onEntriesRetracted(entries[0]!.index, toClientError());
       return;
     }
     // In a larger cluster, other members may still commit these entries, so their clients must not be given a failure.
     if (this.#isSingleMember) {
-      this.#proposals.rejectAll(refusal());
-      this.#deadlines.retracted(0, refusal());
+      this.#proposals.rejectAll(toClientError());
+      this.#deadlines.onEntriesRetracted(0, toClientError());
     }
     this.#retry(error);
     this.#leadership.stepDown();
@@ -383,7 +383,7 @@ export class RaftConsensus implements Consensus {
   /** Retries the failed write after DISK_RETRY. If the WAL is permanently broken, keeps trying to transfer leadership instead. */
   #retry(error: WalError): void {
     const retry = () => {
-      if (!error.broken) return this.#disk.retry();
+      if (!error.isFatal) return this.#disk.retry();
       this.#leadership.stepDown();
       this.#retry(error);
     };

@@ -7,7 +7,7 @@
 /** No encoded command starts with this byte. */
 const TAG = 0xe0;
 /** The size of the envelope in bytes. */
-export const ENVELOPE = 15;
+export const ENVELOPE_SIZE = 15;
 
 /** Writes the envelope into the reserved prefix. It avoids a DataView, which would allocate an ArrayBuffer for every entry. */
 export function writeEnvelope(data: Uint8Array, origin: Uint8Array, number: number): void {
@@ -24,7 +24,7 @@ export function writeEnvelope(data: Uint8Array, origin: Uint8Array, number: numb
 }
 
 /** Returns the proposal's number, or 0 if the entry was proposed by another process or has no envelope. */
-export function numberOf(data: Uint8Array, origin: Uint8Array): number {
+export function proposalNumberOf(data: Uint8Array, origin: Uint8Array): number {
   if (data[0] !== TAG) return 0;
   for (let i = 0; i < 8; i++) if (data[1 + i] !== origin[i]) return 0;
   const low = (data[9]! | (data[10]! << 8) | (data[11]! << 16) | (data[12]! << 24)) >>> 0;
@@ -32,4 +32,4 @@ export function numberOf(data: Uint8Array, origin: Uint8Array): number {
 }
 
 /** Where the command begins. */
-export const commandAt = (data: Uint8Array): number => (data[0] === TAG ? ENVELOPE : 0);
+export const commandOffset = (data: Uint8Array): number => (data[0] === TAG ? ENVELOPE_SIZE : 0);

@@ -15,7 +15,7 @@ async function singleMember() {
   const fail = (code: string | undefined) => {
     error = code ? new WalError("no", code !== "ENOSPC", Object.assign(new Error(code), { code })) : undefined;
   };
-  const change = (id: bigint) => member.consensus.change(() => confChange("addLearner", id)).catch((e: Error) => e.message);
+  const change = (id: bigint) => member.consensus.proposeConfChange(() => confChange("addLearner", id)).catch((e: Error) => e.message);
   return { ...member, member, fail, change };
 }
 

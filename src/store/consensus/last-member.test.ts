@@ -1,14 +1,14 @@
 // Shrinks a cluster to one member.
 import { expect, test } from "bun:test";
 import { until } from "../../testing/until.ts";
-import type { Host } from "../model/consensus.ts";
+import type { ConsensusHost } from "../model/consensus.ts";
 import { bootstrap } from "../raft/configuration.ts";
 import { EntryType } from "../raft/entry.ts";
 import type { Message } from "../raft/messages.ts";
 import { type Core, confChange, core, write } from "../testing/cores.ts";
 
 /** Starts members 1 (the leader) and 2. Messages for which `lost` returns true are dropped. */
-async function pair(lost: (message: Message) => boolean, host: Partial<Host> = {}): Promise<[Core, Core]> {
+async function pair(lost: (message: Message) => boolean, host: Partial<ConsensusHost> = {}): Promise<[Core, Core]> {
   const cores = new Map<bigint, Core>();
   const send = (message: Message) => {
     if (!lost(message)) setImmediate(() => cores.get(message.to)!.consensus.step([message]));
@@ -23,7 +23,7 @@ async function pair(lost: (message: Message) => boolean, host: Partial<Host> = {
   return [a, b];
 }
 
-const removeFirst = ({ consensus }: Core) => consensus.change(() => confChange("remove", 1n)).catch(() => {});
+const removeFirst = ({ consensus }: Core) => consensus.proposeConfChange(() => confChange("remove", 1n)).catch(() => {});
 
 test("the last remaining voter becomes the leader even if the removed leader dies before the transfer", async () => {
   let dead = false;
@@ -53,7 +53,7 @@ test("the last remaining voter serves no read before it has applied the writes t
   };
   let applied = 0;
   const [a, b] = await pair(lost, {
-    status({ role }) {
+    onStatusChange({ role }) {
       if (role === "leader") barrier = b.consensus.readBarrier();
     },
     apply(entry) {

@@ -34,7 +34,7 @@ export class LeadershipTransfer {
   }
 
   /** Transfers leadership before shutdown, if there is a candidate. */
-  async handOver(): Promise<void> {
+  async transferBeforeStop(): Promise<void> {
     const tried = new Set<bigint>();
     for (;;) {
       const next = this.#successors().find((f) => !tried.has(f.id));
@@ -45,7 +45,7 @@ export class LeadershipTransfer {
       } catch (error) {
         logger("etcd").warn("Failed to transfer leadership", { to: next.id.toString(16), error: String(error) });
         // Only try the next candidate if this one is stopping too. Another timeout would just delay the shutdown.
-        if (!(error instanceof Refused) || error.refusal !== "bad-transferee") return;
+        if (!(error instanceof Refused) || error.reason !== "bad-transferee") return;
       }
     }
   }
@@ -61,7 +61,7 @@ export class LeadershipTransfer {
   #successors(): FollowerStatus[] {
     const network = this.#network;
     const candidates = this.#raft.followers.filter(
-      (f) => !f.learner && f.active && network.connectedSince(f.id) !== undefined && !network.stopping(f.id),
+      (f) => !f.learner && f.active && network.connectedSince(f.id) !== undefined && !network.isPeerStopping(f.id),
     );
     return candidates.sort((a, b) => b.match - a.match);
   }

@@ -2,7 +2,7 @@
 import type { Command } from "../model/command.ts";
 import type { ProposalCallbacks } from "../model/consensus.ts";
 import type { Refused } from "../mvcc/errors.ts";
-import { numberOf, writeEnvelope } from "./envelope.ts";
+import { proposalNumberOf, writeEnvelope } from "./envelope.ts";
 
 /** The limits of one batch. */
 const BATCH_ENTRIES = 1024;
@@ -17,14 +17,14 @@ export interface Proposal {
   /** Identifies the batch if it was forwarded to the leader. */
   context: number | undefined;
   /** When the proposal was submitted, in `performance.now()` milliseconds. */
-  readonly since: number;
-  readonly settle: ProposalCallbacks<unknown>;
+  readonly submittedAt: number;
+  readonly callbacks: ProposalCallbacks<unknown>;
 }
 
 export class Proposals {
   /** Distinguishes this process's proposals from all others. */
   readonly #origin = crypto.getRandomValues(new Uint8Array(8));
-  #last = 0;
+  #lastNumber = 0;
   /** Proposals that have not been given to Raft yet, or that it has refused for now. */
   #waiting: Proposal[] = [];
   /** Indexed and ordered by number. */
@@ -40,22 +40,22 @@ export class Proposals {
     return this.size >= MAX_PENDING;
   }
 
-  get waiting(): number {
+  get queuedCount(): number {
     return this.#waiting.length;
   }
 
   /**
    * @param data the encoded command, with space for the envelope in front
-   * @param since milliseconds on the member's clock
+   * @param submittedAt milliseconds on the member's clock
    */
-  add(command: Command, data: Uint8Array, since: number, settle: ProposalCallbacks<unknown>): void {
-    const number = ++this.#last;
+  add(command: Command, data: Uint8Array, submittedAt: number, callbacks: ProposalCallbacks<unknown>): void {
+    const number = ++this.#lastNumber;
     writeEnvelope(data, this.#origin, number);
-    this.#waiting.push({ command, data, number, context: undefined, since, settle });
+    this.#waiting.push({ command, data, number, context: undefined, submittedAt, callbacks });
   }
 
   /** Dequeues the next batch. */
-  next(): Proposal[] {
+  dequeueBatch(): Proposal[] {
     let n = 0;
     for (let sum = 0; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++) sum += this.#waiting[n]!.data.length;
     if (n < this.#waiting.length) return this.#waiting.splice(0, n);
@@ -65,7 +65,7 @@ export class Proposals {
   }
 
   /** Records that Raft accepted a batch. */
-  proposed(batch: readonly Proposal[], context?: number): void {
+  markInflight(batch: readonly Proposal[], context?: number): void {
     for (const p of batch) {
       this.#inflight.set(p.number, p);
       if (context !== undefined) p.context = context;
@@ -73,23 +73,23 @@ export class Proposals {
   }
 
   /** Returns a batch to the front of the queue. */
-  putBack(batch: Proposal[]): void {
+  requeue(batch: Proposal[]): void {
     this.#waiting = this.#waiting.length > 0 ? [...batch, ...this.#waiting] : batch;
   }
 
   /** Requeues the forwarded batches that the leader rejected. */
-  refused(contexts: ReadonlySet<number>): void {
+  requeueRejected(contexts: ReadonlySet<number>): void {
     const requeued = [...this.#inflight.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
     for (const p of requeued) {
       this.#inflight.delete(p.number);
       p.context = undefined;
     }
-    this.putBack(requeued);
+    this.requeue(requeued);
   }
 
   /** Removes and returns an entry's proposal, or undefined if another member proposed it. */
-  take(data: Uint8Array): Proposal | undefined {
-    const number = numberOf(data, this.#origin);
+  removeInflight(data: Uint8Array): Proposal | undefined {
+    const number = proposalNumberOf(data, this.#origin);
     if (number === 0) return undefined;
     const found = this.#inflight.get(number);
     if (found) this.#inflight.delete(number);
@@ -99,18 +99,18 @@ export class Proposals {
   /** Rejects the proposals that were submitted no later than `before`, oldest first. */
   expire(before: number, reason: (p: Proposal) => Refused): void {
     for (const p of this.#inflight.values()) {
-      if (p.since > before) break;
+      if (p.submittedAt > before) break;
       this.#inflight.delete(p.number);
       this.fail(p, reason(p));
     }
     let n = 0;
-    while (n < this.#waiting.length && this.#waiting[n]!.since <= before) n++;
+    while (n < this.#waiting.length && this.#waiting[n]!.submittedAt <= before) n++;
     for (const p of this.#waiting.splice(0, n)) this.fail(p, reason(p));
   }
 
   fail(proposal: Proposal, error: Refused): void {
     this.failures++;
-    proposal.settle.reject(error);
+    proposal.callbacks.reject(error);
   }
 
   rejectAll(error: Refused): void {

@@ -14,14 +14,14 @@ const BATCH_WINDOW = 1;
 interface Round {
   readonly context: number;
   /** When the request was sent, for retries. */
-  readonly at: number;
+  readonly sentAt: number;
   readonly reads: ReadBatch[];
 }
 
 /** ReadIndex request IDs (contexts) start at a random value, so that they are not reused after a restart. */
 const firstContext = () => Math.floor(Math.random() * 2 ** 48);
 
-export class Reads {
+export class ReadIndexBatcher {
   #nextContext = firstContext();
   /** The number of failed reads, for metrics. */
   failures = 0;
@@ -46,29 +46,29 @@ export class Reads {
   }
 
   /** Starts a round if one is needed, and returns its context. */
-  start(now: number): number | undefined {
+  startRound(now: number): number | undefined {
     if (this.#round || this.#waiting.length === 0) return undefined;
-    this.#round = { context: this.#nextContext++, at: now, reads: this.#waiting };
+    this.#round = { context: this.#nextContext++, sentAt: now, reads: this.#waiting };
     this.#waiting = [];
     return this.#round.context;
   }
 
   /** Abandons the current round if it started before this time. Its reads join the next one. */
   retry(before: number): boolean {
-    if (!this.#round || this.#round.at > before) return false;
+    if (!this.#round || this.#round.sentAt > before) return false;
     this.#waiting = [...this.#round.reads, ...this.#waiting];
     this.#round = undefined;
     return true;
   }
 
-  answered(context: number, index: number): void {
+  onReadIndex(context: number, index: number): void {
     if (this.#round?.context !== context) return;
     this.#answered.push({ index, reads: this.#round.reads });
     this.#round = undefined;
   }
 
   /** Resolves the reads that waited for this index. */
-  applied(index: number): void {
+  onApplied(index: number): void {
     if (this.#answered.length === 0) return;
     this.#answered = this.#answered.filter((round) => {
       if (round.index > index) return true;

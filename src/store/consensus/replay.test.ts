@@ -17,6 +17,6 @@ test.each([
   const replay = new Replay(state, new SnapshotTrigger(10_000), 0, 5000);
   replay.identity({ clusterId: 9n, memberId });
   replay.entry({ index: 6, term: 2, type: EntryType.empty, data: new Uint8Array(0) });
-  expect(replay.stored().applied).toBe(applied);
-  expect(replay.stored().entries.length).toBe(6 - applied);
+  expect(replay.storedState().applied).toBe(applied);
+  expect(replay.storedState().entries.length).toBe(6 - applied);
 });

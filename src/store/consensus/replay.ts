@@ -1,7 +1,7 @@
 // Replays the WAL at startup. Committed entries are applied as they are read. Only uncommitted entries, and recent ones
 // that followers may need, stay in memory.
 
-import { decodeBase } from "../membership/members.ts";
+import { decodeBaseRecord } from "../membership/members.ts";
 import { decodeCommand } from "../model/codec.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { applyConfChange, decodeConfChange, isJoint } from "../raft/configuration.ts";
@@ -9,12 +9,12 @@ import { type Entry, EntryType, type SnapshotMeta } from "../raft/entry.ts";
 import type { HardState, StoredState } from "../raft/types.ts";
 import type { SnapshotTrigger } from "../snapshot/trigger.ts";
 import type { StateMachine } from "../state/machine.ts";
-import { BASE, type Identity, type Entry as LogEntry } from "../wal/format.ts";
+import { BASE_RECORD, type Identity, type Entry as LogEntry } from "../wal/format.ts";
 import type { LogVisitor } from "../wal/wal.ts";
-import { commandAt } from "./envelope.ts";
+import { commandOffset } from "./envelope.ts";
 
 /** The default limits of the entries that are kept for slow followers. */
-export const CATCH_UP = 5000;
+export const DEFAULT_CATCH_UP_ENTRIES = 5000;
 const CATCH_UP_BYTES = 32 * 1024 * 1024;
 
 export class Replay implements LogVisitor {
@@ -48,7 +48,7 @@ export class Replay implements LogVisitor {
 
   entry(entry: LogEntry): void {
     this.truncate(entry.index);
-    if (entry.type === BASE) return this.#applyBase(entry);
+    if (entry.type === BASE_RECORD) return this.#applyBase(entry);
     if (this.#isSingleMember) {
       // A single member commits an entry by writing it. The data is a view, and is not retained.
       this.#apply(entry as Entry);
@@ -74,7 +74,7 @@ export class Replay implements LogVisitor {
   }
 
   /** Returns Raft's initial state. */
-  stored(): StoredState {
+  storedState(): StoredState {
     const { index, membership } = this.#state;
     // Old WALs record no membership. The member that wrote such a WAL is treated as the only member.
     const base = this.#base.configuration.voters.length > 0 ? this.#base : { ...this.#base, configuration: membership.configuration };
@@ -97,7 +97,7 @@ export class Replay implements LogVisitor {
 
   #applyBase(entry: LogEntry): void {
     const { state, index, term } = { state: this.#state, ...entry };
-    state.membership.restore(decodeBase(entry.data));
+    state.membership.restore(decodeBaseRecord(entry.data));
     state.advance(index, term);
     this.#base = { index, term, configuration: state.membership.configuration };
   }
@@ -133,14 +133,14 @@ export class Replay implements LogVisitor {
 
   #apply({ index, term, type, data }: Entry): void {
     const state = this.#state;
-    this.#snapshotTrigger.applied(data.length);
+    this.#snapshotTrigger.recordEntry(data.length);
     if (type === EntryType.empty) return state.advance(index, term);
     if (type === EntryType.confChange) {
       state.membership.apply(decodeConfChange(data));
       return state.advance(index, term);
     }
     try {
-      state.apply(index, term, decodeCommand(data, commandAt(data)), this.#now);
+      state.apply(index, term, decodeCommand(data, commandOffset(data)), this.#now);
     } catch (error) {
       // The command failed the same way when it was first applied.
       if (!(error instanceof Refused)) throw error;

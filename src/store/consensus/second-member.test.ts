@@ -21,12 +21,12 @@ test("a single member's pending proposals keep their full timeout when a voter i
   await write(single);
   const held = Promise.withResolvers<void>();
   disk = held.promise;
-  const change = single.consensus.change(() => confChange("addVoter", 2n));
+  const change = single.consensus.proposeConfChange(() => confChange("addVoter", 2n));
   const written = write(single).catch((error: Error) => error.message);
   held.resolve();
   await change;
   await until("time has passed", () => heartbeats > 3);
-  expect(single.consensus.pending).toBe(1);
+  expect(single.consensus.pendingProposals).toBe(1);
   const { raft, consensus } = single;
   const answer = { from: 2n, to: 1n, term: raft.status.term, index: raft.lastIndex, rejected: false, hintIndex: 0, hintTerm: 0 };
   consensus.step([{ type: "appendResponse", ...answer }]);

@@ -7,13 +7,13 @@ import type { Lease, Lessor } from "./lessor.ts";
 
 /** Limits the revocations per timer run, which spreads out mass expiries. */
 const MAX_REVOCATIONS = 500;
-const RETRY = 500;
+const REVOKE_RETRY_MS = 500;
 const MAX_TIMER_DELAY = 2 ** 31 - 1;
 
-export type LeaseTime = Pick<Clock, "elapsed" | "after">;
+export type LeaseTimeSource = Pick<Clock, "elapsed" | "after">;
 
 /** A clock whose timers do not keep the process running. */
-export const backgroundTime: LeaseTime = {
+export const unrefClock: LeaseTimeSource = {
   elapsed: () => performance.now(),
   after(ms, fn) {
     const timer = setTimeout(fn, ms).unref();
@@ -21,17 +21,17 @@ export const backgroundTime: LeaseTime = {
   },
 };
 
-export class LeaseClock {
+export class LeaseExpirer {
   readonly #lessor: Lessor;
   readonly #revoke: (id: bigint) => Promise<unknown>;
-  readonly #time: LeaseTime;
+  readonly #time: LeaseTimeSource;
   #timer: Timer | undefined;
   #due = Number.POSITIVE_INFINITY;
   #running = false;
   /** The number of expired leases, for metrics. */
-  expired = 0;
+  expiredCount = 0;
 
-  constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>, time = backgroundTime) {
+  constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>, time = unrefClock) {
     this.#time = time;
     this.#lessor = lessor;
     this.#revoke = revoke;
@@ -39,7 +39,7 @@ export class LeaseClock {
 
   start(): void {
     this.#running = true;
-    this.wake();
+    this.reschedule();
   }
 
   stop(): void {
@@ -54,12 +54,12 @@ export class LeaseClock {
   }
 
   /** Returns the remaining TTL in whole seconds, or 0 if the lease has expired. */
-  remaining(lease: Lease): number {
+  remainingTtl(lease: Lease): number {
     return Math.max(0, Math.floor((lease.expiry - this.#time.elapsed()) / 1000));
   }
 
   /** Reschedules the timer if the next lease expiry is earlier than the timer's current deadline. */
-  wake(): void {
+  reschedule(): void {
     if (!this.#running) return;
     const next = this.#lessor.nextExpiry();
     if (next === undefined || next >= this.#due) return;
@@ -70,15 +70,15 @@ export class LeaseClock {
 
   #fire(): void {
     this.#due = Number.POSITIVE_INFINITY;
-    for (const lease of this.#lessor.expired(this.#time.elapsed(), MAX_REVOCATIONS)) {
-      this.expired++;
+    for (const lease of this.#lessor.popExpired(this.#time.elapsed(), MAX_REVOCATIONS)) {
+      this.expiredCount++;
       this.#revoke(lease.id).catch((error: unknown) => {
-        if (error instanceof Refused && error.refusal === "lease-not-found") return;
+        if (error instanceof Refused && error.reason === "lease-not-found") return;
         logger("etcd").error("Failed to revoke expired lease; will retry", error, { lease: lease.id.toString(16) });
-        this.#lessor.requeue(lease, this.#time.elapsed() + RETRY);
-        this.wake();
+        this.#lessor.requeue(lease, this.#time.elapsed() + REVOKE_RETRY_MS);
+        this.reschedule();
       });
     }
-    this.wake();
+    this.reschedule();
   }
 }

@@ -28,7 +28,7 @@ test("leases expire when their time is over and no sooner, however they are rene
         } else if (what === "wait") {
           now += ttl * 1000;
           const due = [...expiry].filter(([, e]) => e.at <= now).map(([i]) => i);
-          const found = lessor.expired(now, 100).map((l) => l.id);
+          const found = lessor.popExpired(now, 100).map((l) => l.id);
           expect(found.sort()).toEqual(due.sort());
           for (const i of due) {
             lessor.remove(i);
@@ -46,17 +46,17 @@ test("leases expire when their time is over and no sooner, however they are rene
 test("an expired lease cannot be renewed, and is requeued if its revocation fails", () => {
   const lessor = new Lessor();
   const lease = lessor.grant(1n, 5, 0);
-  expect(lessor.expired(5000, 10)).toEqual([lease]);
+  expect(lessor.popExpired(5000, 10)).toEqual([lease]);
   expect(lessor.renew(1n, 5000)).toBeUndefined();
   lessor.requeue(lease, 5500);
-  expect(lessor.expired(5400, 10)).toEqual([]);
-  expect(lessor.expired(5500, 10)).toEqual([lease]);
+  expect(lessor.popExpired(5400, 10)).toEqual([]);
+  expect(lessor.popExpired(5500, 10)).toEqual([lease]);
 });
 
 test("a restart resets every lease's TTL", () => {
   const lessor = new Lessor();
   const lease = lessor.grant(1n, 5, 0);
   lessor.renewAll(100_000);
-  expect(lessor.expired(104_999, 10)).toEqual([]);
-  expect(lessor.expired(105_000, 10)).toEqual([lease]);
+  expect(lessor.popExpired(104_999, 10)).toEqual([]);
+  expect(lessor.popExpired(105_000, 10)).toEqual([lease]);
 });

@@ -75,7 +75,7 @@ export class Lessor {
   }
 
   /** Replaces this state with that of `other`, which must not be used afterwards. */
-  adopt(other: Lessor): void {
+  replaceWith(other: Lessor): void {
     this.#leases = other.#leases;
     this.#heap = other.#heap;
   }
@@ -93,7 +93,7 @@ export class Lessor {
   }
 
   /** Pops up to `limit` expired leases. The caller must remove or requeue each. */
-  expired(now: number, limit: number): Lease[] {
+  popExpired(now: number, limit: number): Lease[] {
     const found: Lease[] = [];
     for (let top = this.#heap.peek(); top && top.at <= now && found.length < limit; top = this.#heap.peek()) {
       this.#heap.pop();

@@ -12,8 +12,8 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 const value = new Uint8Array(100_000);
 
 /** Opens a store whose quota fits about 40 values. */
-async function open(name: string, unattended = false) {
-  const store = new Store({ dataDir: join(dir, name), quotaBackendBytes: 40 * value.length, unattended });
+async function open(name: string, autoMaintenance = false) {
+  const store = new Store({ dataDir: join(dir, name), quotaBackendBytes: 40 * value.length, autoMaintenance });
   await store.start();
   const client = store.client();
   const put = (key: string) => client.txn([], [{ type: "put", key: Buffer.from(key), value }]);
@@ -30,7 +30,7 @@ test("history is kept while there is space, and compacted before it fills the st
   const past = () => store.client.range(Buffer.from("k"), { revision: first.revision });
   for (let i = 0; i < 200; i++) {
     await store.put("k");
-    await maintenance.round();
+    await maintenance.runOnce();
     if (i === 10) expect((await past()).count).toBe(1);
   }
   await expect(past()).rejects.toThrow("compacted");
@@ -50,11 +50,11 @@ test("a store full of live objects rejects writes until some are deleted, and ke
   await expect(store.fill((i) => `${i % 2 ? "kept" : "gone"}/${i}`)).rejects.toThrow("space exceeded");
   const { mvcc } = store.member.state;
   await until("all history to be gone", () => mvcc.compactRevision === mvcc.revision);
-  expect(store.member.state.full).toBe(true);
+  expect(store.member.state.hasNoSpaceAlarm).toBe(true);
   const kept = async () => (await store.client.range(Buffer.from("kept/"), { end: Buffer.from("kept0") })).count;
   const before = await kept();
   await store.client.txn([], [{ type: "delete", key: Buffer.from("gone/"), end: Buffer.from("gone0") }]);
-  await until("the end of the alarm", () => !store.member.state.full);
+  await until("the end of the alarm", () => !store.member.state.hasNoSpaceAlarm);
   expect((await store.put("new")).succeeded).toBe(true);
   expect(await kept()).toBe(before);
 });

@@ -24,7 +24,7 @@ export class AutoMaintenance {
 
   /** Resolves after the first round of maintenance. Further rounds run until stop(). */
   async start(): Promise<void> {
-    await this.round().catch((error: unknown) =>
+    await this.runOnce().catch((error: unknown) =>
       logger("etcd").info("Failed to reclaim database space; will retry", { error: String(error) }, 1),
     );
     if (!this.#stopped) this.#timer = setTimeout(() => void this.start(), INTERVAL).unref();
@@ -35,7 +35,7 @@ export class AutoMaintenance {
     clearTimeout(this.#timer);
   }
 
-  async round(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { state, quota, identity, failure } = this.#member;
     await this.#compact();
     state.mvcc.defragment();
@@ -52,7 +52,7 @@ export class AutoMaintenance {
     const revision = this.#previousRevision;
     this.#previousRevision = state.mvcc.revision;
     this.#baselineSize = Math.min(this.#baselineSize, state.sizeInUse);
-    const isDue = state.sizeInUse > Math.min((this.#baselineSize + quota) / 2, state.full ? DISARM_THRESHOLD * quota : quota);
+    const isDue = state.sizeInUse > Math.min((this.#baselineSize + quota) / 2, state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota);
     if (!isDue || !consensus.isLeader || revision <= state.mvcc.compactRevision) return;
     await this.#member.compact(revision, true);
     this.#baselineSize = state.sizeInUse;

@@ -22,7 +22,7 @@ export function startAutoCompaction(member: Member, { mode, retention }: AutoCom
     member.compact(revision).then(
       () => logger("etcd").info("Completed auto compaction", { mode, revision }, 1),
       (error: unknown) => {
-        if (!(error instanceof Refused && error.refusal === "compacted"))
+        if (!(error instanceof Refused && error.reason === "compacted"))
           logger("etcd").error("Auto compaction failed", error, { mode, revision });
       },
     );
@@ -32,11 +32,11 @@ export function startAutoCompaction(member: Member, { mode, retention }: AutoCom
     timer = setInterval(() => compact(member.state.mvcc.revision - retention), REVISION_CHECK);
   } else {
     const samples: number[] = [];
-    const keep = Math.ceil((retention / Math.min(retention, HOUR)) * SAMPLES);
+    const maxSamples = Math.ceil((retention / Math.min(retention, HOUR)) * SAMPLES);
     timer = setInterval(
       () => {
         samples.push(member.state.mvcc.revision);
-        if (samples.length > keep) compact(samples.shift()!);
+        if (samples.length > maxSamples) compact(samples.shift()!);
       },
       Math.max(100, Math.min(retention, HOUR) / SAMPLES),
     );

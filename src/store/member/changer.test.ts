@@ -31,7 +31,7 @@ function leader() {
   const single = core(own.id, initial, { append: () => disk, host: { applyConfChange: (_, change) => state.membership.apply(change) } });
   const identity = { memberId: own.id, clusterId: 1n };
   const full = () => Promise.reject(new Refused("no-space"));
-  const host = { transport: { connected: [], peer: () => undefined }, changeMembers: full, metrics: new MemberMetrics() };
+  const host = { transport: { connectedPeers: [], peer: () => undefined }, changeMembers: full, metrics: new MemberMetrics() };
   const changer = new MembershipChanger({ consensus: single.consensus, state, identity, ...host }, withDefaults(storeOptions, {}));
   const change = (c: MemberChange) => changer.changeAsLeader(c).catch((error: Error) => error.message);
   return { lone: single, state, changer, change, hold };

@@ -20,7 +20,7 @@ interface Host {
   readonly state: StateMachine;
   readonly identity: Identity;
   readonly metrics: MemberMetrics;
-  readonly transport: Pick<Transport, "connected" | "peer">;
+  readonly transport: Pick<Transport, "connectedPeers" | "peer">;
   changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }>;
 }
 
@@ -57,18 +57,18 @@ export class MembershipChanger {
     const { initialClusterToken, maxLearners, strictReconfigCheck } = this.#options;
     if (!consensus.isLeader) throw new Refused("not-leader");
     let id = 0n;
-    const { index } = await consensus.change(() => {
+    const { index } = await consensus.proposeConfChange(() => {
       const confChange = confChangeOf(change, {
         membership: state.membership,
         localId: identity.memberId,
         followers: consensus.followers,
-        committed: consensus.committedIndex,
-        connected: transport.connected,
+        commitIndex: consensus.committedIndex,
+        connectedPeers: transport.connectedPeers,
         // Used to derive the IDs of new members.
         token: initialClusterToken,
         maxLearners,
-        strict: strictReconfigCheck,
-        seconds: Math.floor(Date.now() / 1000),
+        strictReconfigCheck,
+        nowSeconds: Math.floor(Date.now() / 1000),
       });
       id = confChange.id;
       return confChange.change;

@@ -54,13 +54,13 @@ export async function findInconsistentPeers(member: Member): Promise<bigint[]> {
 }
 
 /** Throws etcd's error if a peer has different data. */
-export async function checkAtStart(member: Member): Promise<void> {
+export async function checkCorruptionAtStartup(member: Member): Promise<void> {
   const found = await findInconsistentPeers(member);
   if (found.length > 0) throw new Error(`${member.identity.memberId.toString(16)} found data inconsistency with peers`);
 }
 
 /** Runs the check periodically on the leader, and raises CORRUPT alarms. Returns a function that stops it. */
-export function watchCorruption(member: Member, interval: number): () => void {
+export function startPeriodicCorruptionCheck(member: Member, interval: number): () => void {
   let running = false;
   const check = async () => {
     if (running || !member.consensus.isLeader) return;

@@ -14,7 +14,7 @@ const REPORT_TIMEOUT = 5000;
 interface DiskFaultHost {
   readonly consensus: Pick<RaftConsensus, "isSingleMember" | "isLeader" | "leader">;
   readonly transport: Pick<Transport, "peer">;
-  onBroken(error: Error): void;
+  onFatalError(error: Error): void;
 }
 
 export class DiskFault {
@@ -36,31 +36,31 @@ export class DiskFault {
   }
 
   /** The error with which to reject writes, if any. */
-  get refusal(): Refused | undefined {
+  get writeError(): Refused | undefined {
     if (!this.#failure) return undefined;
     const { error, at } = this.#failure;
-    if (error.broken) return new Refused("storage-failed", { cause: error });
+    if (error.isFatal) return new Refused("storage-failed", { cause: error });
     // A single member retries with the next write. In a larger cluster, the driver retries by itself.
     if (this.#member.consensus.isSingleMember && performance.now() - at >= RETRY_FULL_DISK) return undefined;
     return new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
   }
 
   /** The fatal error of a member of a multi-member cluster. */
-  get broken(): WalError | undefined {
-    return this.#failure?.error.broken && !this.#member.consensus.isSingleMember ? this.#failure.error : undefined;
+  get fatalError(): WalError | undefined {
+    return this.#failure?.error.isFatal && !this.#member.consensus.isSingleMember ? this.#failure.error : undefined;
   }
 
-  failed(error: WalError): void {
+  onWriteFailed(error: WalError): void {
     const before = this.#failure;
-    if (!before) this.#log.error("Failed to write to the WAL; rejecting writes", error, { broken: error.broken });
+    if (!before) this.#log.error("Failed to write to the WAL; rejecting writes", error, { broken: error.isFatal });
     this.#failure = { error, at: performance.now() };
     if (this.#member.consensus.isSingleMember) return;
-    if (error.noSpace) this.report();
-    else if (error.broken && !before?.error.broken) this.#member.onBroken(error);
+    if (error.noSpace) this.reportNoSpace();
+    else if (error.isFatal && !before?.error.isFatal) this.#member.onFatalError(error);
   }
 
-  recovered(): void {
-    if (!this.#failure || this.#failure.error.broken) return;
+  onWriteSucceeded(): void {
+    if (!this.#failure || this.#failure.error.isFatal) return;
     this.#log.info("WAL is writable again; accepting writes");
     this.#failure = undefined;
   }
@@ -76,7 +76,7 @@ export class DiskFault {
    * Asks the leader to raise NOSPACE, because this member cannot write the entry. It is called for each failed write,
    * so an alarm that is disarmed too early is raised again.
    */
-  report(): void {
+  reportNoSpace(): void {
     const { consensus, transport } = this.#member;
     // A leader reports the full disk after stepping down. A single member only shows the alarm locally.
     const leader = !this.noSpace || consensus.isLeader ? undefined : transport.peer(consensus.leader);

@@ -9,7 +9,7 @@ function store(collectFor: number, thresholdBytes: number, quickFrom = Number.PO
   let time = 0;
   let onCheck = () => {};
   const idleGc = new IdleGc({
-    used: () => {
+    churnBytes: () => {
       checks++;
       onCheck();
       return written;
@@ -25,7 +25,7 @@ function store(collectFor: number, thresholdBytes: number, quickFrom = Number.PO
   const write = async (bytes: number) => {
     written += bytes;
     const from = checks;
-    idleGc.wake();
+    idleGc.scheduleCheck();
     // The first check sees the write, and the second sees that the store is idle.
     while (checks < from + 2) await new Promise<void>((resolve) => (onCheck = resolve));
     await Bun.sleep(0);

@@ -4,11 +4,11 @@ import { collectGarbage } from "../../platform/runtime/memory.ts";
 
 export interface IdleGcOptions {
   /** Bytes that were written or freed since the start. */
-  used(): number;
+  churnBytes(): number;
   collect?(): void;
   /** Milliseconds without activity after which the store is idle. Default 1000. */
   idleDelay?: number;
-  /** The growth of `used` that justifies a collection. Default 16 MiB. */
+  /** The growth of `churnBytes` that justifies a collection. Default 16 MiB. */
   thresholdBytes?: number;
   /** A collection that takes longer than this many milliseconds doubles the threshold, up to 16 × `thresholdBytes`. Default 100. */
   maxPause?: number;
@@ -17,7 +17,7 @@ export interface IdleGcOptions {
 }
 
 export class IdleGc {
-  readonly #used: () => number;
+  readonly #churnBytes: () => number;
   readonly #collect: () => void;
   readonly #idleDelay: number;
   readonly #maxPause: number;
@@ -26,12 +26,12 @@ export class IdleGc {
   /** The multiplier of the threshold. */
   #factor = 1;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #usedAtCheck = 0;
-  #usedAtCollection = 0;
+  #churnAtCheck = 0;
+  #churnAtCollection = 0;
 
   constructor(options: IdleGcOptions) {
-    const { used, collect = collectGarbage, idleDelay = 1000, thresholdBytes = 16 * 1024 * 1024, maxPause = 100 } = options;
-    this.#used = used;
+    const { churnBytes, collect = collectGarbage, idleDelay = 1000, thresholdBytes = 16 * 1024 * 1024, maxPause = 100 } = options;
+    this.#churnBytes = churnBytes;
     this.#collect = collect;
     this.#idleDelay = idleDelay;
     this.#thresholdBytes = thresholdBytes;
@@ -40,7 +40,7 @@ export class IdleGc {
   }
 
   /** Called after data was written or freed. */
-  wake(): void {
+  scheduleCheck(): void {
     this.#timer ??= setTimeout(() => this.#check(), this.#idleDelay).unref();
   }
 
@@ -50,12 +50,12 @@ export class IdleGc {
 
   #check(): void {
     this.#timer = undefined;
-    const used = this.#used();
-    const busy = used !== this.#usedAtCheck;
-    this.#usedAtCheck = used;
-    if (busy) return this.wake();
-    if (used - this.#usedAtCollection < this.#thresholdBytes * this.#factor) return;
-    this.#usedAtCollection = used;
+    const churnBytes = this.#churnBytes();
+    const busy = churnBytes !== this.#churnAtCheck;
+    this.#churnAtCheck = churnBytes;
+    if (busy) return this.scheduleCheck();
+    if (churnBytes - this.#churnAtCollection < this.#thresholdBytes * this.#factor) return;
+    this.#churnAtCollection = churnBytes;
     const startedAt = this.#now();
     this.#collect();
     // A slow collection may be due to a busy machine, so fast ones lower the threshold again.

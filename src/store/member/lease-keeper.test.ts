@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
-import { LeaseClock } from "../lease/clock.ts";
+import { LeaseExpirer } from "../lease/clock.ts";
 import type { Consensus } from "../model/consensus.ts";
 import { StateMachine } from "../state/machine.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
@@ -29,7 +29,7 @@ function paused(isLeader: boolean) {
   };
   const leader = { renewLease: answer, leaseTimeToLive: answer } as unknown as Client<typeof Peer>;
   const transport = { peer: (id: bigint) => (id === 2n ? leader : undefined) };
-  const clock = new LeaseClock(state.lessor, async () => {});
+  const clock = new LeaseExpirer(state.lessor, async () => {});
   const keeper = new LeaseKeeper({ state, transport, consensus: consensus as unknown as Consensus }, clock);
   return { keeper, requested };
 }

@@ -1,6 +1,6 @@
 // Serves lease renewals and TTL queries on any member. They are forwarded to the leader, which alone tracks expiry.
 
-import type { LeaseClock } from "../lease/clock.ts";
+import type { LeaseExpirer } from "../lease/clock.ts";
 import type { Consensus } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { type ForwardingHost, runOnLeader } from "../peer/forward.ts";
@@ -24,9 +24,9 @@ const TIMEOUT = 5000;
 
 export class LeaseKeeper {
   readonly #host: LeaseHost;
-  readonly #clock: LeaseClock;
+  readonly #clock: LeaseExpirer;
 
-  constructor(host: LeaseHost, clock: LeaseClock) {
+  constructor(host: LeaseHost, clock: LeaseExpirer) {
     this.#host = host;
     this.#clock = clock;
   }
@@ -75,7 +75,7 @@ export class LeaseKeeper {
   remainingAsLeader(id: bigint): number {
     this.#requireLeader();
     const lease = this.#host.state.lessor.get(id);
-    return lease ? this.#clock.remaining(lease) : -1;
+    return lease ? this.#clock.remainingTtl(lease) : -1;
   }
 
   #requireLeader(): void {

@@ -6,16 +6,16 @@ import { type Logger, logger } from "../../platform/log.ts";
 import { collectGarbage } from "../../platform/runtime/memory.ts";
 import type { AuthInfo } from "../auth/types.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
-import { ENVELOPE } from "../consensus/envelope.ts";
-import { LeaseClock } from "../lease/clock.ts";
-import { freeLeaseId } from "../lease/id.ts";
+import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
+import { LeaseExpirer } from "../lease/clock.ts";
+import { generateLeaseId } from "../lease/id.ts";
 import type { MemberChange } from "../membership/operations.ts";
 import { encodeCommand } from "../model/codec.ts";
 import type { Alarm, Command, ResultOf } from "../model/command.ts";
-import type { Host, ProposalCallbacks } from "../model/consensus.ts";
+import type { ConsensusHost, ProposalCallbacks } from "../model/consensus.ts";
 import { MemberMetrics } from "../model/metrics.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { REMOVED } from "../peer/identity.ts";
+import { MEMBER_REMOVED_MESSAGE } from "../peer/identity.ts";
 import type { Transport } from "../peer/transport.ts";
 import type { Entry, SnapshotMeta } from "../raft/entry.ts";
 import type { ConfChange, Status } from "../raft/types.ts";
@@ -28,8 +28,8 @@ import { MembershipChanger } from "./changer.ts";
 import { DiskFault } from "./disk-fault.ts";
 import { IdleGc } from "./idle-gc.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
-import { type Opened, openMember } from "./open.ts";
-import type { FullOptions, MemberOptions } from "./options.ts";
+import { type OpenedMember, openMember } from "./open.ts";
+import type { MemberOptions, ResolvedMemberOptions } from "./options.ts";
 import { Quota } from "./quota.ts";
 import { Removal } from "./removal.ts";
 import { storeOptions } from "./settings.ts";
@@ -41,22 +41,22 @@ import { Watches } from "./watches.ts";
 const REVISIONS_PER_YIELD = 512;
 const VERSION_TIMEOUT = 2000;
 
-export class Member implements Host {
+export class Member implements ConsensusHost {
   readonly state = new StateMachine();
   readonly watches: Watches;
-  readonly leases: LeaseClock;
-  readonly keeper: LeaseKeeper;
+  readonly leaseExpirer: LeaseExpirer;
+  readonly leaseKeeper: LeaseKeeper;
   readonly snapshots: Snapshots;
   readonly metrics: MemberMetrics;
-  readonly #options: FullOptions;
-  readonly #version: VersionMonitor;
+  readonly #options: ResolvedMemberOptions;
+  readonly #versionMonitor: VersionMonitor;
   readonly #changer: MembershipChanger;
   readonly #quota: Quota;
   readonly #log: Logger = logger("etcd");
   #wal!: Wal;
   #consensus!: RaftConsensus;
   #transport!: Transport;
-  readonly #idleGc = new IdleGc({ used: () => this.#wal.written + this.state.mvcc.counts.prunedBytes });
+  readonly #idleGc = new IdleGc({ churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes });
   #lock: { release(): void } | undefined;
   readonly snapshotTrigger: SnapshotTrigger;
   readonly #fault = new DiskFault(this);
@@ -69,14 +69,14 @@ export class Member implements Host {
   #stopping: Promise<void> | undefined;
   /** Called when this member was removed from its cluster, and must stop. */
   onRemoved: () => void = () => {};
-  #onBroken: (error: Error) => void = () => {};
+  #onFatalError: (error: Error) => void = () => {};
   /** Set if the log lacks entries that this member acknowledged. */
   #dataLoss: Error | undefined;
   /** Listeners that are called when the leader changes or is lost. */
-  readonly leaderChanged = new Set<() => void>();
+  readonly leaderChangeListeners = new Set<() => void>();
 
-  constructor(given: MemberOptions) {
-    const options = { ...given, ...withDefaults(storeOptions, given) };
+  constructor(partialOptions: MemberOptions) {
+    const options = { ...partialOptions, ...withDefaults(storeOptions, partialOptions) };
     this.#options = options;
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
@@ -85,11 +85,11 @@ export class Member implements Host {
     this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
     this.watches = new Watches(this.state.mvcc, REVISIONS_PER_YIELD);
-    this.leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }));
-    this.keeper = new LeaseKeeper(this, this.leases);
+    this.leaseExpirer = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }));
+    this.leaseKeeper = new LeaseKeeper(this, this.leaseExpirer);
     this.#removal = new Removal(this, options.electionTimeout);
     this.#changer = new MembershipChanger(this, options);
-    this.#version = new VersionMonitor({
+    this.#versionMonitor = new VersionMonitor({
       state: this.state,
       localId: () => this.identity.memberId,
       versionOf: async (id) => {
@@ -103,14 +103,14 @@ export class Member implements Host {
   }
 
   /** Called when a member of a multi-member cluster has a broken disk or has lost entries. The others can serve while it restarts. */
-  set onBroken(listener: (error: Error) => void) {
-    this.#onBroken = listener;
-    const known = this.#dataLoss ?? this.#fault.broken;
-    if (known) listener(known);
+  set onFatalError(listener: (error: Error) => void) {
+    this.#onFatalError = listener;
+    const earlierError = this.#dataLoss ?? this.#fault.fatalError;
+    if (earlierError) listener(earlierError);
   }
 
-  get onBroken(): (error: Error) => void {
-    return this.#onBroken;
+  get onFatalError(): (error: Error) => void {
+    return this.#onFatalError;
   }
 
   /** The backend quota in bytes. */
@@ -128,7 +128,7 @@ export class Member implements Host {
 
   /** Bytes written to the log. */
   get walBytes(): number {
-    return this.#wal.written;
+    return this.#wal.bytesWritten;
   }
 
   get transport(): Transport {
@@ -141,7 +141,7 @@ export class Member implements Host {
 
   /** Whether this member was removed from its cluster. */
   get removed(): boolean {
-    return this.#removal.begun;
+    return this.#removal.hasStarted;
   }
 
   get isLearner(): boolean {
@@ -177,7 +177,7 @@ export class Member implements Host {
    * @throws DirectoryLocked, CorruptFile, BootstrapError, a system error, or an Error if this member was removed
    */
   async open(): Promise<void> {
-    const opened: Opened = await openMember(this, this.#options);
+    const opened: OpenedMember = await openMember(this, this.#options);
     this.#lock = opened.lock;
     this.#wal = opened.wal;
     this.#transport = opened.transport;
@@ -185,11 +185,11 @@ export class Member implements Host {
     this.state.mvcc.prune();
     this.watches.open();
     try {
-      this.#consensus = opened.start(this);
-      await opened.serve(this);
+      this.#consensus = opened.startRaft(this);
+      await opened.listenForPeers(this);
       if (this.#removal.isApplied) {
-        await this.#removal.begin();
-        throw new Error(REMOVED);
+        await this.#removal.waitUntilSafeToStop();
+        throw new Error(MEMBER_REMOVED_MESSAGE);
       }
     } catch (error) {
       await this.stop();
@@ -203,39 +203,39 @@ export class Member implements Host {
   }
 
   /** Like propose(), with callbacks instead of a promise. */
-  submit<C extends Command>(command: C, settle: ProposalCallbacks<ResultOf<C>>): void {
-    const refused = this.#admit();
-    if (refused) return settle.reject(refused);
-    const data = encodeCommand(command, ENVELOPE);
-    if (this.#quota.exceeds(command, data.length - ENVELOPE)) {
-      const reject = (full: Refused) => settle.reject(full);
-      return void this.#quota.refuse().then(reject, reject);
+  submit<C extends Command>(command: C, callbacks: ProposalCallbacks<ResultOf<C>>): void {
+    const error = this.#proposalError();
+    if (error) return callbacks.reject(error);
+    const data = encodeCommand(command, ENVELOPE_SIZE);
+    if (this.#quota.isExceededBy(command, data.length - ENVELOPE_SIZE)) {
+      const reject = (full: Refused) => callbacks.reject(full);
+      return void this.#quota.raiseNoSpaceAlarm().then(reject, reject);
     }
-    if (this.#quota.tooLarge(data.length - ENVELOPE)) return settle.reject(new Refused("request-too-large"));
-    this.#consensus.submit(command, data, settle);
+    if (this.#quota.isRequestTooLarge(data.length - ENVELOPE_SIZE)) return callbacks.reject(new Refused("request-too-large"));
+    this.#consensus.submit(command, data, callbacks);
   }
 
   /** Raises or clears an alarm. Clearing NOSPACE also allows writes to a full disk again. */
-  async alarm(raise: boolean, alarm: Alarm, by?: AuthInfo): Promise<boolean> {
+  async alarm(raise: boolean, alarm: Alarm, authInfo?: AuthInfo): Promise<boolean> {
     const clearedLocally = !raise && alarm.kind === "nospace" && this.#fault.clearNoSpace();
-    return (await this.propose({ type: "alarm", by, raise, alarm })).changed || clearedLocally;
+    return (await this.propose({ type: "alarm", authInfo, raise, alarm })).changed || clearedLocally;
   }
 
   /** Grants a lease. The TTL is raised to outlast an election. An ID of 0n lets the store choose one. */
-  grantLease(ttl: number, id: bigint, by?: AuthInfo): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
+  grantLease(ttl: number, id: bigint, authInfo?: AuthInfo): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
     return this.propose({
       type: "leaseGrant",
-      by,
-      id: id || freeLeaseId(this.state.lessor),
+      authInfo,
+      id: id || generateLeaseId(this.state.lessor),
       ttl: Math.max(this.#minLeaseTtl, Math.ceil(ttl)),
     });
   }
 
-  async compact(revision: number, physical = false, by?: AuthInfo): Promise<{ revision: number }> {
+  async compact(revision: number, physical = false, authInfo?: AuthInfo): Promise<{ revision: number }> {
     // There is nothing to compact below the first revision.
     if (revision <= 0) throw new Refused("compacted");
-    const answer = await this.propose({ type: "compact", by, revision });
-    if (physical) await this.snapshots.pruned();
+    const answer = await this.propose({ type: "compact", authInfo, revision });
+    if (physical) await this.snapshots.waitForPruning();
     return answer;
   }
 
@@ -246,17 +246,17 @@ export class Member implements Host {
 
   /** The leader's side of changeMembership(). */
   async changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }> {
-    const refused = this.#admit();
-    if (refused) throw refused;
+    const error = this.#proposalError();
+    if (error) throw error;
     return this.#changer.changeAsLeader(change);
   }
 
   renewAsLeader(id: bigint): Promise<number> {
-    return this.keeper.renewAsLeader(id);
+    return this.leaseKeeper.renewAsLeader(id);
   }
 
   remainingAsLeader(id: bigint): number {
-    return this.keeper.remainingAsLeader(id);
+    return this.leaseKeeper.remainingAsLeader(id);
   }
 
   async raiseNoSpaceFor(memberId: bigint): Promise<void> {
@@ -273,8 +273,8 @@ export class Member implements Host {
   /** Writes a snapshot now, and releases the WAL segments that the snapshot covers. */
   async snapshot(): Promise<void> {
     this.snapshotTrigger.reset(this.state.index);
-    const { meta } = await this.snapshots.take();
-    this.#wal.release(meta.index);
+    const { meta } = await this.snapshots.save();
+    this.#wal.removeSegmentsUpTo(meta.index);
   }
 
   /** Releases the memory and the WAL segments of compacted history. */
@@ -286,15 +286,15 @@ export class Member implements Host {
 
   /** Prevents pruning of compacted history until the result is disposed. */
   holdHistory(): Promise<Disposable> {
-    return this.snapshots.hold();
+    return this.snapshots.blockPruning();
   }
 
   // The following methods implement Host.
 
   apply(entry: Entry, command: Command): unknown {
-    this.snapshotTrigger.applied(entry.data.length);
+    this.snapshotTrigger.recordEntry(entry.data.length);
     const now = performance.now();
-    this.metrics.applying(now);
+    this.metrics.startApply(now);
     const answer = this.state.apply(entry.index, entry.term, command, now);
     if (command.type === "compact") this.snapshots.prune();
     else if (command.type === "leaseGrant") this.metrics.leaseTtl.observe((answer as ResultOf<typeof command>).ttl);
@@ -306,38 +306,38 @@ export class Member implements Host {
     this.state.membership.apply(change);
     this.state.advance(entry.index, entry.term);
     this.#transport.configure(this.state.membership.members);
-    if (this.#removal.isApplied) this.#removal.leave();
+    if (this.#removal.isApplied) this.#removal.stopWhenSafe();
   }
 
   applyEmpty(entry: Entry): void {
     this.state.advance(entry.index, entry.term);
   }
 
-  applied(): void {
-    this.metrics.applied(performance.now());
+  onBatchApplied(): void {
+    this.metrics.finishApply(performance.now());
     this.watches.publish();
-    this.leases.wake();
-    this.#idleGc.wake();
-    if (this.snapshots.taking || !this.snapshotTrigger.due(this.state.index, this.state.mvcc.size)) return;
+    this.leaseExpirer.reschedule();
+    this.#idleGc.scheduleCheck();
+    if (this.snapshots.isSaving || !this.snapshotTrigger.isDue(this.state.index, this.state.mvcc.size)) return;
     // A failure loses nothing, because the log is kept. The next attempt follows after the usual interval.
     this.snapshot().catch((error) => {
       this.#log.error("Failed to save snapshot", error);
     });
   }
 
-  async install(meta: SnapshotMeta): Promise<void> {
-    this.metrics.installing = 1;
+  async installSnapshot(meta: SnapshotMeta): Promise<void> {
+    this.metrics.installingSnapshot = 1;
     await this.snapshots.install(meta).finally(() => {
-      this.metrics.installing = 0;
+      this.metrics.installingSnapshot = 0;
     });
     this.snapshotTrigger.reset(meta.index);
     this.#transport.configure(this.state.membership.members);
-    this.watches.reload();
+    this.watches.resyncAll();
     this.#log.info("Installed snapshot from leader", { index: meta.index, revision: this.state.mvcc.revision });
-    if (this.#removal.isApplied) this.#removal.leave();
+    if (this.#removal.isApplied) this.#removal.stopWhenSafe();
   }
 
-  status({ role, term, leader }: Status): void {
+  onStatusChange({ role, term, leader }: Status): void {
     this.#log.info("Raft state changed", { role, term, leader: leader.toString(16) }, 2);
     const isLeader = role === "leader";
     if (leader !== 0n && leader !== this.#leader) {
@@ -347,19 +347,19 @@ export class Member implements Host {
     if (isLeader && !this.#leading) {
       // Reset every lease to its full TTL, because a new leader does not know when each lease was last renewed.
       this.state.lessor.renewAll(performance.now());
-      this.leases.start();
-      this.#version.start();
+      this.leaseExpirer.start();
+      this.#versionMonitor.start();
     } else if (!isLeader) {
-      this.leases.stop();
-      this.#version.stop();
+      this.leaseExpirer.stop();
+      this.#versionMonitor.stop();
     }
     this.#leading = isLeader;
-    this.#fault.report();
-    for (const listener of this.leaderChanged) listener();
+    this.#fault.reportNoSpace();
+    for (const listener of this.leaderChangeListeners) listener();
   }
 
-  failed(error: WalError): void {
-    this.#fault.failed(error);
+  onWriteFailed(error: WalError): void {
+    this.#fault.onWriteFailed(error);
   }
 
   onDataLoss(acknowledged: number, last: number): void {
@@ -368,20 +368,20 @@ export class Member implements Host {
     );
     this.#log.error("Raft log was corrupted, truncated, or lost", error);
     this.#dataLoss = error;
-    this.onBroken(error);
+    this.onFatalError(error);
   }
 
-  recovered(): void {
-    this.#fault.recovered();
+  onWriteSucceeded(): void {
+    this.#fault.onWriteSucceeded();
   }
 
-  dismissed(): void {
-    this.#removal.end();
+  onRemovalComplete(): void {
+    this.#removal.finishWaiting();
   }
 
   /** Called when another member reports that this one was removed. */
-  onRemovalReported(by: bigint): void {
-    this.#removal.confirm(by);
+  onRemovalReported(peerId: bigint): void {
+    this.#removal.confirm(peerId);
   }
 
   /** Announces the shutdown, so that no peer transfers leadership to this member. */
@@ -397,12 +397,12 @@ export class Member implements Host {
 
   async #stop(): Promise<void> {
     this.#idleGc.stop();
-    this.#removal.end();
+    this.#removal.finishWaiting();
     if (!this.#lock) return;
     this.#transport.announceStop();
-    this.leases.stop();
-    this.#version.stop();
-    await this.#consensus?.handOver();
+    this.leaseExpirer.stop();
+    this.#versionMonitor.stop();
+    await this.#consensus?.transferLeadershipBeforeStop();
     await this.#consensus?.stop();
     this.watches.close(new Refused("unavailable"));
     await this.#transport.close();
@@ -412,7 +412,7 @@ export class Member implements Host {
   }
 
   /** Returns an error if this member cannot accept proposals. */
-  #admit(): Refused | undefined {
-    return this.running ? this.#fault.refusal : new Refused("unavailable");
+  #proposalError(): Refused | undefined {
+    return this.running ? this.#fault.writeError : new Refused("unavailable");
   }
 }

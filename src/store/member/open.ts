@@ -4,14 +4,14 @@ import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { bootTime } from "../../platform/boot-time.ts";
 import { logger } from "../../platform/log.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
 import { Replay } from "../consensus/replay.ts";
 import { checkInitialCluster, checkTimeouts, type NewCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
-import { encodeBase } from "../membership/members.ts";
-import type { Host } from "../model/consensus.ts";
+import { encodeBaseRecord } from "../membership/members.ts";
+import type { ConsensusHost } from "../model/consensus.ts";
 import type { MemberMetrics } from "../model/metrics.ts";
-import type { Joined } from "../peer/join.ts";
+import type { JoinResult } from "../peer/join.ts";
 import type { PeerHost } from "../peer/server.ts";
 import { Transport, type TransportEvents } from "../peer/transport.ts";
 import { emptyConfiguration } from "../raft/configuration.ts";
@@ -19,11 +19,11 @@ import { Raft } from "../raft/raft.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
 import type { SnapshotTrigger } from "../snapshot/trigger.ts";
 import type { StateMachine } from "../state/machine.ts";
-import { BASE, CorruptFile, type Entry, type HardState, IncompleteLog } from "../wal/format.ts";
+import { BASE_RECORD, CorruptFile, type Entry, type HardState, IncompleteLog } from "../wal/format.ts";
 import { lockDirectory } from "../wal/lock.ts";
 import { Wal } from "../wal/wal.ts";
 import { DEFAULT_PEER_URL } from "./cluster-options.ts";
-import type { FullOptions } from "./options.ts";
+import type { ResolvedMemberOptions } from "./options.ts";
 
 /** The subset of Member that `openMember` initializes or calls. */
 interface MemberParts {
@@ -31,25 +31,25 @@ interface MemberParts {
   readonly snapshots: Snapshots;
   readonly snapshotTrigger: SnapshotTrigger;
   readonly metrics: MemberMetrics;
-  /** Available after start(). */
+  /** Available after startRaft(). */
   readonly consensus: RaftConsensus;
-  onRemovalReported(by: bigint): void;
+  onRemovalReported(peerId: bigint): void;
 }
 
-export interface Opened {
+export interface OpenedMember {
   readonly lock: { release(): void };
   readonly wal: Wal;
   readonly transport: Transport;
   /** Starts Raft. */
-  start(host: Host): RaftConsensus;
+  startRaft(host: ConsensusHost): RaftConsensus;
   /** Starts the peer listeners, if any are configured. */
-  serve(member: PeerHost): Promise<void>;
+  listenForPeers(member: PeerHost): Promise<void>;
 }
 
 /** Where a new cluster's log begins; see raft/configuration.ts. */
 const firstPosition = { index: 1, term: 1 } as const;
 
-export async function openMember(member: MemberParts, options: FullOptions): Promise<Opened> {
+export async function openMember(member: MemberParts, options: ResolvedMemberOptions): Promise<OpenedMember> {
   const { dataDir, heartbeatInterval, electionTimeout, catchUpEntries } = options;
   checkTimeouts(heartbeatInterval, electionTimeout);
   rejectUpstreamDataDir(dataDir);
@@ -64,9 +64,9 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
     const wal = Wal.open(walDir, {
       segmentBytes: options.segmentBytes,
       unsafeNoFsync: options.unsafeNoFsync,
-      after: state.index,
-      synced: (milliseconds) => member.metrics.walFsync.observe(milliseconds / 1000),
-      create: () => ({ ...bootstrapped!.identity, ...(state.index === 0 ? baseOf(bootstrapped!.cluster) : {}) }),
+      snapshotIndex: state.index,
+      onSync: (milliseconds) => member.metrics.walFsync.observe(milliseconds / 1000),
+      create: () => ({ ...bootstrapped!.identity, ...(state.index === 0 ? initialWalRecords(bootstrapped!.cluster) : {}) }),
       visit: replay,
     });
     if (bootstrapped?.cluster && state.membership.size === 0) {
@@ -77,9 +77,9 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
     const { memberId } = wal.identity;
     const singleMembership = () => {
       const { name, peerUrls = [DEFAULT_PEER_URL] } = options;
-      const known = state.membership.get(memberId) ?? { id: memberId, name, peerUrls, clientUrls: [] };
+      const localMember = state.membership.get(memberId) ?? { id: memberId, name, peerUrls, clientUrls: [] };
       return {
-        members: [known],
+        members: [localMember],
         removed: [],
         configuration: { ...emptyConfiguration, voters: [memberId] },
         version: state.membership.version,
@@ -99,11 +99,11 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
     }
     if (needsSnapshot) {
       if (state.index === 0) state.advance(firstPosition.index, firstPosition.term);
-      await snapshots.take();
+      await snapshots.save();
       // Drop the entries before the snapshot, so that joining members receive the snapshot and its membership instead.
-      wal.restart(state.index, { term: Math.max(state.term, wal.hardState.term), vote: 0n, commit: state.index });
+      wal.resetToSnapshot(state.index, { term: Math.max(state.term, wal.hardState.term), vote: 0n, commit: state.index });
     }
-    const stored = needsSnapshot || bootstrapped ? undefined : replay.stored();
+    const stored = needsSnapshot || bootstrapped ? undefined : replay.storedState();
 
     // A member that joined but never heard from the leader must fetch its peers again.
     const { members: peers } =
@@ -111,17 +111,17 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
         ? state.membership
         : (bootstrapped ?? (await bootstrapMember({ ...options, initialClusterState: "existing" })));
     const events: TransportEvents = {
-      unsent: (message) => member.consensus.unsent(message),
-      unreachable: (id) => member.consensus?.reportUnreachable(id),
+      onProposalUnsent: (message) => member.consensus.requeueUnsent(message),
+      onUnreachable: (id) => member.consensus?.reportUnreachable(id),
       snapshotSent: (id, ok) => member.consensus.reportSnapshot(id, ok),
       snapshotFailed: (id, error) =>
         logger("etcd").warn("Failed to send snapshot to peer", { peer: id.toString(16), error: String(error) }),
-      removed: (by) => member.onRemovalReported(by),
+      onRemovalReported: (peerId) => member.onRemovalReported(peerId),
       wasRemoved: (id) => state.membership.wasRemoved(id),
       async snapshot() {
         const { newest } = snapshots;
         // The log must still contain the entries after the snapshot.
-        return newest && member.consensus.metaAt(newest.meta.index) ? newest : snapshots.take();
+        return newest && member.consensus.snapshotMetaAt(newest.meta.index) ? newest : snapshots.save();
       },
     };
     const transport = new Transport(wal.identity, options.peer?.clientTls, electionTimeout, events, member.metrics.peers);
@@ -130,7 +130,7 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
       lock,
       wal,
       transport,
-      start(host) {
+      startRaft(host) {
         const { hardState } = wal;
         const base = { index: state.index, term: state.term, configuration: state.membership.configuration };
         const raft = new Raft(
@@ -145,11 +145,11 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
           stored ?? { hardState: { ...hardState, commit: Math.max(hardState.commit, base.index) }, base, entries: [] },
         );
         transport.configure(peers);
-        const reads = options.leaseReads ? ("lease" as const) : ("quorum" as const);
-        const timing = { tickMillis: heartbeatInterval, electionMillis: electionTimeout, reads };
+        const readMode = options.leaseReads ? ("lease" as const) : ("quorum" as const);
+        const timing = { tickMillis: heartbeatInterval, electionMillis: electionTimeout, readMode };
         return new RaftConsensus(raft, wal, state.index, host, transport, timing);
       },
-      async serve(member) {
+      async listenForPeers(member) {
         if (!options.peer || options.peer.listen.length === 0) return;
         const { servePeers } = await import("../peer/server.ts");
         transport.listeners = await servePeers(member, options.peer);
@@ -163,11 +163,11 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
 }
 
 const recoveryHint = (dataDir: string): string =>
-  `. Keep what is still readable with 'kubun etcd repair --data-dir=${shellWord(dataDir)}', which saves a copy of the damaged files first, ` +
+  `. Keep what is still readable with 'kubun etcd repair --data-dir=${shellQuote(dataDir)}', which saves a copy of the damaged files first, ` +
   "or restore a backup ('kubun restore', or 'kubun etcd snapshot restore' for a standalone etcd)";
 
 /** Determines the identity of a member without data. */
-async function bootstrapMember(options: FullOptions): Promise<Joined & { cluster: NewCluster | undefined }> {
+async function bootstrapMember(options: ResolvedMemberOptions): Promise<JoinResult & { cluster: NewCluster | undefined }> {
   const { name, peerUrls = [DEFAULT_PEER_URL], initialClusterToken, peer } = options;
   const cluster = parseInitialCluster(options.initialCluster ?? peerUrls.map((url) => `${name}=${url}`).join());
   checkInitialCluster(name, peerUrls, cluster);
@@ -184,9 +184,9 @@ async function bootstrapMember(options: FullOptions): Promise<Joined & { cluster
   return { identity: { clusterId, memberId }, members: membership.members, cluster: created };
 }
 
-function baseOf(cluster: NewCluster | undefined): { base?: Entry; hardState?: HardState } {
+function initialWalRecords(cluster: NewCluster | undefined): { base?: Entry; hardState?: HardState } {
   if (!cluster) return {};
-  const base: Entry = { ...firstPosition, type: BASE, data: encodeBase(cluster.membership) };
+  const base: Entry = { ...firstPosition, type: BASE_RECORD, data: encodeBaseRecord(cluster.membership) };
   return { base, hardState: { term: firstPosition.term, vote: 0n, commit: firstPosition.index } };
 }
 

@@ -11,4 +11,4 @@ export interface MemberOptions extends ClusterOptions {
 }
 
 /** The options with every default filled in. */
-export type FullOptions = MemberOptions & StoreSettings;
+export type ResolvedMemberOptions = MemberOptions & StoreSettings;

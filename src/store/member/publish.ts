@@ -2,21 +2,21 @@ import { logger } from "../../platform/log.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two attempts. */
-const RETRY = 500;
+const RETRY_INTERVAL = 500;
 
 /** Publishes this member's name and client URLs through the log. It retries until that succeeds (true) or the member stops (false). */
-export async function publish(member: Member, name: string, clientUrls: readonly string[]): Promise<boolean> {
+export async function publishMember(member: Member, name: string, clientUrls: readonly string[]): Promise<boolean> {
   const { memberId } = member.identity;
   while (member.running) {
-    const known = member.state.membership.get(memberId);
+    const registered = member.state.membership.get(memberId);
     try {
-      if (known?.name === name && known.clientUrls.join() === clientUrls.join()) await member.consensus.waitForLeader();
+      if (registered?.name === name && registered.clientUrls.join() === clientUrls.join()) await member.consensus.waitForLeader();
       else await member.propose({ type: "memberPublish", id: memberId, name, clientUrls });
       return true;
     } catch (error) {
       if (!member.running) return false;
       logger("etcd").warn("Failed to publish this member's client URLs; will retry", { error: String(error) });
-      await new Promise<void>((resolve) => setTimeout(resolve, RETRY).unref());
+      await new Promise<void>((resolve) => setTimeout(resolve, RETRY_INTERVAL).unref());
     }
   }
   return false;

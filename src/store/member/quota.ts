@@ -32,20 +32,20 @@ export class Quota {
   }
 
   /** @param bytes the command's size */
-  tooLarge(bytes: number): boolean {
+  isRequestTooLarge(bytes: number): boolean {
     return bytes + REQUEST_OVERHEAD > this.#maxRequestBytes;
   }
 
   /** @param bytes the command's size */
-  exceeds(command: Command, bytes: number): boolean {
+  isExceededBy(command: Command, bytes: number): boolean {
     if (this.#member.state.size + bytes < this.bytes) return false;
     return command.type === "leaseGrant" || (command.type === "txn" && hasPut(command));
   }
 
   /** Raises the NOSPACE alarm, and returns the error for the request. */
-  async refuse(): Promise<Refused> {
+  async raiseNoSpaceAlarm(): Promise<Refused> {
     const { state, identity } = this.#member;
-    if (!state.full) {
+    if (!state.hasNoSpaceAlarm) {
       logger("etcd").warn("Database space quota exceeded; raising the NOSPACE alarm", { size: state.size, quota: this.bytes });
       await this.#member.propose({ type: "alarm", raise: true, alarm: { memberId: identity.memberId, kind: "nospace" } });
     }

@@ -1,5 +1,5 @@
 // Decides when a removed member stops. The remaining members may need its vote or its log to learn that the removal is committed
-// (raft/types.ts). So the member keeps running until Raft dismisses it, every peer confirms the removal, or a timeout passes.
+// (raft/types.ts). So the member keeps running until Raft reports the removal as complete, every peer confirms it, or a timeout passes.
 
 import { logger } from "../../platform/log.ts";
 import type { Transport } from "../peer/transport.ts";
@@ -35,7 +35,7 @@ export class Removal {
     this.#timeout = MAX_WAIT_ELECTIONS * electionTimeout;
   }
 
-  get begun(): boolean {
+  get hasStarted(): boolean {
     return this.#done !== undefined;
   }
 
@@ -45,33 +45,33 @@ export class Removal {
   }
 
   /** Resolves when the member may stop. */
-  begin(): Promise<void> {
+  waitUntilSafeToStop(): Promise<void> {
     if (this.#done) return this.#done.promise;
     const { memberId } = this.#member.identity;
     logger("etcd").warn("The member has been permanently removed from the cluster", { member: memberId.toString(16) });
     this.#done = Promise.withResolvers();
     this.#pollTimer = setInterval(() => this.#poll(), POLL_INTERVAL);
-    this.#timeoutTimer = setTimeout(() => this.end(), this.#timeout);
+    this.#timeoutTimer = setTimeout(() => this.finishWaiting(), this.#timeout);
     return this.#done.promise;
   }
 
   /** Stops the member as soon as that is safe. */
-  leave(): void {
-    if (this.begun || !this.#member.running) return;
-    this.begin().then(() => {
+  stopWhenSafe(): void {
+    if (this.hasStarted || !this.#member.running) return;
+    this.waitUntilSafeToStop().then(() => {
       if (this.#member.running) setTimeout(() => this.#member.onRemoved(), STOP_DELAY);
     });
   }
 
   /** Records that a peer rejected this member as removed. */
-  confirm(by: bigint): void {
-    this.leave();
-    this.#confirmedBy.add(by);
-    if (this.#peerIds().every((id) => this.#confirmedBy.has(id))) this.end();
+  confirm(peerId: bigint): void {
+    this.stopWhenSafe();
+    this.#confirmedBy.add(peerId);
+    if (this.#peerIds().every((id) => this.#confirmedBy.has(id))) this.finishWaiting();
   }
 
   /** Ends the wait, if there is one. Idempotent. */
-  end(): void {
+  finishWaiting(): void {
     clearInterval(this.#pollTimer);
     clearTimeout(this.#timeoutTimer);
     this.#done?.resolve();

@@ -1,7 +1,7 @@
 // A member's flags, with etcd's defaults.
 import { bool, duration, integer, type Option, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { CATCH_UP } from "../consensus/replay.ts";
+import { DEFAULT_CATCH_UP_ENTRIES } from "../consensus/replay.ts";
 import { SLOW_APPLY } from "../model/metrics.ts";
 import { MAX_TXN_OPS } from "../mvcc/check.ts";
 
@@ -28,7 +28,7 @@ export const storeOptions = {
   snapshotCount: integer("N", 10_000, "minimum number of log entries between snapshots", [1, UNLIMITED]),
   catchUpEntries: withFlag(
     "snapshot-catchup-entries",
-    integer("N", CATCH_UP, "number of log entries kept for slow followers to catch up", [1, 1_000_000]),
+    integer("N", DEFAULT_CATCH_UP_ENTRIES, "number of log entries kept for slow followers to catch up", [1, 1_000_000]),
   ),
   maxRequestBytes: integer("BYTES", 1.5 * MIB, "maximum size of a client request in bytes", [1, 1024 * MIB]),
   maxTxnOps: integer("N", MAX_TXN_OPS, "maximum number of operations in a transaction", [1, 1_000_000]),

@@ -14,7 +14,7 @@ export class Watches {
   #hub: WatchHub;
   #stepping = false;
   /** The number of events delivered to watchers, for metrics. */
-  sent = 0;
+  eventsSent = 0;
 
   constructor(mvcc: Mvcc, revisionsPerYield: number) {
     this.#mvcc = mvcc;
@@ -38,7 +38,7 @@ export class Watches {
   add(spec: WatchSpec, sink: MemberSink): Watcher {
     const watcher = this.#hub.add(spec, {
       events: (events, revision) => {
-        this.sent += events.length;
+        this.eventsSent += events.length;
         sink.events(events, revision);
       },
       compacted: (revision) => {
@@ -66,8 +66,8 @@ export class Watches {
     this.#catchUp();
   }
 
-  get published(): boolean {
-    return this.#hub.published;
+  get isFullyPublished(): boolean {
+    return this.#hub.isFullyPublished;
   }
 
   isCurrent(watcher: Watcher): boolean {
@@ -79,11 +79,11 @@ export class Watches {
   }
 
   /** Resyncs all watchers after a snapshot replaced the store. */
-  reload(): void {
-    const moved = [...this.#sinks.keys()].filter((w) => !w.paused);
-    for (const watcher of moved) this.#hub.pause(watcher);
+  resyncAll(): void {
+    const active = [...this.#sinks.keys()].filter((w) => !w.paused);
+    for (const watcher of active) this.#hub.pause(watcher);
     this.#hub.publish();
-    for (const watcher of moved) this.#hub.resume(watcher);
+    for (const watcher of active) this.#hub.resume(watcher);
     this.#catchUp();
   }
 
@@ -98,10 +98,10 @@ export class Watches {
   }
 
   #catchUp(): void {
-    if (this.#stepping || !this.#hub.behind) return;
+    if (this.#stepping || !this.#hub.hasWatchersToSync) return;
     this.#stepping = true;
     const runStep = () => {
-      if (this.#hub.step(this.#revisionsPerYield)) this.#stepping = false;
+      if (this.#hub.syncWatchers(this.#revisionsPerYield)) this.#stepping = false;
       else setImmediate(runStep);
     };
     // Events must not be delivered before add() has returned.

@@ -45,7 +45,7 @@ export function checkInitialCluster(name: string, advertised: readonly string[],
 }
 
 /** The longest election timeout, in milliseconds. */
-const MAX_ELECTION = 50_000;
+const MAX_ELECTION_TIMEOUT = 50_000;
 
 /** @throws BootstrapError with etcd's message */
 export function checkTimeouts(heartbeat: number, election: number): void {
@@ -53,8 +53,8 @@ export function checkTimeouts(heartbeat: number, election: number): void {
   if (election <= 0) throw new BootstrapError(`--election-timeout must be >0 (set to ${election}ms)`);
   if (5 * heartbeat > election)
     throw new BootstrapError(`--election-timeout[${election}ms] should be at least as 5 times as --heartbeat-interval[${heartbeat}ms]`);
-  if (election > MAX_ELECTION)
-    throw new BootstrapError(`--election-timeout[${election}ms] is too long, and should be set less than ${MAX_ELECTION}ms`);
+  if (election > MAX_ELECTION_TIMEOUT)
+    throw new BootstrapError(`--election-timeout[${election}ms] is too long, and should be set less than ${MAX_ELECTION_TIMEOUT}ms`);
 }
 
 export interface NewCluster {
@@ -82,7 +82,7 @@ export function newCluster(name: string, cluster: InitialCluster, token: string)
  *
  * @throws BootstrapError with etcd's message
  */
-export function matchMembers(name: string, cluster: InitialCluster, members: readonly ClusterMember[]): bigint {
+export function findLocalMemberId(name: string, cluster: InitialCluster, members: readonly ClusterMember[]): bigint {
   const key = (urls: readonly string[]) => urls.map(normalizeUrl).sort().join();
   const fail = (reason: string) => new BootstrapError(`error validating peerURLs ${describe(cluster)}: ${reason}`);
   if (members.length !== cluster.size) throw fail("member count is unequal");

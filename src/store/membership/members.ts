@@ -123,7 +123,7 @@ const asText = (ids: readonly bigint[]) => ids.map(String);
 const asIds = (texts: readonly string[]) => texts.map(BigInt);
 
 /** The state as a plain value without bigints, for JSON and CBOR. */
-export function plain({ members, removed, configuration, version }: MembershipState) {
+export function serializeMembership({ members, removed, configuration, version }: MembershipState) {
   const { voters, outgoing, learners, learnersNext, autoLeave } = configuration;
   return {
     members: members.map((m) => ({ ...m, id: String(m.id) })),
@@ -139,9 +139,9 @@ export function plain({ members, removed, configuration, version }: MembershipSt
   };
 }
 
-export type PlainMembership = ReturnType<typeof plain>;
+export type SerializedMembership = ReturnType<typeof serializeMembership>;
 
-export function fromPlain(p: PlainMembership): MembershipState {
+export function deserializeMembership(p: SerializedMembership): MembershipState {
   const { voters, outgoing, learners, learnersNext, autoLeave } = p.configuration;
   return {
     members: p.members.map((m) => ({ ...m, id: BigInt(m.id) })),
@@ -158,11 +158,11 @@ export function fromPlain(p: PlainMembership): MembershipState {
 }
 
 /** Encodes the initial membership for the base record that starts a new cluster's WAL (see wal/format.ts). */
-export const encodeBase = (state: MembershipState): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify({ format: VERSION, ...plain(state) }));
+export const encodeBaseRecord = (state: MembershipState): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify({ format: VERSION, ...serializeMembership(state) }));
 
-export function decodeBase(data: Uint8Array): MembershipState {
-  const value = JSON.parse(new TextDecoder().decode(data)) as PlainMembership & { format: number };
+export function decodeBaseRecord(data: Uint8Array): MembershipState {
+  const value = JSON.parse(new TextDecoder().decode(data)) as SerializedMembership & { format: number };
   if (value.format !== VERSION) throw new RangeError(`the base of a log has version ${value.format}, not ${VERSION}`);
-  return fromPlain(value);
+  return deserializeMembership(value);
 }

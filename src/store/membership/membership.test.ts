@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import type { Refused } from "../mvcc/errors.ts";
 import { emptyConfiguration } from "../raft/configuration.ts";
-import { BootstrapError, checkInitialCluster, checkTimeouts, matchMembers, newCluster, parseInitialCluster } from "./bootstrap.ts";
+import { BootstrapError, checkInitialCluster, checkTimeouts, findLocalMemberId, newCluster, parseInitialCluster } from "./bootstrap.ts";
 import { clusterIdOf, memberIdOf } from "./id.ts";
-import { decodeBase, encodeBase, encodeContext, Membership } from "./members.ts";
+import { decodeBaseRecord, encodeBaseRecord, encodeContext, Membership } from "./members.ts";
 import { confChangeOf, type LeaderView, type MemberChange } from "./operations.ts";
 
 const refused = (run: () => unknown): string => {
@@ -57,11 +57,11 @@ describe("invalid flags fail with etcd's errors", () => {
   });
   test("an existing cluster of other members", () => {
     const members = [{ id: 7n, name: "a", peerUrls: ["http://h:1"], clientUrls: [] }];
-    expect(matchMembers("a", parseInitialCluster("a=http://h:1/"), members)).toBe(7n);
-    expect(refused(() => matchMembers("a", parseInitialCluster("a=http://h:1,b=http://h:2"), members))).toContain(
+    expect(findLocalMemberId("a", parseInitialCluster("a=http://h:1/"), members)).toBe(7n);
+    expect(refused(() => findLocalMemberId("a", parseInitialCluster("a=http://h:1,b=http://h:2"), members))).toContain(
       "member count is unequal",
     );
-    expect(refused(() => matchMembers("a", parseInitialCluster("a=http://h:2"), members))).toContain(
+    expect(refused(() => findLocalMemberId("a", parseInitialCluster("a=http://h:2"), members))).toContain(
       "unmatched member while checking PeerURLs",
     );
   });
@@ -82,7 +82,7 @@ test("members are added as learners, promoted, renamed and removed, and restored
   membership.setVersion("3.6.0");
   membership.apply({ changes: [{ type: "remove", id: own! }], transition: "auto", context: new Uint8Array(0) });
   const restored = new Membership();
-  restored.restore(decodeBase(encodeBase(membership.state())));
+  restored.restore(decodeBaseRecord(encodeBaseRecord(membership.state())));
   expect(restored.state()).toEqual(membership.state());
   expect(restored.wasRemoved(own!)).toBe(true);
   expect(restored.members).toEqual([{ id: 5n, name: "b", peerUrls: ["http://h2:9"], clientUrls: ["http://h2:2"] }]);
@@ -118,12 +118,12 @@ describe("a change that could cost the majority is refused", () => {
       membership,
       localId: 1n,
       followers,
-      committed: 100,
-      connected: [...up, 9n],
+      commitIndex: 100,
+      connectedPeers: [...up, 9n],
       token: "t",
       maxLearners: 1,
-      strict: true,
-      seconds: 1,
+      strictReconfigCheck: true,
+      nowSeconds: 1,
     };
   }
   const running = { started: true, up: true };
@@ -133,7 +133,7 @@ describe("a change that could cost the majority is refused", () => {
     try {
       return confChangeOf({ kind, id, peerUrls: urls }, v).change.changes[0]!.type;
     } catch (error) {
-      return (error as Refused).refusal;
+      return (error as Refused).reason;
     }
   };
   const cases: [what: string, found: () => string, expected: string][] = [
@@ -152,15 +152,19 @@ describe("a change that could cost the majority is refused", () => {
     ["removing a member that is down", () => attempt(view([running, running, down]), "remove", 3n), "remove"],
     ["removing a member needed for quorum", () => attempt(view([running, running, down]), "remove", 2n), "unhealthy"],
     ["removing a member that never started", () => attempt(view([running, neverStarted]), "remove", 2n), "remove"],
-    ["adding a fourth without the strict check", () => attempt({ ...view([running, running, down]), strict: false }, "add"), "addVoter"],
+    [
+      "adding a fourth without the strict check",
+      () => attempt({ ...view([running, running, down]), strictReconfigCheck: false }, "add"),
+      "addVoter",
+    ],
     [
       "removing a needed member without the strict check",
-      () => attempt({ ...view([running, running, down]), strict: false }, "remove", 2n),
+      () => attempt({ ...view([running, running, down]), strictReconfigCheck: false }, "remove", 2n),
       "remove",
     ],
     [
       "removing the last member without the strict check",
-      () => attempt({ ...view([running]), strict: false }, "remove", 1n),
+      () => attempt({ ...view([running]), strictReconfigCheck: false }, "remove", 1n),
       "not-enough-started",
     ],
   ];

@@ -16,15 +16,15 @@ export interface LeaderView {
   readonly localId: bigint;
   readonly followers: readonly FollowerStatus[];
   /** The commit index. */
-  readonly committed: number;
-  readonly connected: readonly bigint[];
+  readonly commitIndex: number;
+  readonly connectedPeers: readonly bigint[];
   /** --initial-cluster-token */
   readonly token: string;
   readonly maxLearners: number;
   /** --strict-reconfig-check */
-  readonly strict: boolean;
+  readonly strictReconfigCheck: boolean;
   /** The current Unix time in seconds. */
-  readonly seconds: number;
+  readonly nowSeconds: number;
 }
 
 const empty = new Uint8Array(0);
@@ -39,7 +39,7 @@ const PEER_URL = /^(https?):\/\/([^/?#\s]+:\d+)$/i;
  *
  * @throws Refused "bad-member-urls"
  */
-export function peerUrlsOf(urls: readonly string[]): string[] {
+export function normalizePeerUrls(urls: readonly string[]): string[] {
   const normalized = urls.map((url) => {
     const [, scheme, host] = PEER_URL.exec(url.trim()) ?? [];
     if (!scheme || !URL.canParse(`${scheme}://${host}`)) throw new Refused("bad-member-urls");
@@ -50,7 +50,7 @@ export function peerUrlsOf(urls: readonly string[]): string[] {
 }
 
 /** @throws Refused "peer-url-exists" */
-export function checkUnique(membership: Membership, urls: readonly string[], exceptId = 0n): void {
+export function checkPeerUrlsUnique(membership: Membership, urls: readonly string[], exceptId = 0n): void {
   const taken = new Set(membership.members.filter((m) => m.id !== exceptId).flatMap((m) => m.peerUrls));
   if (urls.some((url) => taken.has(url))) throw new Refused("peer-url-exists");
 }
@@ -64,13 +64,13 @@ export function confChangeOf(change: MemberChange, view: LeaderView): { id: bigi
   const { membership } = view;
   const { kind } = change;
   if (kind === "add" || kind === "addLearner") {
-    const peerUrls = peerUrlsOf(change.peerUrls);
-    let id = memberIdOf(peerUrls, view.token, view.seconds);
+    const peerUrls = normalizePeerUrls(change.peerUrls);
+    let id = memberIdOf(peerUrls, view.token, view.nowSeconds);
     // A member that is added, removed and added again within a second would get the removed ID.
-    for (let offset = 1; membership.wasRemoved(id); offset++) id = memberIdOf(peerUrls, view.token, view.seconds + offset);
+    for (let offset = 1; membership.wasRemoved(id); offset++) id = memberIdOf(peerUrls, view.token, view.nowSeconds + offset);
     if (kind === "add") checkCanAdd(view);
     if (membership.get(id)) throw new Refused("member-exists");
-    checkUnique(membership, peerUrls);
+    checkPeerUrlsUnique(membership, peerUrls);
     if (kind === "addLearner" && membership.configuration.learners.length >= view.maxLearners) throw new Refused("too-many-learners");
     const type = kind === "add" ? "addVoter" : "addLearner";
     return { id, change: { changes: [{ type, id }], transition: "auto", context: encodeContext({ name: "", peerUrls }) } };
@@ -80,7 +80,7 @@ export function confChangeOf(change: MemberChange, view: LeaderView): { id: bigi
   if (kind === "promote") {
     if (!membership.isLearner(id)) throw new Refused("member-not-learner");
     const learner = view.followers.find((f) => f.id === id);
-    if (!learner?.active || learner.match < view.committed * READY_FRACTION) throw new Refused("learner-not-ready");
+    if (!learner?.active || learner.match < view.commitIndex * READY_FRACTION) throw new Refused("learner-not-ready");
     checkCanAdd(view, 1);
     return { id, change: { changes: [{ type: "addVoter", id }], transition: "auto", context: empty } };
   }
@@ -101,7 +101,7 @@ function voters({ membership }: LeaderView) {
 
 /** The started members must still be a quorum with one more voter. `newlyStarted` is 1 if that voter is already running. */
 function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
-  if (!view.strict) return;
+  if (!view.strictReconfigCheck) return;
   const { ids, started } = voters(view);
   // Skip the quorum check when growing from one member to two, because the second member cannot start until it has been added.
   const isSecondMember = started.length === 1 && ids.length === 1;
@@ -112,9 +112,9 @@ function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
 function checkCanRemove(view: LeaderView, id: bigint): void {
   const { ids, started } = voters(view);
   if (ids.length === 1) throw new Refused("not-enough-started");
-  if (!view.strict) return;
-  const left = started.filter((s) => s !== id).length;
-  if (left < quorum(ids.length - 1)) throw new Refused("not-enough-started");
+  if (!view.strictReconfigCheck) return;
+  const remainingStarted = started.filter((s) => s !== id).length;
+  if (remainingStarted < quorum(ids.length - 1)) throw new Refused("not-enough-started");
   // Removing an unreachable member cannot break the quorum.
   if (!reachable(view, id)) return;
   const active = ids.filter((v) => v !== id && reachable(view, v)).length;
@@ -122,4 +122,4 @@ function checkCanRemove(view: LeaderView, id: bigint): void {
 }
 
 const reachable = (view: LeaderView, id: bigint) =>
-  id === view.localId || (view.connected.includes(id) && view.followers.some((f) => f.id === id && f.active));
+  id === view.localId || (view.connectedPeers.includes(id) && view.followers.some((f) => f.id === id && f.active));

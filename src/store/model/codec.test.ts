@@ -7,11 +7,11 @@ import type { Command } from "./command.ts";
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 const put = new PutInPlace("key", bytes("value"), 0, 5, 7n, { prevKv: true, ignoreValue: false, ignoreLease: false });
-const by = { user: "root", revision: 3 };
+const authInfo = { user: "root", revision: 3 };
 const commands: Command[] = [
   {
     type: "txn",
-    by,
+    authInfo,
     compare: [{ key: bytes("key"), op: "=", target: "modRevision", value: 5 }],
     success: [put, { type: "delete", key: bytes("a"), end: bytes("b") }, { type: "txn", compare: [], success: [put], failure: [] }],
     failure: [{ type: "range", key: bytes("key"), limit: 10 }],

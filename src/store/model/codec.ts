@@ -7,7 +7,7 @@ import { type AuthChange, type AuthInfo, anonymous } from "../auth/types.ts";
 import { keyTextAt } from "../mvcc/key.ts";
 import { type Compare, NO_LEASE, noBytes, type Op, PutInPlace, type RangeRequest, type TxnRequest } from "../mvcc/types.ts";
 import { readPutRequest, readTxnRequest } from "../wire/requests.ts";
-import type { Command, SentRequest } from "./command.ts";
+import type { Command, RawRequest } from "./command.ts";
 
 const VERSION = 1;
 const empty: readonly never[] = [];
@@ -44,7 +44,7 @@ class Writer {
   }
 
   /** Returns a copy of the written bytes, and resets the writer. */
-  take(): Uint8Array {
+  finish(): Uint8Array {
     const out = this.#bytes.slice(0, this.#at);
     this.#at = 0;
     if (this.#bytes.length > 1 << 20) this.#bytes = new Uint8Array(4096);
@@ -57,7 +57,7 @@ class Writer {
   }
 
   /** Writes a non-negative safe integer as a varint. */
-  number(n: number): void {
+  varint(n: number): void {
     this.#ensureCapacity(8);
     let rest = n;
     for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
@@ -65,14 +65,14 @@ class Writer {
   }
 
   /** Writes a fixed-size 64-bit integer. */
-  id(n: bigint): void {
+  int64(n: bigint): void {
     this.#ensureCapacity(8);
     new DataView(this.#bytes.buffer).setBigInt64(this.#at, n, true);
     this.#at += 8;
   }
 
   bytes(b: Uint8Array): void {
-    this.number(b.length);
+    this.varint(b.length);
     this.#ensureCapacity(b.length);
     this.#bytes.set(b, this.#at);
     this.#at += b.length;
@@ -104,7 +104,7 @@ class Reader {
     return this.#view.getUint8(this.#at++);
   }
 
-  number(): number {
+  varint(): number {
     let n = 0;
     for (let scale = 1; ; scale *= 0x80) {
       const b = this.byte();
@@ -113,7 +113,7 @@ class Reader {
     }
   }
 
-  id(): bigint {
+  int64(): bigint {
     const n = this.#view.getBigInt64(this.#at, true);
     this.#at += 8;
     return n;
@@ -121,7 +121,7 @@ class Reader {
 
   /** A key as a Latin-1 string. */
   key(): string {
-    const length = this.number();
+    const length = this.varint();
     if (this.#at + length > this.#bytes.length) throw new RangeError("a command ends early");
     this.#at += length;
     return keyTextAt(this.#bytes, this.#at - length, this.#at);
@@ -129,7 +129,7 @@ class Reader {
 
   /** Returns a copy, because a view would keep the whole WAL segment in memory. */
   bytes(): Uint8Array {
-    const length = this.number();
+    const length = this.varint();
     if (this.#at + length > this.#bytes.length) throw new RangeError("a command ends early");
     this.#at += length;
     return this.#bytes.slice(this.#at - length, this.#at);
@@ -144,32 +144,32 @@ const writer = new Writer();
 
 /** @param headroom the number of bytes to reserve in front */
 export function encodeCommand(command: Command, headroom = 0): Uint8Array {
-  if (command.type === "txn" && command.sent && command.by?.user === "") return encodeSent(command.sent, headroom);
+  if (command.type === "txn" && command.rawRequest && command.authInfo?.user === "") return encodeRawRequest(command.rawRequest, headroom);
   const w = writer;
   w.skip(headroom);
   w.byte(VERSION);
-  w.byte(kinds.indexOf(command.type) | (command.by ? HAS_USER : 0));
-  if (command.by) {
-    w.bytes(command.by.user === "" ? noBytes : new TextEncoder().encode(command.by.user));
-    w.number(command.by.revision);
+  w.byte(kinds.indexOf(command.type) | (command.authInfo ? HAS_USER : 0));
+  if (command.authInfo) {
+    w.bytes(command.authInfo.user === "" ? noBytes : new TextEncoder().encode(command.authInfo.user));
+    w.varint(command.authInfo.revision);
   }
   switch (command.type) {
     case "txn":
       writeTxn(w, command);
       break;
     case "compact":
-      w.number(command.revision);
+      w.varint(command.revision);
       break;
     case "leaseGrant":
-      w.id(command.id);
-      w.number(command.ttl);
+      w.int64(command.id);
+      w.varint(command.ttl);
       break;
     case "leaseRevoke":
-      w.id(command.id);
+      w.int64(command.id);
       break;
     case "alarm":
       w.byte(command.raise ? 1 : 0);
-      w.id(command.alarm.memberId);
+      w.int64(command.alarm.memberId);
       w.byte(alarms.indexOf(command.alarm.kind));
       break;
     case "auth":
@@ -177,12 +177,12 @@ export function encodeCommand(command: Command, headroom = 0): Uint8Array {
       w.text(JSON.stringify(command.change));
       break;
     case "memberPublish":
-      w.id(command.id);
+      w.int64(command.id);
       w.text(command.name);
       writeTexts(w, command.clientUrls);
       break;
     case "memberUpdate":
-      w.id(command.id);
+      w.int64(command.id);
       writeTexts(w, command.peerUrls);
       break;
     case "clusterVersion":
@@ -192,31 +192,31 @@ export function encodeCommand(command: Command, headroom = 0): Uint8Array {
       w.text(command.target);
       break;
   }
-  return w.take();
+  return w.finish();
 }
 
 /**
  * Throws on invalid bytes.
  *
  * @param at the command's offset
- * @param keep whether the store may retain `bytes` instead of copying from them
+ * @param mayRetain whether the store may retain `bytes` instead of copying from them
  */
-export function decodeCommand(bytes: Uint8Array, at = 0, keep = false): Command {
-  const request = bytes[at] === PUT_REQUEST || bytes[at] === TXN_REQUEST ? readRequest(bytes, at, keep) : undefined;
+export function decodeCommand(bytes: Uint8Array, at = 0, mayRetain = false): Command {
+  const request = bytes[at] === PUT_REQUEST || bytes[at] === TXN_REQUEST ? readRequest(bytes, at, mayRetain) : undefined;
   if (request) return request;
   const r = new Reader(bytes, at);
   const version = r.byte();
   if (version !== VERSION) throw new Error(`a log entry has encoding ${version}, which a newer version of kubun wrote`);
   const kind = r.byte();
-  const by = kind & HAS_USER ? readAuthInfo(r) : undefined;
+  const authInfo = kind & HAS_USER ? readAuthInfo(r) : undefined;
   const command = readChange(r, nameAt(kinds, kind & ~HAS_USER));
-  if (by) command.by = by;
+  if (authInfo) command.authInfo = authInfo;
   return command;
 }
 
 function readAuthInfo(r: Reader): AuthInfo {
   const user = r.bytes();
-  const revision = r.number();
+  const revision = r.varint();
   return user.length === 0 ? anonymous : { user: new TextDecoder().decode(user), revision };
 }
 
@@ -225,19 +225,19 @@ function readChange(r: Reader, type: Command["type"]): Command {
     case "txn":
       return { type, ...readTxn(r) };
     case "compact":
-      return { type, revision: r.number() };
+      return { type, revision: r.varint() };
     case "leaseGrant":
-      return { type, id: r.id(), ttl: r.number() };
+      return { type, id: r.int64(), ttl: r.varint() };
     case "leaseRevoke":
-      return { type, id: r.id() };
+      return { type, id: r.int64() };
     case "alarm":
-      return { type, raise: r.byte() === 1, alarm: { memberId: BigInt.asUintN(64, r.id()), kind: nameAt(alarms, r.byte()) } };
+      return { type, raise: r.byte() === 1, alarm: { memberId: BigInt.asUintN(64, r.int64()), kind: nameAt(alarms, r.byte()) } };
     case "auth":
       return { type, change: JSON.parse(r.text()) as AuthChange };
     case "memberPublish":
-      return { type, id: BigInt.asUintN(64, r.id()), name: r.text(), clientUrls: readList(r, (r) => r.text()) };
+      return { type, id: BigInt.asUintN(64, r.int64()), name: r.text(), clientUrls: readList(r, (r) => r.text()) };
     case "memberUpdate":
-      return { type, id: BigInt.asUintN(64, r.id()), peerUrls: readList(r, (r) => r.text()) };
+      return { type, id: BigInt.asUintN(64, r.int64()), peerUrls: readList(r, (r) => r.text()) };
     case "clusterVersion":
       return { type, version: r.text() };
     case "downgrade":
@@ -246,12 +246,12 @@ function readChange(r: Reader, type: Command["type"]): Command {
 }
 
 function writeTexts(w: Writer, texts: readonly string[]): void {
-  w.number(texts.length);
+  w.varint(texts.length);
   for (const text of texts) w.text(text);
 }
 
 /** Copies a request into a log entry. The caller parses the request in place from that entry, so values are copied only once. */
-export function sentRequest(message: "PutRequest" | "TxnRequest", bytes: Uint8Array, headroom: number): SentRequest & { at: number } {
+export function copyRequestToEntry(message: "PutRequest" | "TxnRequest", bytes: Uint8Array, headroom: number): RawRequest & { at: number } {
   // A put needs no marker, because it starts with its key's tag.
   const at = message === "PutRequest" ? headroom : headroom + 1;
   const entry = new Uint8Array(at + bytes.length);
@@ -260,23 +260,23 @@ export function sentRequest(message: "PutRequest" | "TxnRequest", bytes: Uint8Ar
   return { entry, headroom, at };
 }
 
-function encodeSent(sent: SentRequest, headroom: number): Uint8Array {
-  if (sent.headroom === headroom) return sent.entry;
-  const entry = new Uint8Array(headroom + sent.entry.length - sent.headroom);
-  entry.set(sent.entry.subarray(sent.headroom), headroom);
+function encodeRawRequest(request: RawRequest, headroom: number): Uint8Array {
+  if (request.headroom === headroom) return request.entry;
+  const entry = new Uint8Array(headroom + request.entry.length - request.headroom);
+  entry.set(request.entry.subarray(request.headroom), headroom);
   return entry;
 }
 
-function readRequest(bytes: Uint8Array, at: number, keep: boolean): Command | undefined {
+function readRequest(bytes: Uint8Array, at: number, mayRetain: boolean): Command | undefined {
   // A view would keep the whole WAL segment in memory.
-  const source = keep ? bytes : bytes.slice(at);
-  const from = keep ? at : 0;
+  const source = mayRetain ? bytes : bytes.slice(at);
+  const from = mayRetain ? at : 0;
   if (source[from] === TXN_REQUEST) {
     const txn = readTxnRequest(source, from + 1);
-    return txn && { type: "txn", by: anonymous, ...txn };
+    return txn && { type: "txn", authInfo: anonymous, ...txn };
   }
   const put = readPutRequest(source, from);
-  return put && { type: "txn", by: anonymous, compare: empty, success: [put], failure: empty };
+  return put && { type: "txn", authInfo: anonymous, compare: empty, success: [put], failure: empty };
 }
 
 function nameAt<const T extends readonly string[]>(names: T, index: number): T[number] {
@@ -286,10 +286,10 @@ function nameAt<const T extends readonly string[]>(names: T, index: number): T[n
 }
 
 function writeTxn(w: Writer, txn: TxnRequest): void {
-  w.number(txn.compare.length);
+  w.varint(txn.compare.length);
   for (const c of txn.compare) writeCompare(w, c);
   for (const ops of [txn.success, txn.failure]) {
-    w.number(ops.length);
+    w.varint(ops.length);
     for (const op of ops) writeOp(w, op);
   }
 }
@@ -301,7 +301,7 @@ function readTxn(r: Reader): TxnRequest {
 function readList<T>(r: Reader, read: (r: Reader) => T): T[] {
   const list: T[] = [];
   // Don't preallocate: a corrupt count could exhaust memory.
-  for (let left = r.number(); left > 0; left--) list.push(read(r));
+  for (let left = r.varint(); left > 0; left--) list.push(read(r));
   return list;
 }
 
@@ -309,8 +309,8 @@ function writeCompare(w: Writer, c: Compare): void {
   w.byte(targets.indexOf(c.target) | (comparisons.indexOf(c.op) << 3) | (c.end ? 0x80 : 0));
   w.bytes(c.key);
   if (c.target === "value") w.bytes(c.value);
-  else if (c.target === "lease") w.id(c.value);
-  else w.id(BigInt(c.value));
+  else if (c.target === "lease") w.int64(c.value);
+  else w.int64(BigInt(c.value));
   if (c.end) w.bytes(c.end);
 }
 
@@ -319,7 +319,7 @@ function readCompare(r: Reader): Compare {
   const target = nameAt(targets, code & 7);
   const op = nameAt(comparisons, (code >> 3) & 3);
   const key = r.bytes();
-  const value = target === "value" ? r.bytes() : target === "lease" ? r.id() : Number(r.id());
+  const value = target === "value" ? r.bytes() : target === "lease" ? r.int64() : Number(r.int64());
   const end = code & 0x80 ? r.bytes() : undefined;
   return { key, op, target, value, end } as Compare;
 }
@@ -331,7 +331,7 @@ function writeOp(w: Writer, op: Op): void {
     w.byte(kind | (op.lease ? 4 : 0) | (op.prevKv ? 8 : 0) | (ignoreValue ? 16 : 0) | (ignoreLease ? 32 : 0));
     w.bytes(op.key);
     w.bytes(op.value);
-    if (op.lease) w.id(op.lease);
+    if (op.lease) w.int64(op.lease);
   } else if (op.type === "delete") {
     w.byte(kind | (op.end ? 4 : 0) | (op.prevKv ? 8 : 0));
     w.bytes(op.key);
@@ -353,32 +353,32 @@ function readOp(r: Reader): Op {
   if (type === "delete") return { type, key: r.bytes(), end: code & 4 ? r.bytes() : undefined, prevKv: (code & 8) !== 0 };
   const key = r.key();
   const value = r.bytes();
-  const lease = code & 4 ? r.id() : NO_LEASE;
+  const lease = code & 4 ? r.int64() : NO_LEASE;
   const flags = { prevKv: (code & 8) !== 0, ignoreValue: (code & 16) !== 0, ignoreLease: (code & 32) !== 0 };
   return new PutInPlace(key, value, 0, value.length, lease, flags);
 }
 
 function writeRange(w: Writer, op: RangeRequest): void {
-  const sort = op.sort ? 8 | (op.sort.descending ? 16 : 0) | (op.sort.ofPage ? 32 : 0) : 0;
+  const sort = op.sort ? 8 | (op.sort.descending ? 16 : 0) | (op.sort.pageOnly ? 32 : 0) : 0;
   const negative = (op.revision ?? 0) < 0 ? 64 : 0;
   w.byte((op.end ? 1 : 0) | (op.keysOnly ? 2 : 0) | (op.countOnly ? 4 : 0) | sort | negative);
   w.bytes(op.key);
   if (op.end) w.bytes(op.end);
-  w.number(Math.max(0, op.limit ?? 0));
-  w.number(Math.max(0, op.revision ?? 0));
+  w.varint(Math.max(0, op.limit ?? 0));
+  w.varint(Math.max(0, op.revision ?? 0));
   if (op.sort) w.byte(sorts.indexOf(op.sort.target));
-  for (const n of [op.minModRevision, op.maxModRevision, op.minCreateRevision, op.maxCreateRevision]) w.number(Math.max(0, n ?? 0));
+  for (const n of [op.minModRevision, op.maxModRevision, op.minCreateRevision, op.maxCreateRevision]) w.varint(Math.max(0, n ?? 0));
 }
 
 function readRange(r: Reader): RangeRequest {
   const flags = r.byte();
   const key = r.bytes();
   const end = flags & 1 ? r.bytes() : undefined;
-  const limit = r.number();
-  const absolute = r.number();
+  const limit = r.varint();
+  const absolute = r.varint();
   const revision = flags & 64 ? -1 : absolute;
-  const sort = flags & 8 ? { target: nameAt(sorts, r.byte()), descending: (flags & 16) !== 0, ofPage: (flags & 32) !== 0 } : undefined;
-  const [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision] = [r.number(), r.number(), r.number(), r.number()];
+  const sort = flags & 8 ? { target: nameAt(sorts, r.byte()), descending: (flags & 16) !== 0, pageOnly: (flags & 32) !== 0 } : undefined;
+  const [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision] = [r.varint(), r.varint(), r.varint(), r.varint()];
   return {
     key,
     end,

@@ -10,18 +10,18 @@ export interface Alarm {
   kind: AlarmKind;
 }
 
-/** The client's original request, which is logged unchanged (`sentRequest` in codec.ts). */
-export interface SentRequest {
+/** The client's original request, which is logged unchanged (`copyRequestToEntry` in codec.ts). */
+export interface RawRequest {
   /** The log entry, with `headroom` bytes left free in front. */
   readonly entry: Uint8Array;
   readonly headroom: number;
 }
 
-/** `by` is the client's user, whose permissions are checked at apply time. Internal commands have none. */
-export type Command = { by?: AuthInfo } & Change;
+/** `authInfo` is the client's user, whose permissions are checked at apply time. Internal commands have none. */
+export type Command = { authInfo?: AuthInfo } & Change;
 
 type Change =
-  | ({ type: "txn"; sent?: SentRequest } & TxnRequest)
+  | ({ type: "txn"; rawRequest?: RawRequest } & TxnRequest)
   | { type: "compact"; revision: number }
   | { type: "leaseGrant"; id: bigint; ttl: number }
   | { type: "leaseRevoke"; id: bigint }

@@ -20,8 +20,8 @@ export interface Consensus {
   readonly isLeader: boolean;
   readonly committedIndex: number;
   /** The numbers of pending and of failed proposals, for metrics. */
-  readonly pending: number;
-  readonly failures: number;
+  readonly pendingProposals: number;
+  readonly failedProposals: number;
   /** The followers' status on the leader. Empty on other members. */
   readonly followers: readonly FollowerStatus[];
   /**
@@ -31,13 +31,13 @@ export interface Consensus {
    */
   propose<C extends Command>(command: C, data: Uint8Array): Promise<ResultOf<C>>;
   /** Like propose(), with callbacks instead of a promise. */
-  submit<C extends Command>(command: C, data: Uint8Array, settle: ProposalCallbacks<ResultOf<C>>): void;
+  submit<C extends Command>(command: C, data: Uint8Array, callbacks: ProposalCallbacks<ResultOf<C>>): void;
   /**
    * Proposes a conf change on the leader, and resolves with its position once it is applied. Rejects with Refused.
    *
-   * @param make builds the change once no other is pending. It may be called more than once.
+   * @param buildChange builds the change once no other is pending. It may be called more than once.
    */
-  change(make: () => ConfChange): Promise<Position>;
+  proposeConfChange(buildChange: () => ConfChange): Promise<Position>;
   /** Resolves once the entry at this index is applied here. Rejects with Refused. */
   waitForApplied(index: number): Promise<void>;
   /** Resolves when a leader is known. Rejects with Refused. */
@@ -45,15 +45,15 @@ export interface Consensus {
   /** Resolves when this member has applied every write acknowledged before the call. Returns undefined if it already has. */
   readBarrier(): Promise<void> | undefined;
   /** Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on a follower. */
-  transfer(target: bigint): Promise<void>;
+  transferLeadership(target: bigint): Promise<void>;
   /** Transfers leadership before shutdown, if there is a candidate. */
-  handOver(): Promise<void>;
+  transferLeadershipBeforeStop(): Promise<void>;
   /** Stops accepting proposals, and resolves when the write in progress has ended. */
   stop(): Promise<void>;
 }
 
 /** The member, as the Raft driver sees it. */
-export interface Host {
+export interface ConsensusHost {
   /** Applies a committed entry; throws Refused. */
   apply(entry: Entry, command: Command): unknown;
   /** Applies a committed conf change. */
@@ -61,19 +61,19 @@ export interface Host {
   /** Applies an empty entry. */
   applyEmpty(entry: Entry): void;
   /** Called after each batch of committed entries. */
-  applied(): void;
+  onBatchApplied(): void;
   /** Replaces the state with a received snapshot, and resolves once it is durable. */
-  install(meta: SnapshotMeta): Promise<void>;
+  installSnapshot(meta: SnapshotMeta): Promise<void>;
   /** Called when the role, term or leader changes. */
-  status(status: Status): void;
-  /** Called for each failed write. If `error.broken` is set, writes fail until a restart. */
-  failed(error: WalError): void;
+  onStatusChange(status: Status): void;
+  /** Called for each failed write. If `error.isFatal` is set, writes fail until a restart. */
+  onWriteFailed(error: WalError): void;
   /** This member acknowledged entries up to `acknowledged`, but its log ends at `last`. It ignores all messages from now on. */
   onDataLoss(acknowledged: number, last: number): void;
   /** Called after a successful write. */
-  recovered(): void;
+  onWriteSucceeded(): void;
   /** Called repeatedly while this member is not in the configuration and the remaining members no longer need its vote or log. */
-  dismissed(): void;
+  onRemovalComplete(): void;
 }
 
 /** Sends messages without waiting. Any may be lost. */
@@ -82,7 +82,7 @@ export interface Network {
   /** When the current connection to a member was established, in milliseconds, or undefined if there is none. */
   connectedSince(id: bigint): number | undefined;
   /** Whether a member has said that it is about to stop. */
-  stopping(id: bigint): boolean;
+  isPeerStopping(id: bigint): boolean;
 }
 
 export interface Timing {
@@ -91,5 +91,5 @@ export interface Timing {
   /** The minimum election timeout in milliseconds. */
   electionMillis: number;
   /** How linearizable reads are confirmed. */
-  reads: ReadMode;
+  readMode: ReadMode;
 }

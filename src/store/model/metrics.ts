@@ -1,6 +1,6 @@
 // A member's histograms, under etcd's names. Per-request counters are plain fields where they are incremented
 // (Mvcc.counts, MethodStats). server/metrics.ts exports both.
-import { exponentialBounds, type Histogram, MetricSet } from "../../platform/metrics.ts";
+import { exponentialBuckets, type Histogram, MetricSet } from "../../platform/metrics.ts";
 import { PeerMetrics } from "./peer-metrics.ts";
 
 /** An apply longer than this is slow, in milliseconds; etcd's default. */
@@ -50,32 +50,32 @@ export class MemberMetrics {
   );
   readonly snapFsync = this.#seconds("etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", 0.001, 14);
   /** Latencies of saving snapshots received from the leader. */
-  readonly received = {
+  readonly receivedSnapshots = {
     save: this.#seconds("etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", 0.1, 10),
     fsync: this.#seconds("etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file", 0.001, 14),
   };
-  readonly leaseTtl = this.#histogram("etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", exponentialBounds(1, 2, 24));
+  readonly leaseTtl = this.#histogram("etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", exponentialBuckets(1, 2, 24));
   readonly peers = new PeerMetrics(this.#set);
   readonly compaction = this.#histogram(
     "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
     "Bucketed histogram of db compaction total duration.",
-    exponentialBounds(100, 2, 14),
+    exponentialBuckets(100, 2, 14),
   );
   readonly compactionPause = this.#histogram(
     "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
     "Bucketed histogram of db compaction pause duration.",
-    exponentialBounds(1, 2, 13),
+    exponentialBuckets(1, 2, 13),
   );
   slowApplies = 0;
   defragmenting = 0;
   leaderChanges = 0;
   /** 1 while a leader's snapshot is being installed. */
-  installing = 0;
+  installingSnapshot = 0;
   /** The number of learners promoted to voters while this member was the leader. */
   promotions = 0;
   /** The numbers of successful and failed /health checks. */
-  healthy = 0;
-  unhealthy = 0;
+  healthSuccesses = 0;
+  healthFailures = 0;
   /** Received bytes, by sending member. */
   readonly peerReceived = new Map<bigint, number>();
   #applyingSince = 0;
@@ -84,17 +84,17 @@ export class MemberMetrics {
     this.#slowApply = slowApply;
   }
 
-  receivedFrom(peer: bigint, bytes: number): void {
+  addReceivedBytes(peer: bigint, bytes: number): void {
     this.peerReceived.set(peer, (this.peerReceived.get(peer) ?? 0) + bytes);
   }
 
   /** Marks the start of applying a batch. `now` is in milliseconds, on any clock. */
-  applying(now: number): void {
+  startApply(now: number): void {
     this.#applyingSince ||= now;
   }
 
   /** Marks the end of applying a batch. */
-  applied(now: number): void {
+  finishApply(now: number): void {
     if (this.#applyingSince === 0) return;
     const duration = now - this.#applyingSince;
     this.#applyingSince = 0;
@@ -117,7 +117,7 @@ export class MemberMetrics {
   }
 
   #seconds(name: string, help: string, start: number, count: number): Histogram {
-    return this.#histogram(name, help, exponentialBounds(start, 2, count));
+    return this.#histogram(name, help, exponentialBuckets(start, 2, count));
   }
 
   #histogram(name: string, help: string, bounds: readonly number[]): Histogram {

@@ -1,10 +1,10 @@
 // Metrics of rare peer events. Byte counts are plain fields in PeerLink and MemberMetrics.peerReceived.
-import { exponentialBounds, type Histogram, type MetricSet, type Value } from "../../platform/metrics.ts";
+import { exponentialBuckets, type Histogram, type MetricSet, type ScalarMetric } from "../../platform/metrics.ts";
 
 interface SnapshotCounts {
-  readonly inflights: Value;
-  readonly success: Value;
-  readonly failures: Value;
+  readonly inflights: ScalarMetric;
+  readonly success: ScalarMetric;
+  readonly failures: ScalarMetric;
   readonly seconds: Histogram;
 }
 
@@ -13,7 +13,7 @@ export class PeerMetrics {
   readonly #roundTrip: Histogram;
   /** In seconds, by member ID. */
   readonly lastRoundTrip = new Map<bigint, number>();
-  readonly receiveFailures: Value;
+  readonly receiveFailures: ScalarMetric;
   readonly #sent: SnapshotCounts;
   readonly #received: SnapshotCounts;
 
@@ -22,7 +22,7 @@ export class PeerMetrics {
     this.#roundTrip = set.histogram(
       "etcd_network_peer_round_trip_time_seconds",
       "Round-Trip-Time histogram between peers",
-      exponentialBounds(0.0001, 2, 16),
+      exponentialBuckets(0.0001, 2, 16),
     );
     this.receiveFailures = set.counter("etcd_network_peer_received_failures_total", "The total number of receive failures from peers.");
     this.#sent = this.#snapshots("send", "sends");
@@ -35,12 +35,12 @@ export class PeerMetrics {
   }
 
   /** Measures the sending of a snapshot. */
-  sending<T>(to: bigint, run: () => Promise<T>): Promise<T> {
+  measureSnapshotSend<T>(to: bigint, run: () => Promise<T>): Promise<T> {
     return this.#measure(this.#sent, { To: to.toString(16) }, run);
   }
 
   /** Measures the receiving of a snapshot. */
-  receiving<T>(from: bigint, run: () => Promise<T>): Promise<T> {
+  measureSnapshotReceive<T>(from: bigint, run: () => Promise<T>): Promise<T> {
     return this.#measure(this.#received, { From: from.toString(16) }, run);
   }
 
@@ -53,7 +53,7 @@ export class PeerMetrics {
       seconds: this.#set.histogram(
         `${name}_total_duration_seconds`,
         `Total latency distributions of v3 snapshot ${verb}`,
-        exponentialBounds(0.1, 2, 10),
+        exponentialBuckets(0.1, 2, 10),
       ),
     };
   }

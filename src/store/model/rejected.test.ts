@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { type TestPki, testPki } from "../../testing/certificates.ts";
 import { freePort } from "../../testing/ports.ts";
@@ -53,7 +53,7 @@ const cases: Record<string, [shows: () => Promise<object | false>, told: string]
 };
 
 const issueCert = (times: { notBefore: Date; notAfter: Date }): KeyPair =>
-  issue({ commonName: "mine", usages: ["clientAuth"], hosts: ["localhost"], ...times });
+  issueCertificate({ commonName: "mine", usages: ["clientAuth"], hosts: ["localhost"], ...times });
 
 for (const [what, [shows, reason]] of Object.entries(cases)) {
   test(`the reason is logged when a client or peer that presents ${what} is rejected`, async () => {

@@ -1,7 +1,7 @@
 // Validates requests before they are proposed, in the same order as etcd. These checks do not depend on the store's state.
 import { Refused } from "./errors.ts";
 import { inSpan, type Span, spanOf } from "./key.ts";
-import { type DeleteRequest, type Op, PutInPlace, type PutRequest, putKey, type RangeRequest, type TxnRequest } from "./types.ts";
+import { type DeleteRequest, keyOfPut, type Op, PutInPlace, type PutRequest, type RangeRequest, type TxnRequest } from "./types.ts";
 
 /** Operations that a transaction may have at most, per branch (etcd's --max-txn-ops). */
 export const MAX_TXN_OPS = 128;
@@ -11,7 +11,7 @@ export function checkRange(r: RangeRequest): void {
 }
 
 export function checkPut(r: PutRequest): void {
-  if ((r instanceof PutInPlace ? r.text : r.key).length === 0) throw new Refused("empty-key");
+  if ((r instanceof PutInPlace ? r.keyString : r.key).length === 0) throw new Refused("empty-key");
   if (r.ignoreValue && r.value.length > 0) throw new Refused("value-provided");
   if (r.ignoreLease && r.lease) throw new Refused("lease-provided");
 }
@@ -41,7 +41,7 @@ function checkShape(txn: TxnRequest, maxOps: number): void {
   }
 }
 
-interface Touched {
+interface WrittenKeys {
   puts: Set<string>;
   deletes: Span[];
 }
@@ -50,7 +50,7 @@ interface Touched {
  * A branch must not put a key twice, or both put and delete it. Like etcd's checkIntervals, this ignores open-ended
  * deletes, and a nested transaction's deletes of keys that an earlier nested transaction puts.
  */
-function checkBranch(ops: readonly Op[]): Touched {
+function checkBranch(ops: readonly Op[]): WrittenKeys {
   const deletes: Span[] = [];
   for (const op of ops) {
     if (op.type !== "delete") continue;
@@ -73,7 +73,7 @@ function checkBranch(ops: readonly Op[]): Touched {
   }
   for (const op of ops) {
     if (op.type !== "put") continue;
-    const key = putKey(op);
+    const key = keyOfPut(op);
     if (puts.has(key) || deletes.some((d) => inSpan(key, d))) throw new Refused("duplicate-key");
     puts.add(key);
   }

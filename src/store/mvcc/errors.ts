@@ -1,7 +1,7 @@
 // The store's errors. Client libraries recognize them by etcd's gRPC codes and messages (api/v3rpc/rpctypes).
 import { Code } from "../../rpc/model/types.ts";
 
-const refusals = {
+const errorsByReason = {
   compacted: [Code.OutOfRange, "etcdserver: mvcc: required revision has been compacted"],
   "future-revision": [Code.OutOfRange, "etcdserver: mvcc: required revision is a future revision"],
   "no-space": [Code.ResourceExhausted, "etcdserver: mvcc: database space exceeded"],
@@ -62,24 +62,24 @@ const refusals = {
   "downgrade-in-process": [Code.FailedPrecondition, "etcdserver: cluster has a downgrade job in progress"],
 } as const;
 
-export type Refusal = keyof typeof refusals;
+export type ErrorReason = keyof typeof errorsByReason;
 
-/** A request that the store refuses; it changed nothing. */
+/** The error for a failed request, with etcd's gRPC code and message. After a timeout, the request may still be applied. */
 export class Refused extends Error {
   override name = "Refused";
-  readonly refusal: Refusal;
+  readonly reason: ErrorReason;
   readonly grpcCode: Code;
 
-  constructor(refusal: Refusal, options?: ErrorOptions) {
-    const [code, message] = refusals[refusal];
+  constructor(reason: ErrorReason, options?: ErrorOptions) {
+    const [code, message] = errorsByReason[reason];
     super(message, options);
-    this.refusal = refusal;
+    this.reason = reason;
     this.grpcCode = code;
   }
 
   /** Reconstructs the error from a peer's message. */
-  static of(message: string): Refused | undefined {
-    const found = (Object.keys(refusals) as Refusal[]).find((refusal) => refusals[refusal][1] === message);
+  static fromMessage(message: string): Refused | undefined {
+    const found = (Object.keys(errorsByReason) as ErrorReason[]).find((reason) => errorsByReason[reason][1] === message);
     return found && new Refused(found);
   }
 }

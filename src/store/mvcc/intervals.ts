@@ -35,7 +35,7 @@ function compareSpans(a: Span, b: Span): number {
   return a.end < b.end ? -1 : 1;
 }
 
-export class Intervals<T> {
+export class IntervalTree<T> {
   #root: Node<T> | undefined;
   #seed = 1;
 
@@ -65,17 +65,17 @@ export class Intervals<T> {
   }
 
   /** Visits the values of all spans that contain a key. */
-  visit(key: string, found: (value: T) => void): void {
-    visit(this.#root, key, found);
+  visit(key: string, onMatch: (value: T) => void): void {
+    visit(this.#root, key, onMatch);
   }
 }
 
-function visit<T>(n: Node<T> | undefined, key: string, found: (value: T) => void): void {
+function visit<T>(n: Node<T> | undefined, key: string, onMatch: (value: T) => void): void {
   if (!n || (n.maxEnd !== undefined && n.maxEnd <= key)) return;
-  visit(n.left, key, found);
+  visit(n.left, key, onMatch);
   if (n.span.start > key) return;
-  if (n.span.end === undefined || key < n.span.end) found(n.value);
-  visit(n.right, key, found);
+  if (n.span.end === undefined || key < n.span.end) onMatch(n.value);
+  visit(n.right, key, onMatch);
 }
 
 /** Splits a tree into the spans before `at` and the rest. */

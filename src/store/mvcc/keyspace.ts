@@ -42,7 +42,7 @@ interface Chunk {
   keys: string[];
   records: KeyRecord[];
   /** The number of keys in the chunk that are not deleted. */
-  live: number;
+  liveCount: number;
 }
 
 /** First position in a sorted array whose key is not below `key`. */
@@ -63,7 +63,7 @@ export class Keyspace {
   #live = 0;
 
   /** The number of keys that are not deleted. */
-  get live(): number {
+  get liveCount(): number {
     return this.#live;
   }
 
@@ -84,7 +84,7 @@ export class Keyspace {
     const c = this.#chunkFor(key);
     const chunk = this.#chunks[c];
     if (!chunk) {
-      this.#chunks.push({ keys: [key], records: [new KeyRecord(version)], live: 0 });
+      this.#chunks.push({ keys: [key], records: [new KeyRecord(version)], liveCount: 0 });
       this.#size++;
       this.#updateLiveCount(this.#chunks[0]!, undefined, version);
       return undefined;
@@ -109,7 +109,7 @@ export class Keyspace {
   append(key: string, version: Version): void {
     let chunk = this.#chunks.at(-1);
     if (!chunk || chunk.keys.length >= MAX_CHUNK_KEYS - 32) {
-      chunk = { keys: [], records: [], live: 0 };
+      chunk = { keys: [], records: [], liveCount: 0 };
       this.#chunks.push(chunk);
     }
     chunk.keys.push(key);
@@ -118,7 +118,7 @@ export class Keyspace {
     this.#updateLiveCount(chunk, undefined, version);
   }
 
-  /** Forgets a key whose latest version is a deletion. */
+  /** Removes a key whose latest version is a deletion. */
   remove(key: string): void {
     const c = this.#chunkFor(key);
     const chunk = this.#chunks[c];
@@ -153,10 +153,10 @@ export class Keyspace {
     let c = this.#chunkFor(start);
     let total = 0;
     for (; c < this.#chunks.length; c++) {
-      const { keys, records, live } = this.#chunks[c]!;
+      const { keys, records, liveCount } = this.#chunks[c]!;
       if (end !== undefined && keys[0]! >= end) break;
       if (keys[0]! >= start && (end === undefined || keys.at(-1)! < end)) {
-        total += live;
+        total += liveCount;
         continue;
       }
       const to = end === undefined ? keys.length : lowerBound(keys, end);
@@ -167,7 +167,7 @@ export class Keyspace {
 
   #updateLiveCount(chunk: Chunk, before: Version | undefined, after: Version | undefined): void {
     const change = (after && after.version !== 0 ? 1 : 0) - (before && before.version !== 0 ? 1 : 0);
-    chunk.live += change;
+    chunk.liveCount += change;
     this.#live += change;
   }
 
@@ -187,9 +187,9 @@ export class Keyspace {
     const chunk = this.#chunks[c]!;
     // Split the last chunk near its end, or ascending inserts would leave half-empty chunks.
     const at = c === this.#chunks.length - 1 ? MAX_CHUNK_KEYS - 16 : MAX_CHUNK_KEYS >> 1;
-    const upper: Chunk = { keys: chunk.keys.splice(at), records: chunk.records.splice(at), live: 0 };
-    for (const r of upper.records) if (r.latest.version !== 0) upper.live++;
-    chunk.live -= upper.live;
+    const upper: Chunk = { keys: chunk.keys.splice(at), records: chunk.records.splice(at), liveCount: 0 };
+    for (const r of upper.records) if (r.latest.version !== 0) upper.liveCount++;
+    chunk.liveCount -= upper.liveCount;
     this.#chunks.splice(c + 1, 0, upper);
   }
 }

@@ -12,12 +12,12 @@ export class EventLog {
   }
 
   /** The oldest revision in the log, or the next one if it is empty. */
-  get first(): number {
+  get firstRevision(): number {
     return this.#first;
   }
 
   /** The revision after the newest. */
-  get next(): number {
+  get nextRevision(): number {
     return this.#first + this.#slots.length;
   }
 
@@ -33,7 +33,7 @@ export class EventLog {
     else visit(slot);
   }
 
-  /** Forgets the revisions before this one. */
+  /** Discards the events before `revision`. */
   trim(revision: number): void {
     const drop = Math.min(revision - this.#first, this.#slots.length);
     if (drop <= 0) return;

@@ -35,7 +35,7 @@ export class Model {
     return this.states.length - 1;
   }
 
-  get now(): Map<string, Pair> {
+  get current(): Map<string, Pair> {
     return this.states.at(-1)!;
   }
 
@@ -47,7 +47,7 @@ export class Model {
   /** Runs operations as one revision; false if a lease is missing. */
   write(ops: readonly ModelOp[]): boolean {
     if (ops.some((op) => op.type === "put" && op.lease !== 0n && !this.leases.has(op.lease))) return false;
-    const next = new Map(this.now);
+    const next = new Map(this.current);
     const revision = this.revision + 1;
     const before = this.events.length;
     for (const op of ops) {
@@ -68,13 +68,13 @@ export class Model {
   }
 
   revoke(lease: bigint): void {
-    const keys = [...this.now.values()].filter((p) => p.lease === lease).map((p) => p.key);
+    const keys = [...this.current.values()].filter((p) => p.lease === lease).map((p) => p.key);
     this.write(keys.sort().map((key) => ({ type: "delete", key })));
     this.leases.delete(lease);
   }
 
-  holds(key: string, c: { target: Compare["target"]; op: Compare["op"]; value: number | string }): boolean {
-    const p = this.now.get(key);
+  evaluateCompare(key: string, c: { target: Compare["target"]; op: Compare["op"]; value: number | string }): boolean {
+    const p = this.current.get(key);
     if (c.target === "value" && !p) return false;
     const actual = { value: p?.value ?? "", version: p?.version ?? 0, createRevision: p?.create ?? 0, modRevision: p?.mod ?? 0, lease: 0 }[
       c.target

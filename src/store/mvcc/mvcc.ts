@@ -11,7 +11,7 @@ export type LeaseChange = (key: string, before: bigint, after: bigint) => void;
 
 /** The per-version overhead in bytes, for the quota. */
 const OVERHEAD = 64;
-const cost = (v: Version) => v.text.length + v.valueLength + OVERHEAD;
+const sizeOf = (v: Version) => v.keyString.length + v.valueLength + OVERHEAD;
 
 export class Mvcc {
   keys = new Keyspace();
@@ -92,9 +92,9 @@ export class Mvcc {
   }
 
   /** Runs one put as one revision. */
-  writePut(key: string, bytes: Uint8Array, valueAt: number, valueEnd: number, lease: bigint): Version | undefined {
+  writePut(key: string, bytes: Uint8Array, valueStart: number, valueEnd: number, lease: bigint): Version | undefined {
     this.#begin();
-    const before = this.put(key, bytes, lease, valueAt, valueEnd);
+    const before = this.put(key, bytes, lease, valueStart, valueEnd);
     this.#end();
     return before;
   }
@@ -112,27 +112,27 @@ export class Mvcc {
   }
 
   /** Must be called inside write(). It retains `bytes`, and returns the previous version. */
-  put(key: Uint8Array | string, bytes: Uint8Array, lease: bigint, valueAt = 0, valueEnd = bytes.length): Version | undefined {
-    const text = typeof key === "string" ? key : keyText(key);
+  put(key: Uint8Array | string, bytes: Uint8Array, lease: bigint, valueStart = 0, valueEnd = bytes.length): Version | undefined {
+    const keyString = typeof key === "string" ? key : keyText(key);
     this.counts.puts++;
-    this.counts.putBytes += text.length + valueEnd - valueAt;
-    const record = this.keys.find(text);
+    this.counts.putBytes += keyString.length + valueEnd - valueStart;
+    const record = this.keys.find(keyString);
     const latest = record?.latest;
     const before = latest && latest.version !== 0 ? latest : undefined;
     const revision = this.#revision + 1;
     const version = new Version(
       // All versions of a key share one string.
-      latest ? latest.text : key,
+      latest ? latest.keyString : key,
       bytes,
       before ? before.createRevision : revision,
       revision,
       before ? before.version + 1 : 1,
       lease,
       this.#pendingEvents!.length,
-      valueAt,
+      valueStart,
       valueEnd,
     );
-    this.#change(record, latest ? version.withKeyOf(latest) : version, before);
+    this.#addVersion(record, latest ? version.withKeyOf(latest) : version, before);
     return before;
   }
 
@@ -149,7 +149,7 @@ export class Mvcc {
       if (record) collect(record);
     } else this.keys.scan(span, collect);
     for (const before of found) {
-      this.#change(undefined, tombstone(before, this.#revision + 1, this.#pendingEvents!.length), before);
+      this.#addVersion(undefined, tombstone(before, this.#revision + 1, this.#pendingEvents!.length), before);
     }
     return found;
   }
@@ -168,9 +168,9 @@ export class Mvcc {
   /** Frees up to this many compacted revisions. Returns true when none remain. */
   prune(revisions = Number.POSITIVE_INFINITY): boolean {
     this.#peak = this.allocated;
-    const from = Math.max(this.#pruned + 1, this.log.first);
+    const from = Math.max(this.#pruned + 1, this.log.firstRevision);
     const to = Math.min(this.#compacted, from + revisions - 1);
-    for (let r = from; r <= to; r++) this.log.visit(r, (event) => this.#pruneKey(event.kv.text));
+    for (let r = from; r <= to; r++) this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString));
     if (to >= from) this.#pruned = to;
     // The compacted revision itself can still be watched from.
     this.log.trim(this.#pruned);
@@ -178,10 +178,10 @@ export class Mvcc {
   }
 
   /** Visits the events for keys in `span`, in revisions `from` through `to` inclusive. */
-  events(from: number, to: number, span: Span, visit: (event: Event) => void): void {
+  visitEvents(from: number, to: number, span: Span, visit: (event: Event) => void): void {
     for (let r = from; r <= to; r++) {
       this.log.visit(r, (event) => {
-        if (inSpan(event.kv.text, span)) visit(event);
+        if (inSpan(event.kv.keyString, span)) visit(event);
       });
     }
   }
@@ -191,13 +191,13 @@ export class Mvcc {
    * key order. `changesAtCompaction` has the changes made by that revision. Call replay() to add later revisions.
    */
   restore(compacted: number, pairs: Iterable<Version>, changesAtCompaction: readonly Version[]): void {
-    this.restoreAt(compacted);
+    this.beginRestore(compacted);
     for (const v of pairs) this.restorePair(v);
     this.restoreChanges(changesAtCompaction);
   }
 
   /** The first step of restore(). */
-  restoreAt(compacted: number): void {
+  beginRestore(compacted: number): void {
     this.#compacted = this.#pruned = compacted;
     this.#revision = Math.max(1, compacted);
     this.log = new EventLog(Math.max(2, compacted));
@@ -205,9 +205,9 @@ export class Mvcc {
 
   /** The second step of restore(), called for each pair. */
   restorePair(v: Version): void {
-    this.keys.append(v.text, v);
-    this.#size += cost(v);
-    if (v.lease !== NO_LEASE) this.#leaseChanged(v.text, NO_LEASE, v.lease);
+    this.keys.append(v.keyString, v);
+    this.#size += sizeOf(v);
+    if (v.lease !== NO_LEASE) this.#leaseChanged(v.keyString, NO_LEASE, v.lease);
   }
 
   /** The last step of restore(). */
@@ -216,7 +216,7 @@ export class Mvcc {
   }
 
   /** Replaces this state with that of `other`, which must not be used afterwards. */
-  adopt(other: Mvcc): void {
+  replaceWith(other: Mvcc): void {
     this.keys = other.keys;
     this.log = other.log;
     this.#revision = other.#revision;
@@ -230,21 +230,21 @@ export class Mvcc {
   replay(versions: readonly Version[]): void {
     this.write(() => {
       for (const v of versions) {
-        const record = this.keys.find(v.text);
-        this.#change(record, v, record && record.latest.version !== 0 ? record.latest : undefined);
+        const record = this.keys.find(v.keyString);
+        this.#addVersion(record, v, record && record.latest.version !== 0 ? record.latest : undefined);
       }
     });
   }
 
   /** @param record the key's record, if the caller has it */
-  #change(record: KeyRecord | undefined, version: Version, before: Version | undefined): void {
-    const { text } = version;
+  #addVersion(record: KeyRecord | undefined, version: Version, before: Version | undefined): void {
+    const { keyString } = version;
     // The live key counts only need updating if the key is created or deleted.
     if (record && (before === undefined) === (version.version === 0)) record.push(version);
-    else this.keys.set(text, version);
-    this.#size += cost(version);
+    else this.keys.set(keyString, version);
+    this.#size += sizeOf(version);
     const lease = before?.lease ?? NO_LEASE;
-    if (lease !== version.lease) this.#leaseChanged(text, lease, version.lease);
+    if (lease !== version.lease) this.#leaseChanged(keyString, lease, version.lease);
     this.#pendingEvents!.push({ type: version.version === 0 ? "delete" : "put", kv: version, prevKv: before });
   }
 
@@ -263,16 +263,16 @@ export class Mvcc {
       return;
     }
     if (!older) return;
-    let keep = older.length - 1;
-    while (keep >= 0 && older[keep]!.modRevision > this.#compacted) keep--;
-    if (keep >= 0 && older[keep]!.version === 0) keep++;
-    if (keep <= 0) return;
-    for (let i = 0; i < keep; i++) this.#free(older[i]!);
-    record.older = keep === older.length ? undefined : older.slice(keep);
+    let firstKept = older.length - 1;
+    while (firstKept >= 0 && older[firstKept]!.modRevision > this.#compacted) firstKept--;
+    if (firstKept >= 0 && older[firstKept]!.version === 0) firstKept++;
+    if (firstKept <= 0) return;
+    for (let i = 0; i < firstKept; i++) this.#free(older[i]!);
+    record.older = firstKept === older.length ? undefined : older.slice(firstKept);
   }
 
   #free(v: Version): void {
-    const bytes = cost(v);
+    const bytes = sizeOf(v);
     this.#size -= bytes;
     this.counts.pruned++;
     this.counts.prunedBytes += bytes;

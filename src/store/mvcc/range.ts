@@ -6,11 +6,11 @@ import { type MvccRangeResult, noBytes, type RangeRequest, Version } from "./typ
 type Target = NonNullable<RangeRequest["sort"]>["target"];
 
 const order: Record<Target, (a: Version, b: Version) => number> = {
-  key: (a, b) => (a.text < b.text ? -1 : a.text > b.text ? 1 : 0),
+  key: (a, b) => (a.keyString < b.keyString ? -1 : a.keyString > b.keyString ? 1 : 0),
   version: (a, b) => a.version - b.version,
   create: (a, b) => a.createRevision - b.createRevision,
   mod: (a, b) => a.modRevision - b.modRevision,
-  value: (a, b) => a.compareValue(b.bytes, b.valueAt, b.valueEnd),
+  value: (a, b) => a.compareValue(b.bytes, b.valueStart, b.valueEnd),
 };
 
 type Filter = (v: Version) => boolean;
@@ -35,7 +35,8 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, currentRevision
   if (request.countOnly && readsLatest) return { revision: currentRevision, kvs: [], count: keys.count(span), more: false };
 
   // One key past the limit shows whether there are more.
-  const scanLimit = request.limit && request.limit > 0 && (!sort || sort.ofPage) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
+  const scanLimit =
+    request.limit && request.limit > 0 && (!sort || sort.pageOnly) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
   const found: Version[] = [];
   let count = 0;
   keys.scan(span, (record) => {
@@ -57,7 +58,7 @@ function buildResult(request: RangeRequest, found: Version[], count: number, rev
   const more = found.length > limit;
   const page = more ? found.slice(0, limit) : found;
   const kvs = request.keysOnly
-    ? page.map((v) => new Version(v.text, noBytes, v.createRevision, v.modRevision, v.version, v.lease, v.sub).withKeyOf(v))
+    ? page.map((v) => new Version(v.keyString, noBytes, v.createRevision, v.modRevision, v.version, v.lease, v.subRevision).withKeyOf(v))
     : page;
   return { revision, kvs, count, more };
 }

@@ -4,6 +4,7 @@ import { spanOf } from "./key.ts";
 import type { Mvcc } from "./mvcc.ts";
 import {
   type Compare,
+  keyOfPut,
   type MvccOpResult,
   type MvccTxnResult,
   NO_LEASE,
@@ -11,7 +12,6 @@ import {
   type Op,
   PutInPlace,
   type PutRequest,
-  putKey,
   type RangeRequest,
   type TxnRequest,
   Version,
@@ -31,7 +31,7 @@ interface Plan {
 
 /** @throws Refused, and then nothing has changed */
 export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
-  const put = onlyPut(txn);
+  const put = asSinglePut(txn);
   if (put) return applyPut(context, put);
   const plan = planOf(context.mvcc, txn);
   // etcd checks in this order.
@@ -42,7 +42,7 @@ export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
 }
 
 /** Returns the put if the transaction consists of nothing else, which is the common case. */
-export function onlyPut({ compare, success, failure }: TxnRequest): PutInPlace | undefined {
+export function asSinglePut({ compare, success, failure }: TxnRequest): PutInPlace | undefined {
   const put = success[0];
   const only = success.length === 1 && compare.length === 0 && failure.length === 0;
   return only && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease ? put : undefined;
@@ -51,7 +51,7 @@ export function onlyPut({ compare, success, failure }: TxnRequest): PutInPlace |
 /** The fast path for a single put. */
 function applyPut({ mvcc, hasLease }: TxnContext, put: PutInPlace): MvccTxnResult {
   if (put.lease && !hasLease(put.lease)) throw new Refused("lease-not-found");
-  const prevKv = mvcc.writePut(put.text, put.bytes, put.valueAt, put.valueEnd, put.lease);
+  const prevKv = mvcc.writePut(put.keyString, put.bytes, put.valueStart, put.valueEnd, put.lease);
   const { revision } = mvcc;
   return { revision, succeeded: true, results: [{ type: "put", revision, prevKv: put.prevKv ? prevKv : undefined }] };
 }
@@ -95,7 +95,7 @@ function checkRange({ mvcc }: TxnContext, { revision = 0 }: RangeRequest): void 
 }
 
 function checkPut(context: TxnContext, put: PutRequest): void {
-  if ((put.ignoreValue || put.ignoreLease) && !context.mvcc.get(putKey(put))) throw new Refused("key-not-found");
+  if ((put.ignoreValue || put.ignoreLease) && !context.mvcc.get(keyOfPut(put))) throw new Refused("key-not-found");
   if (put.lease && !context.hasLease(put.lease)) throw new Refused("lease-not-found");
 }
 
@@ -124,11 +124,11 @@ function runOp(mvcc: Mvcc, op: Exclude<Op, { type: "txn" }>): MvccOpResult {
 }
 
 function runPut(mvcc: Mvcc, put: PutRequest): Version | undefined {
-  const key = put instanceof PutInPlace ? put.text : put.key;
-  const before = put.ignoreValue || put.ignoreLease ? mvcc.get(putKey(put)) : undefined;
+  const key = put instanceof PutInPlace ? put.keyString : put.key;
+  const before = put.ignoreValue || put.ignoreLease ? mvcc.get(keyOfPut(put)) : undefined;
   const lease = (put.ignoreLease ? before?.lease : put.lease) ?? NO_LEASE;
-  if (put.ignoreValue && before) return mvcc.put(key, before.bytes, lease, before.valueAt, before.valueEnd);
-  return put instanceof PutInPlace ? mvcc.put(key, put.bytes, lease, put.valueAt, put.valueEnd) : mvcc.put(key, put.value, lease);
+  if (put.ignoreValue && before) return mvcc.put(key, before.bytes, lease, before.valueStart, before.valueEnd);
+  return put instanceof PutInPlace ? mvcc.put(key, put.bytes, lease, put.valueStart, put.valueEnd) : mvcc.put(key, put.value, lease);
 }
 
 const absent = new Version("", noBytes, 0, 0, 0, NO_LEASE, 0);

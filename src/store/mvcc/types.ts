@@ -5,8 +5,8 @@ import { keyBytes, keyText } from "./key.ts";
 
 export interface RangeRequest extends RangeOptions {
   key: Uint8Array;
-  /** With `ofPage`, only the first `limit` + 1 keys are sorted. */
-  sort?: { target: "key" | "version" | "create" | "mod" | "value"; descending: boolean; ofPage?: boolean };
+  /** With `pageOnly`, only the first `limit` + 1 keys are sorted. */
+  sort?: { target: "key" | "version" | "create" | "mod" | "value"; descending: boolean; pageOnly?: boolean };
   minModRevision?: number;
   maxModRevision?: number;
   minCreateRevision?: number;
@@ -28,20 +28,20 @@ export interface PutRequest {
 export class PutInPlace implements PutRequest {
   readonly type = "put";
   /** The key as a Latin-1 string. */
-  readonly text: string;
-  /** The value is `bytes` from `valueAt` to `valueEnd`. */
+  readonly keyString: string;
+  /** The value is `bytes` from `valueStart` to `valueEnd`. */
   readonly bytes: Uint8Array;
-  readonly valueAt: number;
+  readonly valueStart: number;
   readonly valueEnd: number;
   readonly lease: bigint;
   readonly prevKv: boolean;
   readonly ignoreValue: boolean;
   readonly ignoreLease: boolean;
 
-  constructor(text: string, bytes: Uint8Array, valueAt: number, valueEnd: number, lease: bigint, flags: PutFlags = noFlags) {
-    this.text = text;
+  constructor(keyString: string, bytes: Uint8Array, valueStart: number, valueEnd: number, lease: bigint, flags: PutFlags = noFlags) {
+    this.keyString = keyString;
     this.bytes = bytes;
-    this.valueAt = valueAt;
+    this.valueStart = valueStart;
     this.valueEnd = valueEnd;
     this.lease = lease;
     this.prevKv = flags.prevKv;
@@ -50,16 +50,16 @@ export class PutInPlace implements PutRequest {
   }
 
   get key(): Uint8Array {
-    return keyBytes(this.text);
+    return keyBytes(this.keyString);
   }
 
   get value(): Uint8Array {
-    return this.bytes.subarray(this.valueAt, this.valueEnd);
+    return this.bytes.subarray(this.valueStart, this.valueEnd);
   }
 }
 
 /** Returns a put's key as a Latin-1 string. */
-export const putKey = (put: PutRequest): string => (put instanceof PutInPlace ? put.text : keyText(put.key));
+export const keyOfPut = (put: PutRequest): string => (put instanceof PutInPlace ? put.keyString : keyText(put.key));
 
 export interface PutFlags {
   prevKv: boolean;
@@ -121,17 +121,17 @@ const { compare } = Buffer.prototype as unknown as CompareParts;
 /** One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer, such as the request. */
 export class Version implements KeyValue {
   /** The key as a Latin-1 string. */
-  readonly text: string;
-  /** The value is `bytes` from `valueAt` to `valueEnd`. */
+  readonly keyString: string;
+  /** The value is `bytes` from `valueStart` to `valueEnd`. */
   readonly bytes: Uint8Array;
-  readonly valueAt: number;
+  readonly valueStart: number;
   readonly valueEnd: number;
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
   readonly lease: bigint;
   /** Position among the changes of one revision, from 0. */
-  readonly sub: number;
+  readonly subRevision: number;
   #key: Uint8Array | undefined;
 
   constructor(
@@ -141,27 +141,27 @@ export class Version implements KeyValue {
     modRevision: number,
     version: number,
     lease: bigint,
-    sub: number,
-    valueAt = 0,
+    subRevision: number,
+    valueStart = 0,
     valueEnd = bytes.length,
   ) {
-    if (typeof key === "string") this.text = key;
+    if (typeof key === "string") this.keyString = key;
     else {
-      this.text = keyText(key);
+      this.keyString = keyText(key);
       this.#key = key;
     }
     this.bytes = bytes;
-    this.valueAt = valueAt;
+    this.valueStart = valueStart;
     this.valueEnd = valueEnd;
     this.createRevision = createRevision;
     this.modRevision = modRevision;
     this.version = version;
     this.lease = lease;
-    this.sub = sub;
+    this.subRevision = subRevision;
   }
 
   get key(): Uint8Array {
-    this.#key ??= keyBytes(this.text);
+    this.#key ??= keyBytes(this.keyString);
     return this.#key;
   }
 
@@ -176,26 +176,26 @@ export class Version implements KeyValue {
    * all versions should use valueBytes() or `bytes`.
    */
   get value(): Uint8Array {
-    return this.valueLength === this.bytes.length ? this.bytes : this.bytes.subarray(this.valueAt, this.valueEnd);
+    return this.valueLength === this.bytes.length ? this.bytes : this.bytes.subarray(this.valueStart, this.valueEnd);
   }
 
   get valueLength(): number {
-    return this.valueEnd - this.valueAt;
+    return this.valueEnd - this.valueStart;
   }
 
   /** Returns the value without creating a subarray view. Copies the value if it is only part of `bytes`. */
   valueBytes(): Uint8Array {
-    return this.valueLength === this.bytes.length ? this.bytes : this.bytes.slice(this.valueAt, this.valueEnd);
+    return this.valueLength === this.bytes.length ? this.bytes : this.bytes.slice(this.valueStart, this.valueEnd);
   }
 
   /** Compares the value with bytes as memcmp does: negative, zero or positive. */
   compareValue(bytes: Uint8Array, start = 0, end = bytes.length): number {
-    return compare.call(this.bytes, bytes, start, end, this.valueAt, this.valueEnd);
+    return compare.call(this.bytes, bytes, start, end, this.valueStart, this.valueEnd);
   }
 }
 
-export const tombstone = (of: Version, revision: number, sub: number) =>
-  new Version(of.text, noBytes, 0, revision, 0, NO_LEASE, sub).withKeyOf(of);
+export const tombstone = (previous: Version, revision: number, subRevision: number) =>
+  new Version(previous.keyString, noBytes, 0, revision, 0, NO_LEASE, subRevision).withKeyOf(previous);
 
 /** All watchers share the same event object. */
 export interface Event {

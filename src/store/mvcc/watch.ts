@@ -1,7 +1,7 @@
 // Dispatches events to watchers. Synced watchers are looked up by each new event's key. Unsynced ones read the event
 // log until they have caught up.
 
-import { Intervals } from "./intervals.ts";
+import { IntervalTree } from "./intervals.ts";
 import { type Span, spanOf } from "./key.ts";
 import type { Mvcc } from "./mvcc.ts";
 import type { Event } from "./types.ts";
@@ -29,7 +29,7 @@ export class Watcher {
   readonly span: Span & { single: boolean };
   readonly sink: WatchSink;
   /** The next revision to deliver. */
-  next: number;
+  nextRevision: number;
   synced = false;
   /** Set for a slow client. Its events wait in the log. */
   paused = false;
@@ -38,7 +38,7 @@ export class Watcher {
     this.spec = spec;
     this.span = spanOf(spec.key, spec.end);
     this.sink = sink;
-    this.next = next;
+    this.nextRevision = next;
   }
 
   /** The filters as a bit mask. Watchers with the same span and filters get the same events. */
@@ -46,7 +46,7 @@ export class Watcher {
     return (this.spec.noPut ? 1 : 0) | (this.spec.noDelete ? 2 : 0);
   }
 
-  wants(event: Event): boolean {
+  passesFilters(event: Event): boolean {
     return !(event.type === "put" ? this.spec.noPut : this.spec.noDelete);
   }
 }
@@ -58,7 +58,7 @@ class Group {
   readonly #batches: (Event[] | undefined)[] = [];
 
   /** Returns whether this is the batch's first event. */
-  offer(event: Event): boolean {
+  addEvent(event: Event): boolean {
     const first = this.#batches[0] === undefined;
     this.#batches[0] ??= [];
     this.#batches[0].push(event);
@@ -66,19 +66,19 @@ class Group {
   }
 
   /** Assigns each watcher its batch. Up-to-date watchers share one array. */
-  distribute(touched: Watcher[]): void {
+  distribute(toNotify: Watcher[]): void {
     const first = this.#batches[0]![0]!.kv.modRevision;
     for (const w of this.watchers) {
-      const batch = w.next <= first ? this.#batchOf(w) : this.#batchOf(w).filter((e) => e.kv.modRevision >= w.next);
+      const batch = w.nextRevision <= first ? this.#batchOf(w) : this.#batchOf(w).filter((e) => e.kv.modRevision >= w.nextRevision);
       if (batch.length === 0) continue;
       w.batch = batch;
-      touched.push(w);
+      toNotify.push(w);
     }
     this.#batches.length = 0;
   }
 
   #batchOf(w: Watcher): Event[] {
-    this.#batches[w.filterMask] ??= this.#batches[0]!.filter((e) => w.wants(e));
+    this.#batches[w.filterMask] ??= this.#batches[0]!.filter((e) => w.passesFilters(e));
     return this.#batches[w.filterMask]!;
   }
 }
@@ -86,7 +86,7 @@ class Group {
 export class WatchHub {
   readonly #mvcc: Mvcc;
   readonly #byKey = new Map<string, Group>();
-  readonly #byRange = new Intervals<Group>();
+  readonly #byRange = new IntervalTree<Group>();
   readonly #unsynced = new Set<Watcher>();
   #count = 0;
   /** The last revision published to synced watchers. */
@@ -105,18 +105,18 @@ export class WatchHub {
     return this.#unsynced.size;
   }
 
-  /** Whether step() has work to do. */
-  get behind(): boolean {
+  /** Whether syncWatchers() has work to do. */
+  get hasWatchersToSync(): boolean {
     for (const w of this.#unsynced) if (!w.paused) return true;
     return false;
   }
 
-  /** Adds a watcher; it gets nothing before publish() or step() is called. */
+  /** Adds a watcher; it gets nothing before publish() or syncWatchers() is called. */
   add(spec: WatchSpec, sink: WatchSink): Watcher {
     const start = spec.startRevision && spec.startRevision > 0 ? spec.startRevision : this.#mvcc.revision + 1;
     const watcher = new Watcher(spec, sink, start);
     this.#count++;
-    // A watcher that starts at a future revision counts as synced. `next` filters its events.
+    // A watcher that starts at a future revision counts as synced. `nextRevision` filters its events.
     if (start > this.#published) this.#sync(watcher);
     else this.#unsynced.add(watcher);
     return watcher;
@@ -141,13 +141,13 @@ export class WatchHub {
   }
 
   /** Whether all writes are published. If not, that happens within this event loop turn. */
-  get published(): boolean {
+  get isFullyPublished(): boolean {
     return this.#published === this.#mvcc.revision;
   }
 
   /** Whether the watcher has received everything up to the latest revision, and does not start in the future. */
   isCurrent(watcher: Watcher): boolean {
-    return watcher.synced && watcher.batch === undefined && watcher.next <= this.#mvcc.revision + 1 && this.published;
+    return watcher.synced && watcher.batch === undefined && watcher.nextRevision <= this.#mvcc.revision + 1 && this.isFullyPublished;
   }
 
   /** Hands the events since the last call to the synced watchers. */
@@ -157,49 +157,49 @@ export class WatchHub {
     this.#published = to;
     if (from > to || this.#count === this.#unsynced.size) return;
     const groups: Group[] = [];
-    const offer = (group: Group, event: Event) => {
-      if (group.offer(event)) groups.push(group);
+    const addToGroup = (group: Group, event: Event) => {
+      if (group.addEvent(event)) groups.push(group);
     };
     for (let r = from; r <= to; r++) {
       this.#mvcc.log.visit(r, (event) => {
-        const key = event.kv.text;
+        const key = event.kv.keyString;
         const exact = this.#byKey.get(key);
-        if (exact) offer(exact, event);
-        this.#byRange.visit(key, (group) => offer(group, event));
+        if (exact) addToGroup(exact, event);
+        this.#byRange.visit(key, (group) => addToGroup(group, event));
       });
     }
-    const touched: Watcher[] = [];
-    for (const group of groups) group.distribute(touched);
-    for (const w of touched) {
+    const toNotify: Watcher[] = [];
+    for (const group of groups) group.distribute(toNotify);
+    for (const w of toNotify) {
       const { batch } = w;
       // Another watcher's sink removed or paused this one.
       if (!batch) continue;
       w.batch = undefined;
-      w.next = to + 1;
+      w.nextRevision = to + 1;
       w.sink.events(batch, to);
     }
   }
 
   /** Reads up to this many revisions for unsynced watchers. Returns true when all are synced. */
-  step(revisions: number): boolean {
+  syncWatchers(revisions: number): boolean {
     let budget = revisions;
     for (const w of this.#unsynced) {
       if (w.paused) continue;
       if (budget <= 0) return false;
-      if (w.next < this.#mvcc.compactRevision) {
+      if (w.nextRevision < this.#mvcc.compactRevision) {
         this.remove(w);
         w.sink.compacted(this.#mvcc.compactRevision);
         continue;
       }
-      const from = Math.max(w.next, this.#mvcc.log.first);
+      const from = Math.max(w.nextRevision, this.#mvcc.log.firstRevision);
       const to = Math.min(this.#published, from + budget - 1);
       const batch: Event[] = [];
-      this.#mvcc.events(from, to, w.span, (event) => {
-        if (w.wants(event)) batch.push(event);
+      this.#mvcc.visitEvents(from, to, w.span, (event) => {
+        if (w.passesFilters(event)) batch.push(event);
       });
       budget -= Math.max(1, to - from + 1);
       // Keep a start revision that is still in the future.
-      w.next = Math.max(w.next, to + 1);
+      w.nextRevision = Math.max(w.nextRevision, to + 1);
       const synced = to >= this.#published;
       if (synced) {
         this.#unsynced.delete(w);
@@ -208,7 +208,7 @@ export class WatchHub {
       if (batch.length > 0) w.sink.events(batch, to);
       if (synced) w.sink.caughtUp?.();
     }
-    return !this.behind;
+    return !this.hasWatchersToSync;
   }
 
   #sync(watcher: Watcher): void {
@@ -226,7 +226,7 @@ export class WatchHub {
   #unsync(watcher: Watcher): void {
     watcher.synced = false;
     // Resume at the undelivered batch, or else after the published revision.
-    watcher.next = Math.max(watcher.next, watcher.batch?.[0]?.kv.modRevision ?? this.#published + 1);
+    watcher.nextRevision = Math.max(watcher.nextRevision, watcher.batch?.[0]?.kv.modRevision ?? this.#published + 1);
     watcher.batch = undefined;
     const { span } = watcher;
     const group = span.single ? this.#byKey.get(span.start) : this.#byRange.get(span);

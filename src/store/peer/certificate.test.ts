@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import { issue } from "../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { checkAddress, checkCertificate } from "./certificate.ts";
@@ -30,7 +30,7 @@ test("a member's certificate has to have one of the names that are allowed", asy
 
 test("a peer's certificate must name its address, directly or through DNS", async () => {
   for (const host of ["127.0.0.1", "localhost"]) {
-    const { cert } = issue({ commonName: "a", hosts: [host], notBefore: new Date(), notAfter: new Date() });
+    const { cert } = issueCertificate({ commonName: "a", hosts: [host], notBefore: new Date(), notAfter: new Date() });
     const from = (peer: string) => checkAddress({ peer, peerCertificate: new Uint8Array(new X509Certificate(cert).raw) } as HandlerContext);
     await from("127.0.0.1:1");
     await expect(from("127.0.0.2:1")).rejects.toThrow("127.0.0.2 does not match");

@@ -10,7 +10,7 @@ export interface AllowedCertificates {
   readonly commonNames: readonly string[];
   readonly hosts: readonly string[];
   /** Whether the certificate must also name the address that the peer connects from. */
-  readonly matchesAddress?: boolean;
+  readonly verifyPeerAddress?: boolean;
 }
 
 /** Caches the result per connection, whose calls all share one certificate buffer. */

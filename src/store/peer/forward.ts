@@ -7,9 +7,9 @@ import { Refused } from "../mvcc/errors.ts";
 import type { Transport } from "./transport.ts";
 
 /** Converts a peer's gRPC error back to Refused. */
-function refusalOf(error: unknown): unknown {
+function fromRpcError(error: unknown): unknown {
   if (!(error instanceof RpcError)) return error;
-  return Refused.of(error.message) ?? new Refused("timeout-connection-lost", { cause: error });
+  return Refused.fromMessage(error.message) ?? new Refused("timeout-connection-lost", { cause: error });
 }
 
 export interface ForwardingHost {
@@ -33,7 +33,7 @@ export async function runOnLeader<T>(
       return await (member.consensus.isLeader ? local() : forwardToLeader(member, forward));
     } catch (error) {
       // The leader has just changed.
-      if (!(error instanceof Refused && error.refusal === "not-leader") || tries === MAX_ATTEMPTS) throw error;
+      if (!(error instanceof Refused && error.reason === "not-leader") || tries === MAX_ATTEMPTS) throw error;
     }
   }
 }
@@ -49,6 +49,6 @@ async function forwardToLeader<T>(
   try {
     return await forward(peer);
   } catch (error) {
-    throw refusalOf(error);
+    throw fromRpcError(error);
   }
 }

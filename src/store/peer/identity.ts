@@ -7,10 +7,10 @@ const FROM = "kubun-from";
 const TO = "kubun-to";
 const URLS = "kubun-peer-urls";
 /** Set if the caller's URLs override those in the membership. */
-export const URLS_ARE_CURRENT = "kubun-peer-urls-current";
+export const URLS_ARE_CURRENT_HEADER = "kubun-peer-urls-current";
 
 /** The error message for a removed member. */
-export const REMOVED = "the member has been permanently removed from the cluster";
+export const MEMBER_REMOVED_MESSAGE = "the member has been permanently removed from the cluster";
 
 /** @param urls the caller's peer URLs */
 export const identityHeaders = ({ clusterId, memberId }: Identity, to: bigint, urls: readonly string[] = []): Record<string, string> => ({
@@ -47,6 +47,6 @@ export function checkIdentity({ requestHeaders }: HandlerContext, local: Identit
     throw new RpcError(Code.FailedPrecondition, `member ID mismatch (local ${local.memberId.toString(16)}, meant ${to})`);
   }
   const from = BigInt(`0x${requestHeaders.get(FROM) ?? "0"}`);
-  if (wasRemoved(from)) throw new RpcError(Code.FailedPrecondition, REMOVED);
+  if (wasRemoved(from)) throw new RpcError(Code.FailedPrecondition, MEMBER_REMOVED_MESSAGE);
   return from;
 }

@@ -3,7 +3,7 @@ import { logger } from "../../platform/log.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { type DescribeResponse, Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { RpcError, type TlsClientOptions } from "../../rpc/model/types.ts";
-import { BootstrapError, type InitialCluster, matchMembers } from "../membership/bootstrap.ts";
+import { BootstrapError, findLocalMemberId, type InitialCluster } from "../membership/bootstrap.ts";
 import type { ClusterMember } from "../membership/members.ts";
 import type { Identity } from "../wal/format.ts";
 import { addressOf } from "./url.ts";
@@ -37,7 +37,7 @@ async function describePeers(
   });
 }
 
-export interface Joined {
+export interface JoinResult {
   readonly identity: Identity;
   /** The peers to use until the log provides the membership. */
   readonly members: readonly ClusterMember[];
@@ -47,7 +47,7 @@ export interface Joined {
  * Asks the peers for the cluster ID, this member's ID and the member list. This member must already have been added to the cluster.
  * @throws BootstrapError with etcd's message
  */
-export async function joinCluster(name: string, cluster: InitialCluster, tls: TlsClientOptions | undefined): Promise<Joined> {
+export async function joinCluster(name: string, cluster: InitialCluster, tls: TlsClientOptions | undefined): Promise<JoinResult> {
   const responses = await describePeers(name, cluster, tls, (url, error) => {
     logger("etcd").warn("Failed to get cluster information from peer", { url, error: error.message });
   });
@@ -57,7 +57,7 @@ export async function joinCluster(name: string, cluster: InitialCluster, tls: Tl
     throw new BootstrapError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
   }
   const { clusterId, members } = best;
-  return { identity: { clusterId, memberId: matchMembers(name, cluster, members) }, members };
+  return { identity: { clusterId, memberId: findLocalMemberId(name, cluster, members) }, members };
 }
 
 /**

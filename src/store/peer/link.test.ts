@@ -11,9 +11,9 @@ test("an unreachable peer is logged once per URL, not once per attempt", async (
   let unreachable = 0;
   const link = new PeerLink({
     ...{ id: 2n, urls, headers: {}, tls: undefined, idleTimeout: 100 },
-    unreachable: () => unreachable++,
-    refused: () => {},
-    roundTrip: () => {},
+    onUnreachable: () => unreachable++,
+    onStreamError: () => {},
+    onRoundTrip: () => {},
   });
   try {
     await until("attempts at both", () => {

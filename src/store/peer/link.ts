@@ -1,6 +1,6 @@
 // The message stream to one peer, which reconnects when it ends. Messages that can't be sent soon are dropped, because Raft retries.
 import { logger } from "../../platform/log.ts";
-import { type Channel, connect, createClient, openRequests, type RequestStream } from "../../rpc/client.ts";
+import { type Channel, connect, createClient, openRequestStream, type RequestStream } from "../../rpc/client.ts";
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { Raft } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import type { Address, Client, RpcError, TlsClientOptions } from "../../rpc/model/types.ts";
@@ -20,10 +20,10 @@ export interface LinkOptions {
   /** The idle timeout of a connection, in milliseconds. */
   readonly idleTimeout: number;
   /** Called when messages were lost. */
-  unreachable(): void;
-  roundTrip(seconds: number): void;
+  onUnreachable(): void;
+  onRoundTrip(seconds: number): void;
   /** Called with the error that ended the stream. */
-  refused(error: RpcError): void;
+  onStreamError(error: RpcError): void;
 }
 
 const MAX_QUEUED_MESSAGES = 4096;
@@ -36,18 +36,18 @@ const MAX_MESSAGE = 512 * 1024 * 1024;
 export class PeerLink {
   readonly options: LinkOptions;
   #channel: Channel;
-  #url = 0;
+  #nextUrlIndex = 0;
   #queue: Message[] = [];
   #bytes = 0;
   /** Set while connected. */
   #requests: RequestStream | undefined;
   /** Whether the connection applies backpressure. */
-  #full = false;
+  #backpressured = false;
   #streaming = false;
   #connectedAt: number | undefined;
   #closed = false;
   /** Whether the peer has announced its shutdown. Reconnecting clears it. */
-  stopping = false;
+  isPeerStopping = false;
   /** For metrics: the bytes sent, and the number of lost messages and connections. */
   sentBytes = 0;
   failures = 0;
@@ -61,7 +61,7 @@ export class PeerLink {
     this.options = options;
     this.#channel = this.#dial();
     const { idleTimeout } = options;
-    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }), options.roundTrip);
+    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }), options.onRoundTrip);
   }
 
   /** When the current connection was established, in milliseconds. */
@@ -84,7 +84,7 @@ export class PeerLink {
     const size = sizeOf(message);
     if (this.#queue.length >= MAX_QUEUED_MESSAGES || (this.#bytes > 0 && this.#bytes + size > MAX_QUEUED_BYTES)) {
       this.failures++;
-      this.options.unreachable();
+      this.options.onUnreachable();
       return;
     }
     this.#queue.push(message);
@@ -94,16 +94,16 @@ export class PeerLink {
 
   /** Sends queued messages until the connection applies backpressure. */
   flush(): void {
-    while (this.#requests && !this.#full && this.#queue.length > 0) {
-      const batch = encodeMessages(this.#take());
+    while (this.#requests && !this.#backpressured && this.#queue.length > 0) {
+      const batch = encodeMessages(this.#dequeueBatch());
       this.sentBytes += batch.length;
       const drained = this.#requests.send(batch);
       if (!drained) continue;
       const requests = this.#requests;
-      this.#full = true;
+      this.#backpressured = true;
       drained.then(() => {
         if (this.#requests !== requests) return;
-        this.#full = false;
+        this.#backpressured = false;
         this.flush();
       });
     }
@@ -117,7 +117,7 @@ export class PeerLink {
 
   #dial(): Channel {
     const { urls, headers, tls, idleTimeout } = this.options;
-    const url = urls[this.#url++ % urls.length]!;
+    const url = urls[this.#nextUrlIndex++ % urls.length]!;
     const address: Address = addressOf(url);
     return connect(address, {
       tls: url.startsWith("https:") ? (tls ?? {}) : undefined,
@@ -133,10 +133,10 @@ export class PeerLink {
     this.#streaming = true;
     const started = performance.now();
     const controller = new AbortController();
-    const ended = (error?: RpcError) => {
+    const onStreamEnd = (error?: RpcError) => {
       controller.abort();
       this.#requests = undefined;
-      this.#full = false;
+      this.#backpressured = false;
       this.#probe.stop();
       if (this.#connectedAt !== undefined) this.disconnects++;
       this.#connectedAt = undefined;
@@ -145,7 +145,7 @@ export class PeerLink {
       if (this.#closed) return;
       if (error) this.#reportError(error);
       this.failures++;
-      this.options.unreachable();
+      this.options.onUnreachable();
       // Try the next URL.
       if (this.options.urls.length > 1) {
         this.#channel.close();
@@ -157,29 +157,29 @@ export class PeerLink {
         if (this.#queue.length > 0 && !this.#closed) this.#stream();
       }, wait).unref();
     };
-    const requests = openRequests(this.#channel, Raft.method.send, ended);
-    const connected = () => {
+    const requests = openRequestStream(this.#channel, Raft.method.send, onStreamEnd);
+    const onConnected = () => {
       if (controller.signal.aborted || this.#closed) return;
       this.#connectedAt = performance.now();
       this.#requests = requests;
       this.#probe.start();
-      this.stopping = false;
+      this.isPeerStopping = false;
       if (this.#loggedErrors.size > 0) logger("etcd").info("Reconnected to peer", { peer: this.options.id.toString(16) });
       this.#loggedErrors.clear();
       this.flush();
     };
     const noConnection = () => {
-      // `ended` receives the error.
+      // `onStreamEnd` receives the error.
     };
-    this.#channel.ready(controller.signal).then(connected, noConnection);
+    this.#channel.ready(controller.signal).then(onConnected, noConnection);
   }
 
   #reportError(error: RpcError): void {
-    this.options.refused(error);
+    this.options.onStreamError(error);
     if (this.#loggedErrors.size >= MAX_LOGGED_ERRORS || this.#loggedErrors.has(error.message)) return;
     this.#loggedErrors.add(error.message);
     // An announced shutdown needs no warning.
-    if (this.stopping) return logger("etcd").info("Peer shut down", { peer: this.options.id.toString(16) }, 1);
+    if (this.isPeerStopping) return logger("etcd").info("Peer shut down", { peer: this.options.id.toString(16) }, 1);
     logger("etcd").warn("Failed to reach peer", {
       peer: this.options.id.toString(16),
       urls: this.options.urls.join(),
@@ -187,7 +187,7 @@ export class PeerLink {
     });
   }
 
-  #take(): Message[] {
+  #dequeueBatch(): Message[] {
     let n = 0;
     let bytes = 0;
     while (n < this.#queue.length && bytes < BATCH_BYTES) bytes += sizeOf(this.#queue[n++]!);

@@ -8,9 +8,9 @@ export class Probe {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #inflight = false;
 
-  constructor(ping: () => Promise<unknown>, answered: (seconds: number) => void) {
+  constructor(ping: () => Promise<unknown>, onRoundTrip: (seconds: number) => void) {
     this.#ping = ping;
-    this.#onRoundTrip = answered;
+    this.#onRoundTrip = onRoundTrip;
   }
 
   start(): void {

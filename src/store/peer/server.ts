@@ -15,7 +15,7 @@ import { decodeMessages } from "../raft/wire.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import { checkAddress, checkCertificate } from "./certificate.ts";
-import { callerUrls, checkIdentity, URLS_ARE_CURRENT } from "./identity.ts";
+import { callerUrls, checkIdentity, URLS_ARE_CURRENT_HEADER } from "./identity.ts";
 import { receiveSnapshot } from "./snapshot.ts";
 import type { PeerOptions, Transport } from "./transport.ts";
 
@@ -44,14 +44,14 @@ export interface PeerHost {
 const kinds = ["add", "addLearner", "promote", "remove", "update"] as const;
 const MAX_MESSAGE = 512 * 1024 * 1024;
 
-export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerOptions): Promise<RpcListener[]> {
+export async function servePeers(host: PeerHost, { listen, tls, allowedCertificates }: PeerOptions): Promise<RpcListener[]> {
   const check = (context: HandlerContext) => {
-    checkCertificate(context, allowed);
+    checkCertificate(context, allowedCertificates);
     return checkIdentity(context, host.identity, (id) => host.state.membership.wasRemoved(id));
   };
   /** Runs a handler after checking the caller's certificate and identity. */
   const authenticated = async <T>(context: HandlerContext, run: (from: bigint) => T | Promise<T>): Promise<T> => {
-    if (allowed?.matchesAddress) await checkAddress(context);
+    if (allowedCertificates?.verifyPeerAddress) await checkAddress(context);
     const from = check(context);
     try {
       return await run(from);
@@ -61,13 +61,13 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
   };
   const recordCaller = (context: HandlerContext) => {
     const from = check(context);
-    host.transport.recordCaller(from, callerUrls(context), context.requestHeaders.get(URLS_ARE_CURRENT) === "true");
+    host.transport.recordCaller(from, callerUrls(context), context.requestHeaders.get(URLS_ARE_CURRENT_HEADER) === "true");
     return from;
   };
   const raft = service(Raft, {
     send: raw((call) => {
       let from: bigint | undefined;
-      let admission: "pending" | "admitted" | Error = allowed?.matchesAddress ? "pending" : "admitted";
+      let admission: "pending" | "admitted" | Error = allowedCertificates?.verifyPeerAddress ? "pending" : "admitted";
       if (admission === "pending")
         checkAddress(call).then(
           () => (admission = "admitted"),
@@ -79,7 +79,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
           // Drop messages while the certificate's address check, which may need DNS, is pending. Raft tolerates message loss.
           if (admission === "pending") return;
           from ??= recordCaller(call);
-          host.metrics.receivedFrom(from, bytes.length);
+          host.metrics.addReceivedBytes(from, bytes.length);
           const messages = decodeMessages(bytes);
           for (const m of messages) if (m.from !== from) throw new RpcError(Code.InvalidArgument, "a message is from another member");
           host.consensus.step(messages);
@@ -96,17 +96,17 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
     installSnapshot: (chunks, context) =>
       authenticated(context, async (from) => {
         const { metrics } = host;
-        const { save, fsync } = metrics.received;
+        const { save, fsync } = metrics.receivedSnapshots;
         const receive = () => receiveSnapshot(host.snapshotDir, host.identity, chunks, fsync);
-        host.consensus.step([await metrics.peers.receiving(from, () => metrics.timed(save, receive))]);
+        host.consensus.step([await metrics.peers.measureSnapshotReceive(from, () => metrics.timed(save, receive))]);
         return {};
       }),
   });
   const peer = service(Peer, {
     // `describe` skips the identity check, because a joining member does not know the cluster ID yet.
     describe: async (_, context) => {
-      if (allowed?.matchesAddress) await checkAddress(context);
-      checkCertificate(context, allowed);
+      if (allowedCertificates?.verifyPeerAddress) await checkAddress(context);
+      checkCertificate(context, allowedCertificates);
       const { membership, index } = host.state;
       return {
         ...host.identity,

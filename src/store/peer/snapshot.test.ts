@@ -38,7 +38,7 @@ async function sent(path: string, from: bigint, meta: SnapshotMeta): Promise<Sna
   return all;
 }
 
-const { fsync } = new MemberMetrics().received;
+const { fsync } = new MemberMetrics().receivedSnapshots;
 
 test("concurrent snapshots from two leaders both arrive intact", async () => {
   using own = temporary();

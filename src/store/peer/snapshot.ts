@@ -9,7 +9,7 @@ import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import type { InstallSnapshot } from "../raft/messages.ts";
 import { decodeMeta, encodeMeta } from "../raft/wire.ts";
-import { partPath, receivedPath } from "../snapshot/file.ts";
+import { partialSnapshotPath, receivedPath } from "../snapshot/file.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import type { Identity } from "../wal/format.ts";
 
@@ -57,9 +57,9 @@ export async function receiveSnapshot(
   dir: string,
   local: Identity,
   chunks: AsyncIterable<SnapshotChunk>,
-  synced: Histogram,
+  fsyncDuration: Histogram,
 ): Promise<InstallSnapshot> {
-  const temporary = partPath(dir);
+  const temporary = partialSnapshotPath(dir);
   const fd = openSync(temporary, "w", 0o600);
   let message: InstallSnapshot | undefined;
   let bytes = 0;
@@ -85,7 +85,7 @@ export async function receiveSnapshot(
     const start = performance.now();
     // Syncing may write megabytes, so it must not block the event loop.
     await fdatasync(fd);
-    synced.observe((performance.now() - start) / 1000);
+    fsyncDuration.observe((performance.now() - start) / 1000);
   } catch (error) {
     rmSync(temporary, { force: true });
     throw error;

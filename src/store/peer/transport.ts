@@ -10,7 +10,7 @@ import type { PeerMetrics } from "../model/peer-metrics.ts";
 import type { Message, Propose } from "../raft/messages.ts";
 import type { Identity } from "../wal/format.ts";
 import type { AllowedCertificates } from "./certificate.ts";
-import { identityHeaders, REMOVED, URLS_ARE_CURRENT } from "./identity.ts";
+import { identityHeaders, MEMBER_REMOVED_MESSAGE, URLS_ARE_CURRENT_HEADER } from "./identity.ts";
 import type { PeerLink } from "./link.ts";
 import type { SnapshotSource } from "./snapshot.ts";
 
@@ -26,16 +26,16 @@ export interface PeerOptions {
   /** The client certificate and trusted CAs for connections to peers. */
   readonly clientTls?: TlsClientOptions;
   /** The names that peer certificates must have. Any are allowed by default. */
-  readonly allowed?: AllowedCertificates;
+  readonly allowedCertificates?: AllowedCertificates;
 }
 
 export interface TransportEvents extends SnapshotSource {
-  unreachable(id: bigint): void;
+  onUnreachable(id: bigint): void;
   /** Called for a proposal that was not sent, because there is no connection to the leader. */
-  unsent(message: Propose): void;
+  onProposalUnsent(message: Propose): void;
   snapshotSent(id: bigint, ok: boolean): void;
   /** A peer reports that this member was removed. */
-  removed(by: bigint): void;
+  onRemovalReported(peerId: bigint): void;
   wasRemoved(id: bigint): boolean;
 }
 
@@ -131,7 +131,7 @@ export class Transport implements Network {
       const link = this.#links.get(message.to);
       if (!link) continue;
       if (message.type === "snapshot") this.#sendSnapshot(link, message.to, message.term);
-      else if (message.type === "propose" && link.connectedSince === undefined) this.#events.unsent(message);
+      else if (message.type === "propose" && link.connectedSince === undefined) this.#events.onProposalUnsent(message);
       else link.send(message);
     }
     for (const link of this.#links.values()) link.flush();
@@ -141,14 +141,14 @@ export class Transport implements Network {
     return this.#links.get(id)?.connectedSince;
   }
 
-  stopping(id: bigint): boolean {
-    return this.#links.get(id)?.stopping === true;
+  isPeerStopping(id: bigint): boolean {
+    return this.#links.get(id)?.isPeerStopping === true;
   }
 
   /** Called when a member announces that it is about to stop. */
   onPeerStopping(id: bigint): void {
     const link = this.#links.get(id);
-    if (link) link.stopping = true;
+    if (link) link.isPeerStopping = true;
   }
 
   /** Announces this member's shutdown, without waiting for responses. Idempotent. */
@@ -160,17 +160,17 @@ export class Transport implements Network {
     }
   }
 
-  /** Announces this removed member's shutdown to a peer. The `removed` event fires if the peer knows of the removal. */
+  /** Announces this removed member's shutdown to a peer. `onRemovalReported` is called if the peer knows of the removal. */
   probeRemoval(id: bigint): void {
     const peer = this.#links.get(id)?.peer;
     peer?.reportStopping({}, { timeout: ANNOUNCE_TIMEOUT }).catch((error: RpcError) => {
-      if (error.message === REMOVED) this.#events.removed(id);
+      if (error.message === MEMBER_REMOVED_MESSAGE) this.#events.onRemovalReported(id);
       else logAnnounceFailure(error);
     });
   }
 
   /** The members that are connected now. */
-  get connected(): bigint[] {
+  get connectedPeers(): bigint[] {
     return [...this.#links].filter(([, link]) => link.connectedSince !== undefined).map(([id]) => id);
   }
 
@@ -199,12 +199,12 @@ export class Transport implements Network {
       idleTimeout: this.#idleTimeout,
       headers: {
         ...identityHeaders(this.#identity, id, this.currentUrls ?? this.#urlsOf(this.#identity.memberId)),
-        ...(this.currentUrls && { [URLS_ARE_CURRENT]: "true" }),
+        ...(this.currentUrls && { [URLS_ARE_CURRENT_HEADER]: "true" }),
       },
-      unreachable: () => this.#events.unreachable(id),
-      roundTrip: (seconds) => this.#metrics.observeRoundTrip(id, seconds),
-      refused: (error: RpcError) => {
-        if (error.message === REMOVED) this.#events.removed(id);
+      onUnreachable: () => this.#events.onUnreachable(id),
+      onRoundTrip: (seconds) => this.#metrics.observeRoundTrip(id, seconds),
+      onStreamError: (error: RpcError) => {
+        if (error.message === MEMBER_REMOVED_MESSAGE) this.#events.onRemovalReported(id);
       },
     });
   }
@@ -213,7 +213,7 @@ export class Transport implements Network {
     if (this.#snapshotsInFlight.has(id)) return;
     this.#snapshotsInFlight.add(id);
     this.#metrics
-      .sending(id, () => link.sendSnapshot(this.#events, { ...this.#identity, to: id, term }))
+      .measureSnapshotSend(id, () => link.sendSnapshot(this.#events, { ...this.#identity, to: id, term }))
       .then(
         () => true,
         (error: unknown) => {

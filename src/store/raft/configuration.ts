@@ -15,7 +15,7 @@ export function bootstrap(voters: readonly bigint[]): StoredState {
 }
 
 /** Returns the initial state of a member that joins an existing cluster. */
-export function joining(): StoredState {
+export function joiningState(): StoredState {
   return { hardState: { term: 0, vote: 0n, commit: 0 }, base: { index: 0, term: 0, configuration: emptyConfiguration }, entries: [] };
 }
 
@@ -80,21 +80,21 @@ const sorted = (ids: Iterable<bigint>): bigint[] => [...new Set(ids)].sort((a, b
 const VERSION = 1;
 const types = ["addVoter", "addLearner", "remove"] as const;
 const transitions = ["auto", "joint", "explicit"] as const;
-const HEAD = 4;
-const CHANGE = 9;
+const HEADER_SIZE = 4;
+const CHANGE_SIZE = 9;
 
 /** The data of a conf change's entry: version, transition, number of changes (u16), each a type and an id (u64), then the context. */
 export function encodeConfChange({ changes, transition, context }: ConfChange): Uint8Array {
-  const bytes = new Uint8Array(HEAD + CHANGE * changes.length + context.length);
+  const bytes = new Uint8Array(HEADER_SIZE + CHANGE_SIZE * changes.length + context.length);
   const view = new DataView(bytes.buffer);
   view.setUint8(0, VERSION);
   view.setUint8(1, transitions.indexOf(transition));
   view.setUint16(2, changes.length, true);
   for (const [i, { type, id }] of changes.entries()) {
-    view.setUint8(HEAD + CHANGE * i, types.indexOf(type));
-    view.setBigUint64(HEAD + CHANGE * i + 1, id, true);
+    view.setUint8(HEADER_SIZE + CHANGE_SIZE * i, types.indexOf(type));
+    view.setBigUint64(HEADER_SIZE + CHANGE_SIZE * i + 1, id, true);
   }
-  bytes.set(context, HEAD + CHANGE * changes.length);
+  bytes.set(context, HEADER_SIZE + CHANGE_SIZE * changes.length);
   return bytes;
 }
 
@@ -106,11 +106,11 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
   const changes = Array.from(
     { length: count },
     (_, i): MemberChange => ({
-      type: nameOfCode(types, view.getUint8(HEAD + CHANGE * i)),
-      id: view.getBigUint64(HEAD + CHANGE * i + 1, true),
+      type: nameOfCode(types, view.getUint8(HEADER_SIZE + CHANGE_SIZE * i)),
+      id: view.getBigUint64(HEADER_SIZE + CHANGE_SIZE * i + 1, true),
     }),
   );
-  return { changes, transition: nameOfCode(transitions, view.getUint8(1)), context: data.slice(HEAD + CHANGE * count) };
+  return { changes, transition: nameOfCode(transitions, view.getUint8(1)), context: data.slice(HEADER_SIZE + CHANGE_SIZE * count) };
 }
 
 function nameOfCode<const T extends readonly string[]>(names: T, code: number): T[number] {

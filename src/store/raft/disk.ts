@@ -1,7 +1,7 @@
 // Tracks which entries have been submitted to the disk, and which are durable. Writes are numbered, so that completing
 // an old write does not mark entries as durable that were replaced since.
 
-export class Disk {
+export class WriteTracker {
   #write = 0;
   #done = 0;
   /** The last submitted index, and the last durable one. */
@@ -15,11 +15,11 @@ export class Disk {
     this.#durable = index;
   }
 
-  get submitted(): number {
+  get submittedIndex(): number {
     return this.#submitted;
   }
 
-  get durable(): number {
+  get durableIndex(): number {
     return this.#durable;
   }
 
@@ -29,7 +29,7 @@ export class Disk {
   }
 
   /** The number of the newest durable write. All earlier ones are durable too. */
-  get done(): number {
+  get lastDurableWrite(): number {
     return this.#done;
   }
 
@@ -41,7 +41,7 @@ export class Disk {
   }
 
   /** Records that the entries from this index on were replaced. */
-  replaced(from: number): void {
+  truncateFrom(from: number): void {
     const kept = from - 1;
     if (this.#submitted <= kept) return;
     this.#submitted = kept;
@@ -50,7 +50,7 @@ export class Disk {
   }
 
   /** Records that all writes up to and including number `write` are durable. */
-  finish(write: number): void {
+  markDurable(write: number): void {
     if (write > this.#write) throw new RangeError(`write ${write} can't be durable, the newest is ${this.#write}`);
     this.#done = Math.max(this.#done, write);
     let n = 0;

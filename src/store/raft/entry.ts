@@ -43,7 +43,7 @@ export interface SnapshotMeta extends Position {
 export type ReadMode = "quorum" | "lease";
 
 /** Why a proposal was dropped. It is guaranteed never to enter the log. */
-export type Refusal =
+export type DropReason =
   /** Retry once a leader is known. */
   | "no-leader"
   /** Leadership is being handed over; try again. */

@@ -11,17 +11,17 @@ export class Follower extends MemberRole {
     const { node } = this;
     switch (m.type) {
       case "append":
-        node.heardFrom(m.from);
+        node.recordLeaderContact(m.from);
         node.notePeerCommit(m.commit);
         this.#append(m);
         break;
       case "snapshot":
-        node.heardFrom(m.from);
+        node.recordLeaderContact(m.from);
         node.notePeerCommit(m.meta.index);
         this.#restore(m);
         break;
       case "heartbeat":
-        node.heardFrom(m.from);
+        node.recordLeaderContact(m.from);
         // The leader caps the commit index at this follower's match index.
         node.commitTo(Math.min(m.commit, node.log.last));
         this.#respondToHeartbeat(m);
@@ -32,8 +32,8 @@ export class Follower extends MemberRole {
   }
 
   #respondToHeartbeat({ from: to, round, sentAt }: Heartbeat): void {
-    const { id: from, term, promise } = this.node;
-    this.node.send({ type: "heartbeatResponse", from, to, term, round, sentAt, promise });
+    const { id: from, term, leaseMillis } = this.node;
+    this.node.send({ type: "heartbeatResponse", from, to, term, round, sentAt, promise: leaseMillis });
   }
 
   #append(m: Append): void {
@@ -42,7 +42,7 @@ export class Follower extends MemberRole {
     if (m.prevIndex < commit) return this.#acknowledge(m.from, commit);
     if (!log.has({ index: m.prevIndex, term: m.prevTerm })) return this.#reject(m);
     const first = log.merge(m.entries, commit);
-    if (first !== undefined) this.node.disk.replaced(first);
+    if (first !== undefined) this.node.disk.truncateFrom(first);
     const last = m.prevIndex + m.entries.length;
     this.node.commitTo(Math.min(m.commit, last));
     this.#acknowledge(m.from, last);

@@ -5,11 +5,11 @@ import { bytesOf } from "./log.ts";
 import type { AppendResponse, HeartbeatResponse, Message } from "./messages.ts";
 import type { Node, ProposalKind } from "./node.ts";
 import type { Progress } from "./progress.ts";
-import { type ReadRequest, Reads } from "./reads.ts";
+import { ReadIndexQueue, type ReadRequest } from "./reads.ts";
 import { Replication } from "./replication.ts";
 import { MemberRole } from "./role.ts";
 import { Tracker } from "./tracker.ts";
-import type { Proposed, Role } from "./types.ts";
+import type { ProposeResult, Role } from "./types.ts";
 
 const noData = new Uint8Array(0);
 /** The empty conf change, which ends a joint configuration. */
@@ -19,7 +19,7 @@ export class Leader extends MemberRole {
   readonly name: Role = "leader";
   readonly tracker: Tracker;
   readonly #replication: Replication;
-  readonly #reads = new Reads();
+  readonly #reads = new ReadIndexQueue();
   /** The index of the last entry that may be a conf change. New conf changes are rejected until this index is committed. */
   #pendingConfIndex: number;
   /** Bytes of entries that are not committed. */
@@ -49,8 +49,8 @@ export class Leader extends MemberRole {
   override tick(): void {
     const { node } = this;
     const { electionTicks, heartbeatTicks } = node.options;
-    if (++node.elapsed >= electionTicks) {
-      node.elapsed = 0;
+    if (++node.electionElapsed >= electionTicks) {
+      node.electionElapsed = 0;
       this.#transferee = 0n;
       if (!this.tracker.checkQuorum()) {
         node.becomeFollower(node.term, 0n);
@@ -87,11 +87,11 @@ export class Leader extends MemberRole {
     }
   }
 
-  override propose(kind: ProposalKind, datas: readonly Uint8Array[]): Proposed {
+  override propose(kind: ProposalKind, datas: readonly Uint8Array[]): ProposeResult {
     const { log, options, term } = this.node;
     if (this.#transferee !== 0n) return { refused: "transferring" };
     if (kind === EntryType.confChange) {
-      const refused = this.#refuseChange(datas);
+      const refused = this.#checkConfChange(datas);
       if (refused) return { refused };
     }
     let bytes = 0;
@@ -119,18 +119,18 @@ export class Leader extends MemberRole {
     if (this.#transferee === target) return true;
     this.#transferee = target;
     // The transfer must complete within an election timeout.
-    node.elapsed = 0;
+    node.electionElapsed = 0;
     this.#maybeSendTimeoutNow(follower);
     return true;
   }
 
-  override durable(): void {
+  override onDurable(): void {
     this.#maybeCommit();
   }
 
-  override configured(): void {
+  override onConfigurationChange(): void {
     const { node, tracker } = this;
-    for (const gone of tracker.configure(node.configuration, node.log.last + 1)) this.#replication.dismiss(gone);
+    for (const removed of tracker.configure(node.configuration, node.log.last + 1)) this.#replication.notifyRemoved(removed);
     if (this.#transferee !== 0n && !node.configuration.voters.includes(this.#transferee)) this.#transferee = 0n;
     this.#stepDownIndex = undefined;
     if (isVoter(node.configuration, node.id)) return;
@@ -139,7 +139,7 @@ export class Leader extends MemberRole {
   }
 
   override flush(): void {
-    if (this.#reads.due && this.#hasCommittedInTerm) {
+    if (this.#reads.needsRound && this.#hasCommittedInTerm) {
       this.#reads.startRound(this.node.commit);
       this.#heartbeat();
       this.#confirmReads();
@@ -152,20 +152,20 @@ export class Leader extends MemberRole {
   retract(from: number): boolean {
     const { node } = this;
     const { log, disk, term } = node;
-    if (this.tracker.size > 0 || from <= node.commit || from <= disk.durable) return false;
+    if (this.tracker.size > 0 || from <= node.commit || from <= disk.durableIndex) return false;
     for (let i = from; i <= log.last; i++) this.#uncommitted -= bytesOf(log.at(i));
     if (from > log.last) return true;
     log.truncate(from);
-    disk.replaced(from);
+    disk.truncateFrom(from);
     // The failed write may have contained the hard state, so write the hard state again.
-    node.unsaved = true;
+    node.hardStateDirty = true;
     this.#pendingConfIndex = Math.min(this.#pendingConfIndex, log.last);
     if (log.lastTerm !== term) this.#append(EntryType.empty, noData);
     return true;
   }
 
   /** The lowest log index still needed by a follower that is active or is receiving a snapshot. */
-  neededFrom(): number {
+  firstNeededIndex(): number {
     let from = Infinity;
     for (const p of this.tracker.all()) {
       if (p.state === "snapshot") from = Math.min(from, p.pendingSnapshot + 1);
@@ -177,15 +177,15 @@ export class Leader extends MemberRole {
   reportUnreachable(id: bigint): void {
     const p = this.tracker.get(id);
     // In-flight appends are probably lost.
-    if (p?.state === "replicate") p.probe(p.match + 1);
+    if (p?.state === "replicate") p.becomeProbe(p.match + 1);
   }
 
   reportSnapshot(id: bigint, ok: boolean): void {
     const p = this.tracker.get(id);
     if (p?.state !== "snapshot") return;
-    p.probe(ok ? Math.max(p.match, p.pendingSnapshot) + 1 : p.match + 1);
+    p.becomeProbe(ok ? Math.max(p.match, p.pendingSnapshot) + 1 : p.match + 1);
     // Pause until the follower acknowledges the snapshot or a heartbeat.
-    p.probing = true;
+    p.probeSent = true;
   }
 
   get #hasCommittedInTerm(): boolean {
@@ -200,7 +200,7 @@ export class Leader extends MemberRole {
     if (type === EntryType.confChange) this.#pendingConfIndex = entry.index;
   }
 
-  #refuseChange(datas: readonly Uint8Array[]): "change-pending" | "invalid-change" | undefined {
+  #checkConfChange(datas: readonly Uint8Array[]): "change-pending" | "invalid-change" | undefined {
     const { commit, configuration } = this.node;
     if (commit < this.#pendingConfIndex || !this.#hasCommittedInTerm) return "change-pending";
     // This leader is about to step down. If it crashed, the others could not learn that a further change was committed.
@@ -219,22 +219,23 @@ export class Leader extends MemberRole {
 
   #handleAppendResponse(p: Progress, m: AppendResponse): void {
     if (m.rejected) {
-      p.rejected(m.index, this.node.log.findConflictByTerm(m.hintIndex, m.hintTerm).index);
+      p.recordRejection(m.index, this.node.log.findConflictByTerm(m.hintIndex, m.hintTerm).index);
       return;
     }
-    const advanced = p.acknowledged(m.index);
-    if (p.state === "probe") p.replicate();
+    const advanced = p.recordAck(m.index);
+    if (p.state === "probe") p.becomeReplicate();
     // The follower may have caught up otherwise, for example from an older snapshot.
-    else if (p.state === "snapshot" && p.match >= this.node.log.base.index) p.replicate();
+    else if (p.state === "snapshot" && p.match >= this.node.log.base.index) p.becomeReplicate();
     if (advanced) this.#maybeCommit();
     if (p.id === this.#transferee) this.#maybeSendTimeoutNow(p);
   }
 
   #handleHeartbeatResponse(p: Progress, m: HeartbeatResponse): void {
-    p.probing = false;
+    p.probeSent = false;
     p.needsResend = p.match < this.node.log.last;
-    p.promisedUntil = Math.max(p.promisedUntil, m.sentAt + m.promise * (1 - this.node.options.maxClockDrift));
-    p.round = Math.max(p.round, m.round);
+    // `m.promise` is the number of milliseconds for which the follower will not vote for another member.
+    p.leaseExpiry = Math.max(p.leaseExpiry, m.sentAt + m.promise * (1 - this.node.options.maxClockDrift));
+    p.readRound = Math.max(p.readRound, m.round);
     this.#confirmReads();
   }
 
@@ -243,7 +244,7 @@ export class Leader extends MemberRole {
     const { node } = this;
     const { log, disk } = node;
     for (;;) {
-      const index = this.tracker.quorumValue(disk.durable, (p) => p.match);
+      const index = this.tracker.quorumValue(disk.durableIndex, (p) => p.match);
       if (index <= node.commit || log.termAt(index) !== node.term) break;
       for (let i = node.commit + 1; i <= index; i++) this.#uncommitted -= bytesOf(log.at(i));
       node.commitTo(index);
@@ -272,12 +273,12 @@ export class Leader extends MemberRole {
   get #holdsLease(): boolean {
     // A non-voting leader holds no lease: a single remaining voter becomes the leader as soon as it restarts.
     if (this.#leaseRevoked || this.#stepDownIndex !== undefined) return false;
-    return this.node.options.clock() < this.tracker.quorumValue(Infinity, (p) => p.promisedUntil);
+    return this.node.options.clock() < this.tracker.quorumValue(Infinity, (p) => p.leaseExpiry);
   }
 
   #confirmReads(): void {
-    const round = this.tracker.quorumValue(Infinity, (p) => p.round);
-    const confirmed = this.#reads.confirmed(round);
+    const round = this.tracker.quorumValue(Infinity, (p) => p.readRound);
+    const confirmed = this.#reads.takeConfirmed(round);
     if (confirmed) for (const request of confirmed.requests) this.#respondToRead(request, confirmed.index);
   }
 

@@ -1,7 +1,7 @@
 // Checks Log and Disk against simple models.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { Disk } from "./disk.ts";
+import { WriteTracker } from "./disk.ts";
 import { type Entry, EntryType } from "./entry.ts";
 import { Inflight } from "./inflight.ts";
 import { bytesOf, Log } from "./log.ts";
@@ -101,7 +101,7 @@ test("entries that count as durable survive any crash", () => {
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-      const disk = new Disk(0);
+      const disk = new WriteTracker(0);
       // Entries are unique numbers, so a rewritten entry differs from the original.
       let unique = 0;
       const log: number[] = [];
@@ -112,21 +112,21 @@ test("entries that count as durable survive any crash", () => {
         else if (s.do === "replace" && log.length > 0) {
           const from = Math.max(1, log.length - s.back + 1);
           log.length = from - 1;
-          disk.replaced(from);
+          disk.truncateFrom(from);
           log.push(++unique);
-        } else if (s.do === "give" && log.length > disk.submitted) {
-          const from = disk.submitted + 1;
+        } else if (s.do === "give" && log.length > disk.submittedIndex) {
+          const from = disk.submittedIndex + 1;
           writes.push({ from, values: log.slice(from - 1), write: disk.submit(log.length) });
         } else if (s.do === "finish" && writes.length > 0) {
           const { write, from, values } = writes.shift()!;
           onDisk.splice(from - 1, Infinity, ...values);
-          disk.finish(write);
+          disk.markDurable(write);
         }
         // Durable entries must match the log, however many pending writes survive the crash.
         for (let left = 0; left <= writes.length; left++) {
           const after = [...onDisk];
           for (const w of writes.slice(0, left)) after.splice(w.from - 1, Infinity, ...w.values);
-          expect(after.slice(0, disk.durable)).toEqual(log.slice(0, disk.durable));
+          expect(after.slice(0, disk.durableIndex)).toEqual(log.slice(0, disk.durableIndex));
         }
       }
     }),
@@ -135,18 +135,18 @@ test("entries that count as durable survive any crash", () => {
 });
 
 test("a suffix that was overwritten and written again is durable with the last write, not with the first", () => {
-  const disk = new Disk(5);
+  const disk = new WriteTracker(5);
   const first = disk.submit(8);
-  disk.replaced(6);
+  disk.truncateFrom(6);
   const second = disk.submit(6);
-  disk.replaced(6);
+  disk.truncateFrom(6);
   const third = disk.submit(8);
-  disk.finish(first);
-  expect(disk.durable).toBe(5);
-  disk.finish(second);
-  expect(disk.durable).toBe(5);
-  disk.finish(third);
-  expect(disk.durable).toBe(8);
+  disk.markDurable(first);
+  expect(disk.durableIndex).toBe(5);
+  disk.markDurable(second);
+  expect(disk.durableIndex).toBe(5);
+  disk.markDurable(third);
+  expect(disk.durableIndex).toBe(8);
 });
 
 test("in-flight messages and bytes are counted correctly when the ring wraps", () => {

@@ -83,7 +83,7 @@ export class Log {
     return from;
   }
 
-  /** Forgets the entries from an index on. */
+  /** Removes the entries starting at index `from`. */
   truncate(from: number): void {
     if (from <= this.#base.index) throw new RangeError(`entry ${from} is in the state already and can't be taken back`);
     for (const e of this.#entries.splice(from - this.#base.index - 1)) this.#bytes -= bytesOf(e);

@@ -1,5 +1,5 @@
 // Raft's messages.
-import type { Entry, EntryType, ReadMode, Refusal, SnapshotMeta } from "./entry.ts";
+import type { DropReason, Entry, EntryType, ReadMode, SnapshotMeta } from "./entry.ts";
 
 interface Envelope {
   readonly from: bigint;
@@ -80,7 +80,7 @@ export interface Propose extends Envelope {
 export interface ProposeRefused extends Envelope {
   readonly type: "proposeRefused";
   readonly context: number;
-  readonly refusal: Refusal;
+  readonly refusal: DropReason;
 }
 
 export interface ReadIndex extends Envelope {

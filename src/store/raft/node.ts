@@ -1,13 +1,13 @@
 // The state that all roles share (term, vote, log and configuration), and the transitions between roles.
 import { applyConfChange, decodeConfChange, isVoter, membersOf } from "./configuration.ts";
-import { Disk } from "./disk.ts";
+import { WriteTracker } from "./disk.ts";
 import { type Configuration, type Entry, EntryType, type ReadMode, type SnapshotMeta } from "./entry.ts";
 import { Log } from "./log.ts";
 import type { Message } from "./messages.ts";
 import type { Options } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { voteResult } from "./quorum.ts";
-import type { Proposed, Read, RefusedProposal, Role, StoredState } from "./types.ts";
+import type { ProposeResult, ReadState, RefusedProposal, Role, StoredState } from "./types.ts";
 
 export type ProposalKind = typeof EntryType.normal | typeof EntryType.confChange;
 
@@ -19,15 +19,15 @@ export interface RoleState {
   /** Handles a message that was forwarded to the presumed leader. */
   stepForwarded(message: Message): void;
   tick(): void;
-  propose(kind: ProposalKind, datas: readonly Uint8Array[]): Proposed;
+  propose(kind: ProposalKind, datas: readonly Uint8Array[]): ProposeResult;
   readIndex(context: number, mode: ReadMode): boolean;
   transferLeader(target: bigint): boolean;
   /** Sends the messages that result from the inputs since the last Ready. */
   flush(): void;
   /** Called when the durable index advances. */
-  durable(): void;
+  onDurable(): void;
   /** Called when a new configuration takes effect. */
-  configured(): void;
+  onConfigurationChange(): void;
 }
 
 /** Role constructors. They are injected to avoid an import cycle. */
@@ -42,7 +42,7 @@ export class Node {
   readonly options: Options;
   readonly #roles: Roles;
   readonly log: Log;
-  readonly disk: Disk;
+  readonly disk: WriteTracker;
   readonly outbox: Outbox;
   term: number;
   vote: bigint;
@@ -53,15 +53,15 @@ export class Node {
   configuration: Configuration;
   role: RoleState;
   /** Ticks since the election timer was reset, and the tick count at which it fires. */
-  elapsed = 0;
-  timeout = 0;
+  electionElapsed = 0;
+  randomizedElectionTimeout = 0;
   /**
    * When a leader was last heard from. No vote is granted for an election timeout afterwards, which makes leader leases
    * safe. For the same reason, a new term does not reset this time, and a restart sets it to the start time. It is measured with
    * the clock, because ticks can come in bursts.
    */
-  #heardAt: number;
-  reads: Read[] = [];
+  #lastLeaderContact: number;
+  reads: ReadState[] = [];
   /** Forwarded proposals that were dropped. */
   refused: RefusedProposal[] = [];
   #context: number;
@@ -70,9 +70,9 @@ export class Node {
   /** A received snapshot that the next Ready hands out for installation. */
   snapshot: SnapshotMeta | undefined;
   /** Whether the term, the vote or the commit of a conf change still has to be written. */
-  unsaved = false;
+  hardStateDirty = false;
   /** The number of the write that contains the current hard state. */
-  #savedBy = 0;
+  #hardStateWrite = 0;
   /** The configurations since the log's base, by the index at which each took effect. */
   #configurations: { index: number; configuration: Configuration }[];
 
@@ -84,11 +84,11 @@ export class Node {
     // After a crash between installing a snapshot and resetting the log, the entries are an older leader's.
     const stale = entries.length > 0 && entries[0]!.term < base.term;
     this.log = new Log(base, stale ? [] : entries);
-    this.disk = new Disk(this.log.last);
+    this.disk = new WriteTracker(this.log.last);
     this.outbox = new Outbox(this.disk);
     this.term = Math.max(hardState.term, this.log.lastTerm);
     this.vote = this.term === hardState.term ? hardState.vote : 0n;
-    this.#heardAt = this.term > 1 ? options.clock() : Number.NEGATIVE_INFINITY;
+    this.#lastLeaderContact = this.term > 1 ? options.clock() : Number.NEGATIVE_INFINITY;
     this.configuration = base.configuration;
     this.#configurations = [{ index: base.index, configuration: base.configuration }];
     this.commit = base.index;
@@ -97,7 +97,7 @@ export class Node {
     // A random start avoids reusing contexts after a restart.
     this.#context = Math.floor(options.random() * 2 ** 48);
     this.commitTo(Math.min(Math.max(hardState.commit, this.applied), this.log.last));
-    this.unsaved = false;
+    this.hardStateDirty = false;
     this.#setTimer();
     // A single voter needs no election.
     if (this.#isSingleVoter) this.#become(this.term + 1, this.id, () => this.becomeLeader());
@@ -105,21 +105,21 @@ export class Node {
 
   /** Holds a message until the term and vote are durable, and an acknowledgement until its entries are. */
   send(message: Message): void {
-    let write = this.unsaved ? this.disk.write + 1 : this.#savedBy;
-    if (message.type === "appendResponse" && !message.rejected && message.index > this.disk.durable) {
-      write = Math.max(write, this.log.last > this.disk.submitted ? this.disk.write + 1 : this.disk.write);
+    let write = this.hardStateDirty ? this.disk.write + 1 : this.#hardStateWrite;
+    if (message.type === "appendResponse" && !message.rejected && message.index > this.disk.durableIndex) {
+      write = Math.max(write, this.log.last > this.disk.submittedIndex ? this.disk.write + 1 : this.disk.write);
     }
     this.outbox.send(message, write);
   }
 
   /** Whether the term, the vote and the commit of the last conf change are durable. */
-  get isSaved(): boolean {
-    return !this.unsaved && this.#savedBy <= this.disk.done;
+  get isHardStateDurable(): boolean {
+    return !this.hardStateDirty && this.#hardStateWrite <= this.disk.lastDurableWrite;
   }
 
   /** Whether this member was removed, and other members are known to have committed the removal. */
-  get isDismissed(): boolean {
-    return this.#peerCommit >= this.configuredAt && !membersOf(this.configuration).includes(this.id);
+  get isRemovalComplete(): boolean {
+    return this.#peerCommit >= this.configurationIndex && !membersOf(this.configuration).includes(this.id);
   }
 
   notePeerCommit(commit: number): void {
@@ -127,15 +127,15 @@ export class Node {
   }
 
   /** The index at which the current configuration took effect. */
-  get configuredAt(): number {
+  get configurationIndex(): number {
     return this.#configurations.at(-1)!.index;
   }
 
   /** Records that this write contains the hard state. */
-  saved(write: number): void {
-    if (!this.unsaved) return;
-    this.unsaved = false;
-    this.#savedBy = write;
+  markHardStateSubmitted(write: number): void {
+    if (!this.hardStateDirty) return;
+    this.hardStateDirty = false;
+    this.#hardStateWrite = write;
   }
 
   /** Returns a unique ID for a forwarded proposal. */
@@ -175,24 +175,24 @@ export class Node {
 
   becomeLeader(): void {
     this.leader = this.id;
-    this.elapsed = 0;
+    this.electionElapsed = 0;
     this.role = this.#roles.leader(this);
   }
 
   /** The milliseconds after hearing from a leader during which no vote is granted. */
-  get promise(): number {
+  get leaseMillis(): number {
     return this.options.electionTicks * this.options.tickMillis;
   }
 
   /** Whether this is the leader, or a leader may still hold a lease. */
   get inLease(): boolean {
-    return this.role.name === "leader" || this.options.clock() - this.#heardAt < this.promise;
+    return this.role.name === "leader" || this.options.clock() - this.#lastLeaderContact < this.leaseMillis;
   }
 
-  heardFrom(leader: bigint): void {
+  recordLeaderContact(leader: bigint): void {
     this.leader = leader;
-    this.#heardAt = this.options.clock();
-    this.elapsed = 0;
+    this.#lastLeaderContact = this.options.clock();
+    this.electionElapsed = 0;
   }
 
   commitTo(index: number): void {
@@ -205,7 +205,7 @@ export class Node {
   /** Resets the log to a received snapshot. */
   restore(meta: SnapshotMeta): void {
     this.log.reset(meta);
-    this.disk.replaced(1);
+    this.disk.truncateFrom(1);
     this.commit = meta.index;
     this.snapshot = meta;
     this.#configurations = [];
@@ -218,7 +218,7 @@ export class Node {
     while (configurations.length > 1 && configurations[1]!.index <= this.log.base.index) configurations.shift();
   }
 
-  metaAt(index: number): SnapshotMeta | undefined {
+  snapshotMetaAt(index: number): SnapshotMeta | undefined {
     const term = this.log.termAt(index);
     const at = this.#configurations.findLast((c) => c.index <= index);
     if (term === undefined || !at || index > this.commit) return undefined;
@@ -232,7 +232,7 @@ export class Node {
   }
 
   #become(term: number, vote: bigint, begin: () => void): void {
-    if (term !== this.term || vote !== this.vote) this.unsaved = true;
+    if (term !== this.term || vote !== this.vote) this.hardStateDirty = true;
     this.term = term;
     this.vote = vote;
     this.leader = 0n;
@@ -241,26 +241,26 @@ export class Node {
   }
 
   setVote(candidate: bigint): void {
-    if (this.vote !== candidate) this.unsaved = true;
+    if (this.vote !== candidate) this.hardStateDirty = true;
     this.vote = candidate;
-    this.elapsed = 0;
+    this.electionElapsed = 0;
   }
 
   #setTimer(): void {
     const { electionTicks, random } = this.options;
-    this.elapsed = 0;
-    this.timeout = electionTicks + Math.floor(random() * electionTicks);
+    this.electionElapsed = 0;
+    this.randomizedElectionTimeout = electionTicks + Math.floor(random() * electionTicks);
   }
 
   #configure(entry: Entry): void {
     // A removed member may shut down as soon as it learns of this, so the commit must be durable before any message is sent.
-    this.unsaved = true;
+    this.hardStateDirty = true;
     this.#switchToConfig(entry.index, applyConfChange(this.configuration, decodeConfChange(entry.data)));
   }
 
   #switchToConfig(index: number, configuration: Configuration): void {
     this.configuration = configuration;
     this.#configurations.push({ index, configuration });
-    this.role.configured();
+    this.role.onConfigurationChange();
   }
 }

@@ -1,19 +1,19 @@
 // Outgoing messages. Each is held until the state that it depends on is durable.
-import type { Disk } from "./disk.ts";
+import type { WriteTracker } from "./disk.ts";
 import type { Message } from "./messages.ts";
 
 export class Outbox {
-  readonly #disk: Disk;
+  readonly #disk: WriteTracker;
   #messages: Message[] = [];
   #held: { message: Message; write: number }[] = [];
 
-  constructor(disk: Disk) {
+  constructor(disk: WriteTracker) {
     this.#disk = disk;
   }
 
   /** @param write the write that must be durable before the message is sent */
   send(message: Message, write: number): void {
-    if (write <= this.#disk.done) this.#messages.push(message);
+    if (write <= this.#disk.lastDurableWrite) this.#messages.push(message);
     else this.#held.push({ message, write });
   }
 
@@ -22,13 +22,13 @@ export class Outbox {
     const held = this.#held;
     let n = 0;
     for (const h of held) {
-      if (h.write <= this.#disk.done) this.#messages.push(h.message);
+      if (h.write <= this.#disk.lastDurableWrite) this.#messages.push(h.message);
       else held[n++] = h;
     }
     held.length = n;
   }
 
-  take(): readonly Message[] {
+  drain(): readonly Message[] {
     if (this.#messages.length === 0) return none;
     const messages = this.#messages;
     this.#messages = [];

@@ -23,13 +23,13 @@ export class Progress {
   /** The value of `active` before the last quorum check reset it. */
   wasActive = false;
   /** An answer to the last probe is outstanding. */
-  probing = false;
+  probeSent = false;
   /** Send an append even if it is empty, because an earlier one may be lost. */
   needsResend = false;
   /** The latest ReadIndex round that the follower confirmed. */
-  round = 0;
+  readRound = 0;
   /** The follower grants no votes until this time on the leader's clock. Computed from the send time of the last acknowledged heartbeat. */
-  promisedUntil = Number.NEGATIVE_INFINITY;
+  leaseExpiry = Number.NEGATIVE_INFINITY;
 
   constructor(id: bigint, next: number, maxInflight: number, maxInflightBytes: number) {
     this.id = id;
@@ -40,26 +40,26 @@ export class Progress {
   /** Whether appends to the follower are paused. */
   get paused(): boolean {
     if (this.state === "replicate") return this.inflight.full;
-    return this.state === "snapshot" || this.probing;
+    return this.state === "snapshot" || this.probeSent;
   }
 
-  probe(next: number): void {
+  becomeProbe(next: number): void {
     this.#enter("probe");
     this.next = next;
   }
 
-  replicate(): void {
+  becomeReplicate(): void {
     this.#enter("replicate");
     this.next = this.match + 1;
   }
 
-  snapshot(index: number): void {
+  becomeSnapshot(index: number): void {
     this.#enter("snapshot");
     this.pendingSnapshot = index;
   }
 
-  sent(lastIndex: number, entries: number, bytes: number): void {
-    if (this.state === "probe") this.probing = true;
+  recordSent(lastIndex: number, entries: number, bytes: number): void {
+    if (this.state === "probe") this.probeSent = true;
     else if (entries > 0) {
       this.next = lastIndex + 1;
       this.inflight.add(lastIndex, bytes);
@@ -67,7 +67,7 @@ export class Progress {
   }
 
   /** Records an acknowledgement, and returns whether the match index advanced. */
-  acknowledged(index: number): boolean {
+  recordAck(index: number): boolean {
     const advanced = index > this.match;
     if (advanced) this.match = index;
     this.next = Math.max(this.next, index + 1);
@@ -82,17 +82,17 @@ export class Progress {
    * @param matchHint the last index at which the logs may match
    * @returns false if the rejection is stale
    */
-  rejected(prev: number, matchHint: number): boolean {
+  recordRejection(prev: number, matchHint: number): boolean {
     if (this.state === "snapshot" || prev <= this.match) return false;
     // While probing, only a rejection of the latest probe counts.
     if (this.state === "probe" && prev !== this.next - 1) return false;
-    this.probe(Math.max(Math.min(prev, matchHint + 1), this.match + 1));
+    this.becomeProbe(Math.max(Math.min(prev, matchHint + 1), this.match + 1));
     return true;
   }
 
   #enter(state: ProgressState): void {
     this.state = state;
-    this.probing = false;
+    this.probeSent = false;
     this.needsResend = false;
     this.pendingSnapshot = 0;
     this.inflight.clear();

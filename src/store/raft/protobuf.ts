@@ -17,7 +17,7 @@ export class Writer {
   #at = 0;
 
   /** Returns a copy of the written bytes, and resets the writer. */
-  take(): Uint8Array {
+  finish(): Uint8Array {
     const out = this.#bytes.slice(0, this.#at);
     this.#at = 0;
     if (this.#bytes.length > 4 << 20) this.#resize(4096);
@@ -74,7 +74,7 @@ export class Writer {
   }
 
   /** Starts a nested message of a known length. */
-  head(field: number, length: number): void {
+  messageHeader(field: number, length: number): void {
     this.#ensureCapacity(20);
     this.#varint((field << 3) | BYTES);
     this.#varint(length);

@@ -15,10 +15,10 @@ import type {
   ConfChange,
   FollowerStatus,
   HardState,
-  Proposed,
+  ProposeResult,
   RaftConfig,
   RaftCore,
-  Read,
+  ReadState,
   Ready,
   RefusedProposal,
   Status,
@@ -26,7 +26,7 @@ import type {
 } from "./types.ts";
 
 const noEntries: readonly Entry[] = [];
-const noReads: readonly Read[] = [];
+const noReads: readonly ReadState[] = [];
 const noneRefused: readonly RefusedProposal[] = [];
 
 const roles: Roles = {
@@ -72,8 +72,8 @@ export class Raft implements RaftCore {
     return this.#node.log.last;
   }
 
-  get dismissed(): boolean {
-    return this.#node.isDismissed;
+  get isRemovalComplete(): boolean {
+    return this.#node.isRemovalComplete;
   }
 
   get followers(): readonly FollowerStatus[] {
@@ -88,7 +88,7 @@ export class Raft implements RaftCore {
     const node = this.#node;
     // Forwarded requests and their responses have no term.
     if (m.type === "readIndexResponse") node.reads.push({ context: m.context, index: m.index });
-    else if (m.type === "proposeRefused") node.refused.push({ context: m.context, refusal: m.refusal });
+    else if (m.type === "proposeRefused") node.refused.push({ context: m.context, reason: m.refusal });
     else if (m.term === 0) node.role.stepForwarded(m);
     else if (isVoteRequest(m)) handleVoteRequest(node, m);
     else if (m.term < node.term) this.#respondToStaleLeader(m);
@@ -101,11 +101,11 @@ export class Raft implements RaftCore {
     }
   }
 
-  propose(datas: readonly Uint8Array[]): Proposed {
+  propose(datas: readonly Uint8Array[]): ProposeResult {
     return this.#node.role.propose(EntryType.normal, datas);
   }
 
-  proposeConfChange(change: ConfChange): Proposed {
+  proposeConfChange(change: ConfChange): ProposeResult {
     return this.#node.role.propose(EntryType.confChange, [encodeConfChange(change)]);
   }
 
@@ -130,11 +130,11 @@ export class Raft implements RaftCore {
     this.#leader?.reportSnapshot(id, ok);
   }
 
-  durable(write: number): void {
+  reportDurable(write: number): void {
     const node = this.#node;
-    node.disk.finish(write);
+    node.disk.markDurable(write);
     node.outbox.release();
-    node.role.durable();
+    node.role.onDurable();
   }
 
   appliedTo(index: number): void {
@@ -148,8 +148,8 @@ export class Raft implements RaftCore {
     this.#node.compact(index);
   }
 
-  metaAt(index: number): SnapshotMeta | undefined {
-    return this.#node.metaAt(index);
+  snapshotMetaAt(index: number): SnapshotMeta | undefined {
+    return this.#node.snapshotMetaAt(index);
   }
 
   retract(from: number): boolean {
@@ -166,9 +166,9 @@ export class Raft implements RaftCore {
     let write: number | undefined;
     if (hardState || entries.length > 0 || snapshot) {
       write = node.disk.submit(node.log.last);
-      node.saved(write);
+      node.markHardStateSubmitted(write);
     }
-    const messages = node.outbox.take();
+    const messages = node.outbox.drain();
     const committed = this.#entriesToApply(snapshot);
     const reads = node.reads.length > 0 ? node.reads : noReads;
     if (reads.length > 0) node.reads = [];
@@ -189,7 +189,7 @@ export class Raft implements RaftCore {
 
   #entriesToWrite(): readonly Entry[] {
     const { log, disk } = this.#node;
-    const from = Math.max(disk.submitted, log.base.index) + 1;
+    const from = Math.max(disk.submittedIndex, log.base.index) + 1;
     return from <= log.last ? log.slice(from, log.last) : noEntries;
   }
 
@@ -198,18 +198,18 @@ export class Raft implements RaftCore {
    * conf change also records that the previous conf change is committed.
    */
   #hardStateToWrite(hasOtherWrites: boolean): HardState | undefined {
-    const { term, vote, commit, unsaved } = this.#node;
-    if (!unsaved && !(hasOtherWrites && commit !== this.#savedCommit)) return undefined;
+    const { term, vote, commit, hardStateDirty } = this.#node;
+    if (!hardStateDirty && !(hasOtherWrites && commit !== this.#savedCommit)) return undefined;
     this.#savedCommit = commit;
     return { term, vote, commit };
   }
 
   #entriesToApply(snapshot: SnapshotMeta | undefined): readonly Entry[] {
-    const { log, commit, disk, isSaved, configuredAt } = this.#node;
+    const { log, commit, disk, isHardStateDurable, configurationIndex } = this.#node;
     if (snapshot) this.#applying = snapshot.index;
-    let to = Math.min(commit, disk.durable);
+    let to = Math.min(commit, disk.durableIndex);
     // Apply a conf change only once its commit is durable, because an observer may then shut down the removed member.
-    if (!isSaved && configuredAt > this.#applying) to = Math.min(to, configuredAt - 1);
+    if (!isHardStateDurable && configurationIndex > this.#applying) to = Math.min(to, configurationIndex - 1);
     if (to <= this.#applying) return noEntries;
     const entries = log.slice(this.#applying + 1, to);
     this.#applying = to;
@@ -240,7 +240,7 @@ export class Raft implements RaftCore {
       this.#node.compact(applied);
       return;
     }
-    let to = Math.min(applied - options.catchUpEntries, (leader?.neededFrom() ?? Infinity) - 1);
+    let to = Math.min(applied - options.catchUpEntries, (leader?.firstNeededIndex() ?? Infinity) - 1);
     if (log.bytes > options.catchUpBytes) {
       // Trim below the limit, so that this does not run for every entry.
       let bytes = log.bytes - options.catchUpBytes * 0.75;

@@ -8,7 +8,7 @@ export interface ReadRequest {
   readonly mode: ReadMode;
 }
 
-export class Reads {
+export class ReadIndexQueue {
   /** The requests that wait for the next round, including those that arrive during the current one. */
   #waiting: ReadRequest[] = [];
   #inflight: ReadRequest[] = [];
@@ -25,7 +25,7 @@ export class Reads {
   }
 
   /** Whether requests are waiting and no round is in flight. */
-  get due(): boolean {
+  get needsRound(): boolean {
     return this.#inflight.length === 0 && this.#waiting.length > 0;
   }
 
@@ -43,7 +43,7 @@ export class Reads {
   }
 
   /** Returns the requests that are confirmed by a majority's acknowledgement of this round. */
-  confirmed(round: number): { index: number; requests: ReadRequest[] } | undefined {
+  takeConfirmed(round: number): { index: number; requests: ReadRequest[] } | undefined {
     if (round < this.#round || this.#inflight.length === 0) return undefined;
     const requests = this.#inflight;
     this.#inflight = [];

@@ -29,7 +29,7 @@ export class Replication {
   }
 
   /** Sends a removed member the commit index of its removal. */
-  dismiss(p: Progress): void {
+  notifyRemoved(p: Progress): void {
     if (p.state === "replicate" && this.#isInLog(p)) this.#append(p, none);
   }
 
@@ -47,16 +47,16 @@ export class Replication {
     p.sentCommit = commit;
     let bytes = 0;
     for (const e of entries) bytes += bytesOf(e);
-    p.sent(prevIndex + entries.length, entries.length, bytes);
+    p.recordSent(prevIndex + entries.length, entries.length, bytes);
   }
 
   #snapshot(p: Progress): void {
     const { id, term, applied } = this.#node;
     // Don't send a snapshot to an inactive follower.
     if (!p.active) return;
-    const meta = this.#node.metaAt(applied);
+    const meta = this.#node.snapshotMetaAt(applied);
     if (!meta) return;
-    p.snapshot(meta.index);
+    p.becomeSnapshot(meta.index);
     this.#node.send({ type: "snapshot", from: id, to: p.id, term, meta });
   }
 }

@@ -1,9 +1,9 @@
 // The base class of the roles. By default, requests are forwarded to the leader.
 
-import type { ReadMode, Refusal } from "./entry.ts";
+import type { DropReason, ReadMode } from "./entry.ts";
 import type { Message, Propose } from "./messages.ts";
 import type { Node, ProposalKind, RoleState } from "./node.ts";
-import type { Proposed, Role } from "./types.ts";
+import type { ProposeResult, Role } from "./types.ts";
 
 export abstract class MemberRole implements RoleState {
   abstract readonly name: Role;
@@ -20,19 +20,19 @@ export abstract class MemberRole implements RoleState {
     if (m.type === "propose") this.refuse(m, "no-leader");
   }
 
-  protected refuse({ from, context }: Propose, refusal: Refusal): void {
-    this.node.send({ type: "proposeRefused", from: this.node.id, to: from, term: 0, context, refusal });
+  protected refuse({ from, context }: Propose, reason: DropReason): void {
+    this.node.send({ type: "proposeRefused", from: this.node.id, to: from, term: 0, context, refusal: reason });
   }
 
   tick(): void {
     const { node } = this;
     // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may still be valid.
-    if (++node.elapsed < node.timeout || node.inLease) return;
-    node.elapsed = 0;
+    if (++node.electionElapsed < node.randomizedElectionTimeout || node.inLease) return;
+    node.electionElapsed = 0;
     node.campaign();
   }
 
-  propose(kind: ProposalKind, datas: readonly Uint8Array[]): Proposed {
+  propose(kind: ProposalKind, datas: readonly Uint8Array[]): ProposeResult {
     const { id, leader } = this.node;
     if (leader === 0n) return { refused: "no-leader" };
     const context = this.node.nextContext();
@@ -56,7 +56,7 @@ export abstract class MemberRole implements RoleState {
 
   flush(): void {}
 
-  durable(): void {}
+  onDurable(): void {}
 
-  configured(): void {}
+  onConfigurationChange(): void {}
 }

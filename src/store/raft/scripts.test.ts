@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { rewrite } from "./testing/script.ts";
+import { runScript } from "./testing/script.ts";
 
 const dir = join(import.meta.dirname, "testdata");
 const names = readdirSync(dir).filter((name) => name.endsWith(".txt"));
@@ -11,7 +11,7 @@ for (const name of names) {
   test(`the script ${name} has the expected output`, () => {
     const path = join(dir, name);
     const script = readFileSync(path, "utf8");
-    const outcome = rewrite(script);
+    const outcome = runScript(script);
     if (process.env.KUBUN_REWRITE) writeFileSync(path, outcome);
     else expect(outcome).toBe(script);
   });

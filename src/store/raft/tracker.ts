@@ -52,10 +52,10 @@ export class Tracker {
     return removed;
   }
 
-  /** Returns the value that a majority has reached, counting `own` for this member. */
-  quorumValue(own: number, of: (p: Progress) => number): number {
+  /** Returns the value that a majority has reached, counting `localValue` for this member. */
+  quorumValue(localValue: number, getValue: (p: Progress) => number): number {
     const { id: self } = this.#options;
-    return quorumValue(this.#configuration, (id) => (id === self ? own : of(this.#all.get(id)!)));
+    return quorumValue(this.#configuration, (id) => (id === self ? localValue : getValue(this.#all.get(id)!)));
   }
 
   /** Whether a majority was heard from since the last call. */

@@ -11,11 +11,11 @@
 //
 // 2. If `write` is set, persist `snapshot` (install it and reset the log), and then `hardState` and `entries` in one
 // atomic frame. An entry replaces all existing ones from its index on, so an append-only log can simply write it again.
-// Writes must stay in order, but several may share an fdatasync. Call `raft.durable(write)` when all up to this one are
+// Writes must stay in order, but several may share an fdatasync. Call `raft.reportDurable(write)` when all up to this one are
 // durable.
 //
 // 3. Apply `committed` in order, and call `raft.appliedTo(index)`. These entries are already durable here, and conf
-// changes have already taken effect in Raft. A removed member should only shut down once it is `dismissed`, because the
+// changes have already taken effect in Raft. A removed member should only shut down once `isRemovalComplete` is true, because the
 // others may need its vote to learn what is committed. If it stopped earlier and they elect no leader, it must be
 // restarted.
 //
@@ -29,16 +29,16 @@
 //
 // Startup. The driver loads its newest snapshot and its log, may replay entries up to `hardState.commit` (and set
 // `applied`), and passes in the rest. `base` is the position and configuration before `entries[0]`. Members of a new
-// cluster start from the same `bootstrap(voters)`. A joining member starts from `joining()`, and receives a snapshot.
+// cluster start from the same `bootstrap(voters)`. A joining member starts from `joiningState()`, and receives a snapshot.
 // The driver must persist the base, and must sync what it has read, because a killed process's writes may not be
 // durable yet.
 //
-// A single voter is the leader from its start, commits on `durable`, and keeps no applied entries unless it has
+// A single voter is the leader from its start, commits on `reportDurable`, and keeps no applied entries unless it has
 // learners. A follower that becomes the only voter needs ticks to be elected. Its state only includes all acknowledged
 // writes once it has applied the entries of earlier terms.
 //
 // Snapshots. A `snapshot` message means that the peer needs the state at `meta.index` or later. The transport streams
-// the state at some index i with `raft.metaAt(i)`, and then calls `reportSnapshot`. The receiver steps the message once
+// the state at some index i with `raft.snapshotMetaAt(i)`, and then calls `reportSnapshot`. The receiver steps the message once
 // it has all bytes, and only installs the snapshot if `ready().snapshot` names it.
 //
 // Leases. If the leader holds a lease, `readIndex(context, "lease")` completes in the same Ready, or after one round
@@ -48,7 +48,7 @@
 // extend a lease. This needs a clock that keeps running (CLOCK_MONOTONIC does while a process is stopped, but not while
 // the machine sleeps). A member must also not restart with a shorter election timeout before the old one has passed.
 
-import type { Configuration, Entry, Position, ReadMode, Refusal, SnapshotMeta } from "./entry.ts";
+import type { Configuration, DropReason, Entry, Position, ReadMode, SnapshotMeta } from "./entry.ts";
 import type { Message } from "./messages.ts";
 
 /** The persistent state besides the log (figure 2 of the Raft paper). */
@@ -88,7 +88,7 @@ export interface Status {
   readonly leader: bigint;
 }
 
-export interface Read {
+export interface ReadState {
   readonly context: number;
   readonly index: number;
 }
@@ -97,18 +97,18 @@ export interface Read {
 export interface RefusedProposal {
   /** The context that `propose` returned. */
   readonly context: number;
-  readonly refusal: Refusal;
+  readonly reason: DropReason;
 }
 
 export interface Ready {
   readonly messages: readonly Message[];
-  /** The sequence number of this disk write, to pass to `durable()`. Undefined if there is nothing to persist. */
+  /** The sequence number of this disk write, to pass to `reportDurable()`. Undefined if there is nothing to persist. */
   readonly write: number | undefined;
   readonly snapshot: SnapshotMeta | undefined;
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   readonly committed: readonly Entry[];
-  readonly reads: readonly Read[];
+  readonly reads: readonly ReadState[];
   readonly refused: readonly RefusedProposal[];
   readonly status: Status | undefined;
   /** The configuration that is in effect from now on. */
@@ -154,7 +154,10 @@ export interface StoredState {
 }
 
 /** A forwarded proposal has no known position. If the leader drops it, `ready().refused` has its `context`. */
-export type Proposed = { readonly at: Position } | { readonly forwarded: bigint; readonly context: number } | { readonly refused: Refusal };
+export type ProposeResult =
+  | { readonly at: Position }
+  | { readonly forwarded: bigint; readonly context: number }
+  | { readonly refused: DropReason };
 
 /** The leader's view of a member. */
 export interface FollowerStatus {
@@ -176,7 +179,7 @@ export interface RaftCore {
   readonly commit: number;
   readonly lastIndex: number;
   /** Whether this member was removed, and its peers no longer need its vote or log. This can change with any input, without a Ready. */
-  readonly dismissed: boolean;
+  readonly isRemovalComplete: boolean;
   /** The followers' status on the leader. Empty on other members. */
   readonly followers: readonly FollowerStatus[];
 
@@ -184,8 +187,8 @@ export interface RaftCore {
   tick(): void;
   step(message: Message): void;
   /** Appends all entries consecutively, or none. */
-  propose(datas: readonly Uint8Array[]): Proposed;
-  proposeConfChange(change: ConfChange): Proposed;
+  propose(datas: readonly Uint8Array[]): ProposeResult;
+  proposeConfChange(change: ConfChange): ProposeResult;
   /**
    * Requests a read index: state at that index includes every write acknowledged before the call.
    *
@@ -205,13 +208,13 @@ export interface RaftCore {
   /** Reports whether a snapshot was sent successfully. */
   reportSnapshot(id: bigint, ok: boolean): void;
   /** Reports that all writes up to this one are durable. */
-  durable(write: number): void;
+  reportDurable(write: number): void;
   /** Reports that the state machine has applied all entries up to this index. */
   appliedTo(index: number): void;
   /** Drops the applied entries up to this index. appliedTo() also does so once there are many. */
   compact(index: number): void;
   /** Returns the snapshot metadata for an applied index, or undefined if the entry was compacted. */
-  metaAt(index: number): SnapshotMeta | undefined;
+  snapshotMetaAt(index: number): SnapshotMeta | undefined;
   /** Removes the entries from this index on after a failed write. Returns false unless this is a leader without followers. */
   retract(from: number): boolean;
   /** Returns the effects since the last call, or undefined if there are none. */

@@ -2,7 +2,7 @@
 // validated here, once, because the core trusts them to be well-formed.
 
 import { Reader, WireError } from "../../api/codec/wire.ts";
-import { type Configuration, type Entry, EntryType, type Refusal, type SnapshotMeta } from "./entry.ts";
+import { type Configuration, type DropReason, type Entry, EntryType, type SnapshotMeta } from "./entry.ts";
 import type { Message } from "./messages.ts";
 import { varintBytes, Writer } from "./protobuf.ts";
 
@@ -11,7 +11,7 @@ const writer = new Writer();
 /** Encodes a kubun.store.MessageBatch. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
   for (const m of messages) writer.message(1, () => writeMessage(writer, m));
-  return writer.take();
+  return writer.finish();
 }
 
 /**
@@ -23,7 +23,7 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 export function decodeMessages(bytes: Uint8Array): Message[] {
   const messages: Message[] = [];
   const r = new Reader(bytes);
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field !== 1) r.skip();
     else {
       const m = readMessage(r.nested());
@@ -36,7 +36,7 @@ export function decodeMessages(bytes: Uint8Array): Message[] {
 /** Encodes a kubun.store.SnapshotMeta, as a snapshot file or stream has it. */
 export function encodeMeta(meta: SnapshotMeta): Uint8Array {
   writeMeta(writer, meta);
-  return writer.take();
+  return writer.finish();
 }
 
 /** Throws WireError on invalid bytes. */
@@ -63,7 +63,7 @@ const bodyFields = {
 } as const;
 
 /** Indexed by enum value. Unknown values are read as the first. */
-const refusals: readonly Refusal[] = ["no-leader", "transferring", "too-much-uncommitted", "change-pending", "invalid-change"];
+const refusals: readonly DropReason[] = ["no-leader", "transferring", "too-much-uncommitted", "change-pending", "invalid-change"];
 
 function writeMessage(w: Writer, m: Message): void {
   w.fixed64(1, m.from);
@@ -141,7 +141,7 @@ const fieldBytes = (n: number): number => (n === 0 ? 0 : 1 + varintBytes(n));
 /** Computes the length first, to avoid moving the bytes of every entry. */
 function writeEntry(w: Writer, e: Entry): void {
   const size = e.data.length;
-  w.head(4, fieldBytes(e.index) + fieldBytes(e.term) + fieldBytes(e.type) + fieldBytes(size) + size);
+  w.messageHeader(4, fieldBytes(e.index) + fieldBytes(e.term) + fieldBytes(e.type) + fieldBytes(size) + size);
   w.uint(1, e.index);
   w.uint(2, e.term);
   w.uint(3, e.type);
@@ -167,7 +167,7 @@ function readMessage(r: Reader): Message | undefined {
   let term = 0;
   let kind = 0;
   let body: Reader | undefined;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) from = r.fixed64();
     else if (field === 2) to = r.fixed64();
     else if (field === 3) term = r.uint();
@@ -188,7 +188,7 @@ interface Head {
 /** Reads a body that only has varint fields, indexed by field number. */
 function readNumbers(r: Reader): number[] {
   const numbers = [0, 0, 0, 0, 0];
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field < numbers.length) numbers[field] = r.uint();
     else r.skip();
   }
@@ -235,7 +235,7 @@ function readBody(kind: number, r: Reader, head: Head): Message | undefined {
     }
     case bodyFields.transferLeader: {
       let target = 0n;
-      for (let field = r.next(); field !== 0; field = r.next()) {
+      for (let field = r.nextField(); field !== 0; field = r.nextField()) {
         if (field === 1) target = r.fixed64();
         else r.skip();
       }
@@ -248,7 +248,7 @@ function readBody(kind: number, r: Reader, head: Head): Message | undefined {
 function readAppend(r: Reader, head: Head): Message {
   const numbers = [0, 0, 0, 0];
   const entries: Entry[] = [];
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field < 4) numbers[field] = r.uint();
     else if (field === 4) entries.push(readEntry(r.nested()));
     else r.skip();
@@ -265,11 +265,11 @@ function readEntry(r: Reader): Entry {
   let term = 0;
   let type = 0;
   let data: Uint8Array = noData;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) index = r.uint();
     else if (field === 2) term = r.uint();
     else if (field === 3) type = r.uint();
-    else if (field === 4) data = r.copy();
+    else if (field === 4) data = r.copyBytes();
     else r.skip();
   }
   return { index, term, type: entryType(type), data };
@@ -287,7 +287,7 @@ function readHeartbeat(r: Reader, head: Head): Message {
   let commit = 0;
   let round = 0;
   let sentAt = 0;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) commit = r.uint();
     else if (field === 2) round = r.uint();
     else if (field === 3) sentAt = r.double();
@@ -300,7 +300,7 @@ function readHeartbeatResponse(r: Reader, head: Head): Message {
   let round = 0;
   let sentAt = 0;
   let promise = 0;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) round = r.uint();
     else if (field === 2) sentAt = r.double();
     else if (field === 3) promise = r.double();
@@ -313,9 +313,9 @@ function readPropose(r: Reader, head: Head): Message {
   let kind = 0;
   let context = 0;
   const datas: Uint8Array[] = [];
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) kind = r.uint();
-    else if (field === 2) datas.push(r.copy());
+    else if (field === 2) datas.push(r.copyBytes());
     else if (field === 3) context = r.uint();
     else r.skip();
   }
@@ -327,7 +327,7 @@ function readMeta(r: Reader): SnapshotMeta {
   let index = 0;
   let term = 0;
   let configuration = readConfiguration(new Reader(noData));
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) index = r.uint();
     else if (field === 2) term = r.uint();
     else if (field === 3) configuration = readConfiguration(r.nested());
@@ -339,9 +339,9 @@ function readMeta(r: Reader): SnapshotMeta {
 function readConfiguration(r: Reader): Configuration {
   const lists: [bigint[], bigint[], bigint[], bigint[]] = [[], [], [], []];
   let autoLeave = false;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     const list = lists[field - 1];
-    if (list) r.addFixed64(list);
+    if (list) r.readRepeatedFixed64(list);
     else if (field === 5) autoLeave = r.bool();
     else r.skip();
   }

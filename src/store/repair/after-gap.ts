@@ -13,9 +13,9 @@ const isModRevisionCompare = (c: Compare): c is Compare & { value: number } =>
 const writtenKeys = (ops: readonly Op[]): string[] =>
   ops.flatMap((op) => (op.type === "put" || op.type === "delete" ? keyText(op.key) : []));
 
-export class AfterGap {
+export class GapReplayer {
   /** The highest mod revision that any replayed transaction expected. */
-  highestSeen = 0;
+  highestExpectedRevision = 0;
   /** The highest known stale mod revision of each key. A transaction that expected at most this revision must have failed. */
   readonly #staleRevisions = new Map<string, number>();
   readonly #absentUntil: number;
@@ -24,8 +24,8 @@ export class AfterGap {
    * @param versions the keys that exist when the gap begins
    * @param absentUntil a revision at which no keys other than `versions` existed, or 0 if `versions` may be incomplete
    */
-  constructor(versions: Iterable<{ text: string; modRevision: number }>, absentUntil: number) {
-    for (const { text, modRevision } of versions) this.#staleRevisions.set(text, modRevision - 1);
+  constructor(versions: Iterable<{ keyString: string; modRevision: number }>, absentUntil: number) {
+    for (const { keyString, modRevision } of versions) this.#staleRevisions.set(keyString, modRevision - 1);
     this.#absentUntil = absentUntil;
   }
 
@@ -36,7 +36,7 @@ export class AfterGap {
   /** @param apply carries out a transaction, and returns whether its comparisons held */
   replay(txn: TxnRequest, apply: (txn: TxnRequest) => boolean): void {
     const guards = txn.compare.filter(isModRevisionCompare);
-    for (const { value } of guards) this.highestSeen = Math.max(this.highestSeen, value);
+    for (const { value } of guards) this.highestExpectedRevision = Math.max(this.highestExpectedRevision, value);
     if (guards.some(({ key, value }) => value <= this.#staleRevisionOf(keyText(key))))
       return void apply({ compare: [], success: txn.failure, failure: [] });
     if (!apply({ compare: txn.compare.filter((c) => !isModRevisionCompare(c)), success: txn.success, failure: txn.failure })) return;

@@ -3,10 +3,17 @@ import { closeSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, openSync, 
 import { dirname, join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
-import { clusterOfOne, currentVersions, REVISION_BUMP, stateOf, writeEmptyLog, writeStateSnapshot } from "../backup/create.ts";
-import { removeOlder, snapshotIdOf } from "../snapshot/file.ts";
+import {
+  buildStateMachine,
+  currentVersions,
+  REVISION_BUMP,
+  singleMemberCluster,
+  writeEmptyLog,
+  writeStateSnapshot,
+} from "../backup/create.ts";
+import { removeOlderSnapshots, snapshotIdOf } from "../snapshot/file.ts";
 import { listSegments } from "../wal/segments.ts";
-import type { Salvaged } from "./salvage.ts";
+import type { SalvageResult } from "./salvage.ts";
 
 const namesIn = (dir: string): string[] => (existsSync(dir) ? readdirSync(dir) : []);
 
@@ -22,7 +29,7 @@ function copyDurably(from: string, to: string): void {
 }
 
 /** Copies the log and the snapshots into a new directory inside `dataDir`, and returns the new directory's path. */
-export function keepOriginal(dataDir: string, walDir: string = join(dataDir, "wal")): string {
+export function backUpOriginalFiles(dataDir: string, walDir: string = join(dataDir, "wal")): string {
   const copy = mkdtempSync(join(dataDir, `before-repair-${new Date().toISOString().slice(0, 10)}-`));
   copyDurably(walDir, join(copy, "wal"));
   copyDurably(join(dataDir, "snap"), join(copy, "snap"));
@@ -32,19 +39,19 @@ export function keepOriginal(dataDir: string, walDir: string = join(dataDir, "wa
 }
 
 /**
- * Rebuilds the directory as a new single-member cluster. The caller must hold the directory lock and call keepOriginal() first. The new
- * snapshot is written before the old log is deleted, so a repair after an interruption finds the same data.
+ * Rebuilds the directory as a new single-member cluster. The caller must hold the directory lock and call backUpOriginalFiles() first.
+ * The new snapshot is written before the old log is deleted, so a repair after an interruption finds the same data.
  */
 export async function rebuild(
   dataDir: string,
-  from: Salvaged,
+  from: SalvageResult,
   walDir: string = join(dataDir, "wal"),
 ): Promise<{ keys: number; revision: number }> {
   const old = from.state;
-  const state = stateOf(currentVersions(old), from.revision + REVISION_BUMP, old.lessor.all());
+  const state = buildStateMachine(currentVersions(old), from.revision + REVISION_BUMP, old.lessor.all());
   state.auth.restore(old.auth.dump());
   const localMember = old.membership.get(from.identity?.memberId ?? 0n) ?? old.membership.members[0];
-  const cluster = clusterOfOne(localMember?.name || "default", localMember?.peerUrls);
+  const cluster = singleMemberCluster(localMember?.name || "default", localMember?.peerUrls);
   state.membership.restore(cluster.membership);
   const snapDir = join(dataDir, "snap");
   state.advance(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);
@@ -58,8 +65,8 @@ export async function rebuild(
   rmSync(tempDir, { recursive: true });
   syncDirectory(walDir);
   syncDirectory(dirname(walDir));
-  await removeOlder(snapDir, state);
-  return { keys: state.mvcc.keys.live, revision: state.mvcc.revision };
+  await removeOlderSnapshots(snapDir, state);
+  return { keys: state.mvcc.keys.liveCount, revision: state.mvcc.revision };
 }
 
 /** Deletes the WAL and the snapshots, so that the member can join a cluster as a new one. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { StoreClient } from "../../client/etcd.ts";
 import { REVISION_BUMP } from "../backup/create.ts";
 import { Store } from "../mod.ts";
-import { keepOriginal, rebuild } from "./rebuild.ts";
+import { backUpOriginalFiles, rebuild } from "./rebuild.ts";
 import { describeLosses } from "./report.ts";
 import { isIntact, salvage } from "./salvage.ts";
 
@@ -80,7 +80,7 @@ test("a damaged log's error suggests recovery steps, and a repair loses only the
   flip(log, "DAMAGED");
   const damaged = readFileSync(log);
   await expect(contents(dir)).rejects.toThrow(`'kubun etcd repair --data-dir=${dir}'`);
-  const copy = keepOriginal(dir);
+  const copy = backUpOriginalFiles(dir);
   expect(await repair(dir)).toMatch(/log entry \d+ is lost.*\n\/registry\/configmaps\/default\/hit is missing/);
   expect(await contents(dir)).toEqual({ before: "1", updated: "4", contended: "1", after: "2", deleted: "again" });
   expect(readFileSync(fileIn(copy, "wal"))).toEqual(damaged);
@@ -106,7 +106,7 @@ test("no single damaged byte of a log costs more than one write", async () => {
     writeFileSync(log, original);
     flip(log, at);
     const salvaged = await salvage(dir);
-    expect([at, isIntact(salvaged), salvaged.state.mvcc.keys.live >= names.length - 1]).toEqual([at, false, true]);
+    expect([at, isIntact(salvaged), salvaged.state.mvcc.keys.liveCount >= names.length - 1]).toEqual([at, false, true]);
   }
 });
 
@@ -141,7 +141,7 @@ test("a truncated snapshot keeps its beginning, and a missing log the snapshot",
 test("a damaged snapshot loses nothing while the log still has all that it held", async () => {
   const dir = await dataDirWith(async (client, store) => {
     await write(client, "a", "DAMAGED");
-    await store.member.snapshots.take();
+    await store.member.snapshots.save();
   });
   flip(fileIn(dir, "snap"), "DAMAGED");
   await repair(dir);

@@ -1,16 +1,16 @@
 // Reads the records of a member's files that pass their checksums, and skips damaged regions. It modifies nothing.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { CHUNK_HEADER, checkSnapshotHeader, HEADER, type SnapshotId, snapshotIdOf } from "../snapshot/file.ts";
+import { CHUNK_HEADER_SIZE, checkSnapshotHeader, FILE_HEADER_SIZE, type SnapshotId, snapshotIdOf } from "../snapshot/file.ts";
 import { crc32c } from "../wal/crc32c.ts";
-import { readWhole } from "../wal/files.ts";
+import { readEntireFile } from "../wal/files.ts";
 import {
   CorruptFile,
   decodeFrameHeader,
   decodeSegmentHeader,
   type Entry,
   type Identity,
-  SEGMENT_HEADER,
+  SEGMENT_HEADER_SIZE,
   type SegmentHeader,
   viewOf,
 } from "../wal/format.ts";
@@ -61,13 +61,13 @@ export function scanLog(dir: string): ScannedLog {
   };
   const segments = existsSync(dir) ? listSegments(dir) : [];
   for (const [i, { path }] of segments.entries()) {
-    const bytes = readWhole(path);
+    const bytes = readEntireFile(path);
     const header = headerOf(path, bytes);
     if (header) truncate(header.firstIndex);
-    else log.damage.push(damageIn(path, bytes, 0, Math.min(SEGMENT_HEADER, bytes.length)));
+    else log.damage.push(damageIn(path, bytes, 0, Math.min(SEGMENT_HEADER_SIZE, bytes.length)));
     log.identity ??= header;
-    for (let at = SEGMENT_HEADER; at < bytes.length; ) {
-      const sequence = (at === SEGMENT_HEADER ? header?.firstFrame : undefined) ?? decodeFrameHeader(bytes, at)?.sequence ?? 0;
+    for (let at = SEGMENT_HEADER_SIZE; at < bytes.length; ) {
+      const sequence = (at === SEGMENT_HEADER_SIZE ? header?.firstFrame : undefined) ?? decodeFrameHeader(bytes, at)?.sequence ?? 0;
       try {
         scanSegment(path, bytes, sequence, i === segments.length - 1, { entry, hardState() {} }, at);
         break;
@@ -91,7 +91,7 @@ export interface ScannedSnapshot extends SnapshotId {
 
 /** Every chunk is a CBOR map with one entry, whose key is a short text. */
 function chunkAt(bytes: Buffer, at: number): Uint8Array | undefined {
-  const start = at + CHUNK_HEADER;
+  const start = at + CHUNK_HEADER_SIZE;
   if (bytes[start] !== 0xa1 || ((bytes[start + 1] ?? 0) & 0xf8) !== 0x60) return undefined;
   const view = viewOf(bytes);
   const end = start + view.getUint32(at, true);
@@ -109,21 +109,21 @@ export function scanSnapshot(dir: string): ScannedSnapshot | undefined {
   const newest = found.sort((a, b) => a.index - b.index).at(-1);
   if (!newest) return undefined;
   const { path, index, term } = newest;
-  const bytes = readWhole(path);
+  const bytes = readEntireFile(path);
   const snapshot: ScannedSnapshot = { index, term, chunks: [], damage: [] };
   try {
-    checkSnapshotHeader(path, bytes.subarray(0, HEADER));
+    checkSnapshotHeader(path, bytes.subarray(0, FILE_HEADER_SIZE));
   } catch (error) {
     if (!(error instanceof CorruptFile)) throw error;
-    snapshot.damage.push(damageIn(path, bytes, 0, Math.min(HEADER, bytes.length)));
+    snapshot.damage.push(damageIn(path, bytes, 0, Math.min(FILE_HEADER_SIZE, bytes.length)));
   }
-  for (let at = HEADER; ; ) {
+  for (let at = FILE_HEADER_SIZE; ; ) {
     let next = at;
     while (next < bytes.length && !chunkAt(bytes, next)) next++;
     const chunk = chunkAt(bytes, next);
     if (next > at || !chunk) snapshot.damage.push(damageIn(path, bytes, at, Math.max(at, next)));
     if (!chunk) return snapshot;
-    at = next + CHUNK_HEADER + chunk.length;
+    at = next + CHUNK_HEADER_SIZE + chunk.length;
     if (!endMark.equals(chunk.subarray(0, endMark.length))) snapshot.chunks.push(chunk);
     else {
       if (at < bytes.length) snapshot.damage.push(damageIn(path, bytes, at, bytes.length));

@@ -7,7 +7,7 @@ import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { restoreSnapshot } from "../backup/restore.ts";
 import { Store } from "../mod.ts";
-import { bytes, DENIED, EMPTY, failure, TestServer } from "../testing/served.ts";
+import { bytes, failure, PERMISSION_DENIED, TestServer, USER_EMPTY } from "../testing/served.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-auth-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -209,7 +209,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
     ];
     {
       await using s = await TestServer.start();
-      await s.users();
+      await s.enableAuthWithUsers();
       expect(await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"])).toMatchObject({ code: 0 });
     }
     expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", etcdDir])).toMatchObject({ code: 0 });
@@ -231,8 +231,8 @@ test.skipIf(lacks("etcdctl", "etcd"))(
     await using s = await TestServer.start({ dataDir: kubunDir });
     const carol = await s.token("carol", "cpw");
     expect(Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString()).toBe("x");
-    expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(DENIED);
-    expect(await failure(s.kv.range({ key: bytes("a1") }))).toBe(EMPTY);
+    expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(PERMISSION_DENIED);
+    expect(await failure(s.kv.range({ key: bytes("a1") }))).toBe(USER_EMPTY);
   },
   60_000,
 );

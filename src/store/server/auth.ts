@@ -24,7 +24,7 @@ const typeOf: Record<Access, Permission_Type> = {
 };
 
 /** The permission that is reported for the root role. */
-const everything: Permission = { access: "readwrite", key: "", end: "\0" };
+const rootPermission: Permission = { access: "readwrite", key: "", end: "\0" };
 
 /** @throws Refused for an unknown permission type */
 function permissionOf(m: PermissionMessage): Permission {
@@ -42,29 +42,31 @@ const permissionMessage = (p: Permission) => ({
 export function authService(context: ServerContext) {
   const { member, authenticator } = context;
 
-  const change = (call: HandlerContext, make: () => AuthChange | Promise<AuthChange>) =>
+  const change = (call: HandlerContext, buildChange: () => AuthChange | Promise<AuthChange>) =>
     withRpcErrors(async () => {
       // Check first, so that unauthorized callers cannot make this member hash passwords.
-      if (authenticator.enabled) await authenticator.runAs(call, requireRoot);
-      const what = await make();
-      const { revision } = await authenticator.runAs(call, (by) => member.propose({ type: "auth", by, change: what }));
+      if (authenticator.enabled) await authenticator.runAsCaller(call, requireRoot);
+      const authChange = await buildChange();
+      const { revision } = await authenticator.runAsCaller(call, (authInfo) =>
+        member.propose({ type: "auth", authInfo, change: authChange }),
+      );
       return { header: header(context, revision) };
     });
 
   /** Throws unless the user has the root role. A failed check is repeated after a read barrier, because the local state may be stale. */
-  async function requireRoot(by: AuthInfo): Promise<void> {
-    const allowed = () => !authenticator.enabled || member.state.auth.isRoot(by.user);
+  async function requireRoot(authInfo: AuthInfo): Promise<void> {
+    const allowed = () => !authenticator.enabled || member.state.auth.isRoot(authInfo.user);
     if (allowed()) return;
     await member.consensus.readBarrier();
-    if (!allowed()) member.state.auth.requireRoot(by);
+    if (!allowed()) member.state.auth.requireRoot(authInfo);
   }
 
   /** Runs a linearizable read of the auth state. */
   const read = <T>(call: HandlerContext, allowed: (user: string) => boolean, answer: () => T) =>
     withRpcErrors(() =>
-      authenticator.runAs(call, async (by) => {
+      authenticator.runAsCaller(call, async (authInfo) => {
         await member.consensus.readBarrier();
-        if (authenticator.enabled && !allowed(by.user)) member.state.auth.requireRoot(by);
+        if (authenticator.enabled && !allowed(authInfo.user)) member.state.auth.requireRoot(authInfo);
         return { header: header(context), ...answer() };
       }),
     );
@@ -72,9 +74,9 @@ export function authService(context: ServerContext) {
   /** Hashes the password, or validates the client's own hash. */
   async function hashOf({ password, hashedPassword }: { password: string; hashedPassword: string }): Promise<string> {
     if (password === "" && hashedPassword !== "") {
-      const given = Buffer.from(hashedPassword, "base64").toString("latin1");
-      if (!isHash(given)) throw new RpcError(Code.InvalidArgument, "etcdserver: the hashed password is not one of bcrypt");
-      return given;
+      const clientHash = Buffer.from(hashedPassword, "base64").toString("latin1");
+      if (!isHash(clientHash)) throw new RpcError(Code.InvalidArgument, "etcdserver: the hashed password is not one of bcrypt");
+      return clientHash;
     }
     const hash = await hashPassword(password, authenticator.bcryptCost);
     if (hash === undefined) throw new RpcError(Code.Unknown, "bcrypt: password length exceeds 72 bytes");
@@ -98,8 +100,8 @@ export function authService(context: ServerContext) {
         for (;;) {
           const { auth } = member.state;
           const { revision } = auth;
-          if (!(await verifyPassword(password, auth.mayAuthenticate(name).password))) throw new Refused("auth-failed");
-          const token = await authenticator.issue(name);
+          if (!(await verifyPassword(password, auth.requirePasswordUser(name).password))) throw new Refused("auth-failed");
+          const token = await authenticator.issueToken(name);
           // Retry if the password may have changed during the check.
           if (member.state.auth.revision === revision) return { header: header(context), token };
         }
@@ -153,7 +155,7 @@ export function authService(context: ServerContext) {
         () => {
           const role = member.state.auth.role(name);
           if (!role) throw new Refused("role-not-found");
-          return { perm: (name === ROOT ? [everything] : role.permissions).map(permissionMessage) };
+          return { perm: (name === ROOT ? [rootPermission] : role.permissions).map(permissionMessage) };
         },
       ),
   });

@@ -64,7 +64,7 @@ test("a request with an old auth revision is retried with the new one", async ()
   const member = new LaggingMember([...setup, { do: "authenticate", user: "alice", token: "t" }]);
   const authenticator = await member.authenticator();
   const tried: AuthInfo[] = [];
-  const answer = await authenticator.runAs(call(`t.${member.state.index}`), async (by) => {
+  const answer = await authenticator.runAsCaller(call(`t.${member.state.index}`), async (by) => {
     tried.push(by);
     if (tried.length === 1) member.committed.push({ do: "roleAdd", role: "r" });
     member.catchUp();
@@ -72,7 +72,7 @@ test("a request with an old auth revision is retried with the new one", async ()
     return "done";
   });
   expect([answer, tried.map((by) => by.revision)]).toEqual(["done", [4, 5]]);
-  const always = authenticator.runAs(call(`t.${member.state.index - 1}`), async () => {
+  const always = authenticator.runAsCaller(call(`t.${member.state.index - 1}`), async () => {
     throw new Refused("auth-old-revision");
   });
   expect(await failure(always)).toContain("revision of auth store is old");
@@ -80,7 +80,7 @@ test("a request with an old auth revision is retried with the new one", async ()
 
 test("with a simple token, changes of other roles in between are not noticed", async () => {
   await using s = await TestServer.start();
-  await s.users();
+  await s.enableAuthWithUsers();
   const [alice, root] = [await s.token("alice", "apw"), await s.token("root", "pw")];
   const puts = Array.from({ length: 200 }, (_, i) => failure(s.kv.put({ key: bytes(`a${i}`) }, alice)));
   const roles = Array.from({ length: 20 }, (_, i) => failure(s.auth.roleAdd({ name: `role${i}` }, root)));

@@ -15,20 +15,20 @@ export interface AuthOptions {
   tokenTtl?: number;
   bcryptCost?: number;
   /** Without a token, use the client certificate's common name as the user. */
-  certificateUsers?: boolean;
+  useCommonNameAsUser?: boolean;
 }
 
 export class Authenticator {
   readonly bcryptCost: number;
   readonly #member: Member;
-  readonly #certificateUsers: boolean;
+  readonly #useCommonNameAsUser: boolean;
   readonly #jwt: JwtTokens | undefined;
 
   private constructor(member: Member, options: AuthOptions, jwt: JwtTokens | undefined) {
     this.#member = member;
     this.#jwt = jwt;
     this.bcryptCost = options.bcryptCost ?? DEFAULT_COST;
-    this.#certificateUsers = options.certificateUsers ?? false;
+    this.#useCommonNameAsUser = options.useCommonNameAsUser ?? false;
     if (options.tokenTtl) member.state.auth.tokens.ttl = options.tokenTtl;
   }
 
@@ -45,21 +45,21 @@ export class Authenticator {
   }
 
   /** Runs a request as the caller's user, and retries it if the auth revision changed meanwhile. */
-  runAs<T>(call: HandlerContext, run: (by: AuthInfo) => Promise<T>): Promise<T> {
+  runAsCaller<T>(call: HandlerContext, run: (authInfo: AuthInfo) => Promise<T>): Promise<T> {
     if (!this.enabled) return run(anonymous);
     return this.#runAs(call, run);
   }
 
-  async #runAs<T>(call: HandlerContext, run: (by: AuthInfo) => Promise<T>): Promise<T> {
+  async #runAs<T>(call: HandlerContext, run: (authInfo: AuthInfo) => Promise<T>): Promise<T> {
     for (;;) {
-      const by = await this.authenticate(call);
+      const authInfo = await this.authenticate(call);
       try {
-        return await run(by);
+        return await run(authInfo);
       } catch (error) {
-        if (!(error instanceof Refused) || error.refusal !== "auth-old-revision") throw error;
+        if (!(error instanceof Refused) || error.reason !== "auth-old-revision") throw error;
         const currentAuthInfo = await this.authenticate(call);
         // A JWT's revision is fixed, so a retry cannot succeed.
-        if (currentAuthInfo.revision <= by.revision) throw error;
+        if (currentAuthInfo.revision <= authInfo.revision) throw error;
       }
     }
   }
@@ -69,7 +69,7 @@ export class Authenticator {
     const headers = call.requestHeaders;
     const token = headers.get("token") ?? headers.get("authorization")?.replace(/^Bearer /, "");
     if (token !== undefined) return this.#authenticateToken(token);
-    if (this.#certificateUsers && call.peerCertificate) {
+    if (this.#useCommonNameAsUser && call.peerCertificate) {
       return { user: subjectOf(call.peerCertificate).commonName, revision: this.#member.state.auth.revision };
     }
     return anonymous;
@@ -77,14 +77,14 @@ export class Authenticator {
 
   /** Whether this certificate would authenticate a gRPC call that has no token. */
   certificateIdentifiesUser(certificate: Uint8Array): boolean {
-    return this.#certificateUsers && this.enabled && subjectOf(certificate).commonName !== "";
+    return this.#useCommonNameAsUser && this.enabled && subjectOf(certificate).commonName !== "";
   }
 
   /** Issues a token for a user whose password has been verified. */
-  async issue(user: string): Promise<string> {
+  async issueToken(user: string): Promise<string> {
     const { auth } = this.#member.state;
     if (this.#jwt) {
-      auth.mayAuthenticate(user);
+      auth.requirePasswordUser(user);
       return this.#jwt.sign({ user, revision: auth.revision });
     }
     return (await this.#member.propose({ type: "auth", change: { do: "authenticate", user, token: randomLetters() } })).token!;
@@ -105,7 +105,7 @@ export class Authenticator {
 
   #lookUpSimpleToken(token: string): AuthInfo | undefined {
     const { auth } = this.#member.state;
-    const user = auth.tokens.use(token, performance.now());
+    const user = auth.tokens.lookUpAndRenew(token, performance.now());
     return user === undefined ? undefined : { user, revision: auth.revision };
   }
 }

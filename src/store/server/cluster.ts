@@ -3,7 +3,7 @@ import { Cluster } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import type { ClusterMember } from "../membership/members.ts";
 import type { MemberChange } from "../membership/operations.ts";
-import { checkUnique, peerUrlsOf } from "../membership/operations.ts";
+import { checkPeerUrlsUnique, normalizePeerUrls } from "../membership/operations.ts";
 import { withRpcErrors } from "../model/rpc-errors.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { header, type ServerContext } from "./context.ts";
@@ -29,7 +29,7 @@ export function clusterService(context: ServerContext) {
   return service(Cluster, {
     memberAdd: (r) =>
       withRpcErrors(async () => {
-        const peerURLs = peerUrlsOf(r.peerURLs);
+        const peerURLs = normalizePeerUrls(r.peerURLs);
         const { id, ...answer } = await change(r.isLearner ? "addLearner" : "add", 0n, peerURLs);
         const added = { ID: id, name: "", peerURLs, clientURLs: [], isLearner: r.isLearner };
         return { ...answer, member: added };
@@ -38,10 +38,10 @@ export function clusterService(context: ServerContext) {
     memberPromote: (r) => withRpcErrors(() => change("promote", r.ID)),
     memberUpdate: (r) =>
       withRpcErrors(async () => {
-        const peerUrls = peerUrlsOf(r.peerURLs);
+        const peerUrls = normalizePeerUrls(r.peerURLs);
         await member.consensus.readBarrier();
         if (!membership.get(r.ID)) throw new Refused("member-not-found");
-        checkUnique(membership, peerUrls, r.ID);
+        checkPeerUrlsUnique(membership, peerUrls, r.ID);
         await member.propose({ type: "memberUpdate", id: r.ID, peerUrls });
         return { header: head(), members: members() };
       }),

@@ -5,7 +5,7 @@ import { Auth } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
 import { AuthSteps } from "../testing/auth-steps.ts";
-import { plain, StorePair, seedsOf } from "../testing/store-pair.ts";
+import { normalizeResponse, StorePair, seedsOf } from "../testing/store-pair.ts";
 
 const STEPS = 400;
 const TOKEN = /^[a-zA-Z]{16}\.\d+$/;
@@ -17,9 +17,9 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd for every user and
       const { auth } = sides.ours.store.member.state;
       const steps = new AuthSteps(new Random(seed));
       const tokens = new Map<string, [string, string]>([["bad", ["bad.1", "bad.1"]]]);
-      const good = (user: string) => auth.tokens.use(tokens.get(user)?.[1] ?? "", performance.now()) !== undefined;
+      const good = (user: string) => auth.tokens.lookUpAndRenew(tokens.get(user)?.[1] ?? "", performance.now()) !== undefined;
       // Auth cannot be enabled without this.
-      await sides.both(async (channel) => {
+      await sides.runOnBoth(async (channel) => {
         await createClient(Auth, channel).userAdd({ name: "root", password: "pw-root" });
         await createClient(Auth, channel).userGrantRole({ user: "root", role: "root" });
       });
@@ -29,15 +29,15 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd for every user and
         if (on) enabled++;
         const step = steps.next(on, good);
         const given: [string, string] = ["", ""];
-        await sides.same(`seed ${seed}, ${step.what}, auth ${on ? "on" : "off"}`, async (channel, side) => {
+        await sides.expectSameResult(`seed ${seed}, ${step.description}, auth ${on ? "on" : "off"}`, async (channel, side) => {
           // etcd 3.4 validates tokens even while auth is disabled.
-          const token = on ? tokens.get(step.as)?.[side] : undefined;
-          const answer = plain(await step.ask(channel, token ? { headers: { token } } : {})) as { token?: string };
-          if (step.authenticates === undefined) return answer;
+          const token = on ? tokens.get(step.caller)?.[side] : undefined;
+          const answer = normalizeResponse(await step.send(channel, token ? { headers: { token } } : {})) as { token?: string };
+          if (step.issuesTokenFor === undefined) return answer;
           given[side] = answer.token!;
           return { ...answer, token: TOKEN.test(answer.token!) };
         });
-        if (given[0]) tokens.set(step.authenticates!, given);
+        if (given[0]) tokens.set(step.issuesTokenFor!, given);
       }
       // The test is only meaningful if auth was often enabled.
       expect(enabled).toBeGreaterThan(STEPS / 10);

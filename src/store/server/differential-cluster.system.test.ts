@@ -42,7 +42,7 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     none: [],
   };
   for (const [what, urls] of Object.entries(URLS)) {
-    test(`to a member with URLs ${what}`, () => sides.same(what, (channel) => addAndRemove(channel, urls)));
+    test(`to a member with URLs ${what}`, () => sides.expectSameResult(what, (channel) => addAndRemove(channel, urls)));
   }
 
   test("to alarms raised twice, listed and cleared", async () => {
@@ -52,7 +52,7 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     for (const step of steps) {
       // An alarm of type NONE crashes etcd.
       if (step.alarm === 0 && step.action === 1) continue;
-      await sides.same(
+      await sides.expectSameResult(
         JSON.stringify(step, (_, v) => String(v)),
         async (channel) => (await createClient(Maintenance, channel).alarm(step)).alarms.map((a) => `${a.alarm} ${a.memberID}`).sort(),
       );
@@ -61,7 +61,7 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
 
   test("to the shortest lease that a slow election allows", async () => {
     for (const TTL of [0n, 1n, 2n, 3n, 4n]) {
-      await sides.same(`${TTL}`, async (channel) => (await createClient(Lease, channel).leaseGrant({ TTL })).TTL);
+      await sides.expectSameResult(`${TTL}`, async (channel) => (await createClient(Lease, channel).leaseGrant({ TTL })).TTL);
     }
   });
 
@@ -71,14 +71,14 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     // Within 34 bytes of the limit, etcd's result depends on the length of an internal ID.
     for (const size of [limit - 40, limit - 14, limit, limit + 1]) {
       const value = new Uint8Array(size);
-      await sides.same(`put ${size}`, (channel) => createClient(KV, channel).put({ key, value }));
+      await sides.expectSameResult(`put ${size}`, (channel) => createClient(KV, channel).put({ key, value }));
       const success = [{ request: { case: "requestPut" as const, value: { key, value } } }];
-      await sides.same(`txn ${size}`, (channel) => createClient(KV, channel).txn({ success }));
+      await sides.expectSameResult(`txn ${size}`, (channel) => createClient(KV, channel).txn({ success }));
     }
   });
 
   test("to hashes of existing and missing revisions", async () => {
-    await sides.both(async (channel) => {
+    await sides.runOnBoth(async (channel) => {
       const { header } = await createClient(KV, channel).put({ key: bytes("k"), value: bytes("v") });
       await createClient(KV, channel).compact({ revision: header!.revision - 1n, physical: true });
       await createClient(KV, channel).put({ key: bytes("k") });
@@ -86,7 +86,7 @@ describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
     const now = (await createClient(KV, sides.channels[0]).range({ key: bytes("k") })).header!.revision;
     for (const revision of [0n, 1n, now - 1n, now, now + 1n]) {
       // etcd 3.4 does not return the hash revision.
-      await sides.same(`${revision}`, async (channel) => ({
+      await sides.expectSameResult(`${revision}`, async (channel) => ({
         ...(await createClient(Maintenance, channel).hashKV({ revision })),
         hashRevision: 0n,
       }));

@@ -5,7 +5,7 @@ import type { TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
 import { bytes, TestServer } from "../testing/served.ts";
-import { plain, StorePair, seedsOf } from "../testing/store-pair.ts";
+import { normalizeResponse, StorePair, seedsOf } from "../testing/store-pair.ts";
 import { type WatchRequestInit, WatchStream } from "../testing/watch-stream.ts";
 
 const STEPS = 150;
@@ -95,7 +95,7 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
   for (const seed of seedsOf(1, 2)) {
     test(`seed ${seed}`, async () => {
       await using sides = await StorePair.start();
-      const streams = await sides.both((channel) => WatchStream.open(channel));
+      const streams = await sides.runOnBoth((channel) => WatchStream.open(channel));
       using _theirs = streams[0];
       using _ours = streams[1];
       const random = new Random(seed);
@@ -103,8 +103,8 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
       const now: Progress = { revision: 1 };
       for (let i = 0; i < STEPS; i++) {
         const { what, step } = next(random, now, open);
-        const [theirs, ours] = await Promise.all(streams.map(async (s) => [plain(await step(s)), await s.takeResponses()]));
-        expect([seed, i, plain(what), ours]).toEqual([seed, i, plain(what), theirs]);
+        const [theirs, ours] = await Promise.all(streams.map(async (s) => [normalizeResponse(await step(s)), await s.takeResponses()]));
+        expect([seed, i, normalizeResponse(what), ours]).toEqual([seed, i, normalizeResponse(what), theirs]);
         for (const [name, answers] of ours![1] as [string, { watchId: string; canceled: boolean }[]][]) {
           const id = BigInt(answers[0]!.watchId);
           if (name.startsWith("created") && !answers[0]!.canceled) open.add(id);

@@ -2,7 +2,7 @@
 // seed with KUBUN_STORE_SEEDS=1,2,3,4711: each seed's requests depend on the state that the earlier ones left.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Requests as RequestStream } from "../../client/etcd-grpc-endpoints.ts";
+import { RequestQueue as RequestStream } from "../../client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import type { Event } from "../../rpc/gen/etcd/kv_pb.ts";
 import {
@@ -18,7 +18,7 @@ import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
 import { type KnownRevisions, Requests, type StoreRequest, someKeys } from "../testing/requests.ts";
 import { failure, TestServer } from "../testing/served.ts";
-import { plain } from "../testing/store-pair.ts";
+import { normalizeResponse } from "../testing/store-pair.ts";
 
 const STEPS = 1200;
 const WATCHES = 30;
@@ -94,13 +94,13 @@ async function watch(
   const reached = new Map<bigint, bigint>();
   const take = (r: WatchResponse) => {
     if (r.canceled) {
-      seen.canceled.set(String(r.watchId), plain({ ...r, header: undefined }));
+      seen.canceled.set(String(r.watchId), normalizeResponse({ ...r, header: undefined }));
       open.delete(r.watchId);
     }
     if (r.events.length === 0) return;
     const list = seen.events.get(String(r.watchId)) ?? [];
     seen.events.set(String(r.watchId), list);
-    list.push(...r.events.map((e: Event) => plain(e)));
+    list.push(...r.events.map((e: Event) => normalizeResponse(e)));
     reached.set(r.watchId, r.events.at(-1)!.kv!.modRevision);
   };
   try {
@@ -108,7 +108,7 @@ async function watch(
       requests.push({ requestUnion: { case: "createRequest", value: create } });
       let r = await next();
       for (; !r.created; r = await next()) take(r);
-      seen.created.push(plain({ ...r, header: undefined }));
+      seen.created.push(normalizeResponse({ ...r, header: undefined }));
       if (r.watchId >= 0n && !r.canceled) open.set(r.watchId, create);
     }
     const from = await finish();
@@ -163,7 +163,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
         answer = a;
       }),
     );
-    return failed ?? plain(answer);
+    return failed ?? normalizeResponse(answer);
   }
 
   for (const seed of seeds) {
@@ -172,7 +172,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
       for (let step = 0; step < STEPS; step++) {
         const request = requests.next(known);
         const [expected, ours] = await Promise.all([answerOf(theirs, request), answerOf(served.channel, request)]);
-        if (!Bun.deepEquals(ours, expected)) console.log(`seed ${seed}, step ${step}: ${JSON.stringify(plain(request))}`);
+        if (!Bun.deepEquals(ours, expected)) console.log(`seed ${seed}, step ${step}: ${JSON.stringify(normalizeResponse(request))}`);
         expect(ours).toEqual(expected);
         const revision = (ours as { header?: { revision: string } }).header?.revision;
         if (revision) known.revision = Math.max(known.revision, Number(revision));

@@ -4,7 +4,7 @@ import { service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { MvccTxnResult, Version } from "../mvcc/types.ts";
 import { header, type ServerContext } from "./context.ts";
-import { enqueueTxn, kvsOf, Queue, type QueueEntry, unknown, withConcurrencyErrors } from "./queue.ts";
+import { enqueueTxn, kvsOf, type QueueEntry, unknownError, WaiterQueue, withConcurrencyErrors } from "./queue.ts";
 
 export function electionService(context: ServerContext) {
   const leader = (kv: Version, revision: number) => ({ header: header(context, revision), kv: message(kv) });
@@ -12,7 +12,7 @@ export function electionService(context: ServerContext) {
   return service(Election, {
     campaign: (r, call) =>
       withConcurrencyErrors(async () => {
-        const queue = new Queue(context, call, r.name);
+        const queue = new WaiterQueue(context, call, r.name);
         const lease = await queue.lease(r.lease);
         const answer = await queue.write(enqueueTxn(queue, lease, r.value));
         const [before] = answer.succeeded ? [] : kvsOf(answer, 0);
@@ -21,7 +21,7 @@ export function electionService(context: ServerContext) {
           if (before && Buffer.compare(before.value, r.value) !== 0) await proclaim(queue, entry, r.value);
           await queue.waitUntilFirst(entry.revision - 1);
         } catch (error) {
-          await queue.leave(entry);
+          await queue.removeEntry(entry);
           throw error;
         }
         return {
@@ -39,16 +39,16 @@ export function electionService(context: ServerContext) {
 
     leader: (r, call) =>
       withConcurrencyErrors(async () => {
-        const queue = new Queue(context, call, r.name);
-        const { revision, kvs } = await queue.read(queue.oldest);
-        if (!kvs[0]) throw unknown("election: no leader");
+        const queue = new WaiterQueue(context, call, r.name);
+        const { revision, kvs } = await queue.read(queue.oldestKeyRequest);
+        if (!kvs[0]) throw unknownError("election: no leader");
         return leader(kvs[0], revision);
       }),
 
     async *observe(r, call) {
-      const queue = new Queue(context, call, r.name);
+      const queue = new WaiterQueue(context, call, r.name);
       for (;;) {
-        const found = await withConcurrencyErrors(() => queue.read(queue.oldest));
+        const found = await withConcurrencyErrors(() => queue.read(queue.oldestKeyRequest));
         let kv = found.kvs[0];
         let from = found.revision + 1;
         if (!kv) {
@@ -57,7 +57,7 @@ export function electionService(context: ServerContext) {
           from = kv.modRevision + 1;
         }
         yield leader(kv, from - 1);
-        for await (const { put, kv: changed } of flat(queue.changes(kv.key, undefined, from))) {
+        for await (const { put, kv: changed } of flat(queue.watch(kv.key, undefined, from))) {
           if (!put) break;
           yield leader(changed, changed.modRevision);
         }
@@ -86,24 +86,27 @@ function entryOfLeaderKey(
   context: ServerContext,
   call: HandlerContext,
   leader: LeaderKey | undefined,
-): { queue: Queue; entry: QueueEntry } {
-  if (!leader) throw unknown('"leader" field must be provided');
-  return { queue: new Queue(context, call, leader.name), entry: { key: leader.key, lease: leader.lease, revision: Number(leader.rev) } };
+): { queue: WaiterQueue; entry: QueueEntry } {
+  if (!leader) throw unknownError('"leader" field must be provided');
+  return {
+    queue: new WaiterQueue(context, call, leader.name),
+    entry: { key: leader.key, lease: leader.lease, revision: Number(leader.rev) },
+  };
 }
 
-async function proclaim(queue: Queue, { key, lease, revision }: QueueEntry, value: Uint8Array): Promise<MvccTxnResult> {
+async function proclaim(queue: WaiterQueue, { key, lease, revision }: QueueEntry, value: Uint8Array): Promise<MvccTxnResult> {
   const answer = await queue.write({
     compare: [{ key, op: "=", target: "createRevision", value: revision }],
     success: [{ type: "put", key, value, lease }],
     failure: [],
   });
-  if (!answer.succeeded) throw unknown("election: not leader");
+  if (!answer.succeeded) throw unknownError("election: not leader");
   return answer;
 }
 
 /** Waits for the first put in the queue from this revision on. Returns undefined if the revision was compacted. */
-async function firstPut(queue: Queue, from: number): Promise<Version | undefined> {
-  for await (const { put, kv } of flat(queue.changes(queue.range.key, queue.range.end, from))) if (put) return kv;
+async function firstPut(queue: WaiterQueue, from: number): Promise<Version | undefined> {
+  for await (const { put, kv } of flat(queue.watch(queue.range.key, queue.range.end, from))) if (put) return kv;
   return undefined;
 }
 

@@ -32,18 +32,18 @@ export class EventWriter {
       this.#clearCache();
       this.#events = events;
     }
-    const written = this.#encoded[(format.prevKv ? 1 : 0) | (format.fragment ? 2 : 0)]!;
-    let messages = written.get(format.watchId);
+    const cache = this.#encoded[(format.prevKv ? 1 : 0) | (format.fragment ? 2 : 0)]!;
+    let messages = cache.get(format.watchId);
     if (!messages) {
       messages = this.#write(events, revision, format);
-      written.set(format.watchId, messages);
+      cache.set(format.watchId, messages);
     }
     return messages;
   }
 
   #clearCache(): void {
     this.#events = undefined;
-    for (const written of this.#encoded) written.clear();
+    for (const cache of this.#encoded) cache.clear();
   }
 
   #write(events: readonly Event[], revision: number, format: EventFormat): PreparedMessage[] {

@@ -1,12 +1,12 @@
 // Tests each method's authorization.
 import { expect, test } from "bun:test";
-import { Requests } from "../../client/etcd-grpc-endpoints.ts";
+import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
 import { createClient } from "../../rpc/client.ts";
 import { Election } from "../../rpc/gen/etcd/election_pb.ts";
 import { Lock } from "../../rpc/gen/etcd/lock_pb.ts";
 import { AlarmRequest_AlarmAction, AlarmType, Cluster, Lease, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
 import type { CallOptions } from "../../rpc/model/types.ts";
-import { bytes, DENIED, EMPTY, failure, INVALID, TestServer } from "../testing/served.ts";
+import { bytes, failure, INVALID_TOKEN, PERMISSION_DENIED, TestServer, USER_EMPTY } from "../testing/served.ts";
 
 test("each method requires the same as in etcd: nothing, a user, a permission, or root", async () => {
   await using s = await TestServer.start();
@@ -14,7 +14,7 @@ test("each method requires the same as in etcd: nothing, a user, a permission, o
   const leaseClient = createClient(Lease, channel);
   const denied = (await leaseClient.leaseGrant({ TTL: 600n })).ID;
   await s.kv.put({ key: bytes("x"), value: bytes("1"), lease: denied });
-  await s.users();
+  await s.enableAuthWithUsers();
   const [alice, root] = [await s.token("alice", "apw"), await s.token("root", "pw")];
   const [kv, auth, cluster, maintenance] = [s.kv, s.auth, createClient(Cluster, channel), createClient(Maintenance, channel)];
   const [lock, election] = [createClient(Lock, channel), createClient(Election, channel)];
@@ -22,7 +22,7 @@ test("each method requires the same as in etcd: nothing, a user, a permission, o
   const nested = (request: object) => ({ case: "requestTxn" as const, value: { failure: [{ request }] } });
   const all = Uint8Array.of(0);
   const keepAlive = async (o: CallOptions) => {
-    const requests = new Requests<{ ID: bigint }>();
+    const requests = new RequestQueue<{ ID: bigint }>();
     requests.push({ ID: denied });
     try {
       for await (const _ of leaseClient.leaseKeepAlive(requests, o)) return;
@@ -110,15 +110,15 @@ test("each method requires the same as in etcd: nothing, a user, a permission, o
   for (const [name, , call] of cases.filter(([name]) => !["observe", "campaign", "lock"].includes(name))) {
     expect([name, "root", allowed(await failure(call(root)))]).toEqual([name, "root", true]);
   }
-  expect(await failure(kv.put({ key: bytes("x") }))).toBe(EMPTY);
-  expect(await failure(kv.put({ key: bytes("x") }, alice))).toBe(DENIED);
-  expect(await failure(kv.range({ key: bytes("x") }, { headers: { token: "bogus.1" } }))).toBe(INVALID);
+  expect(await failure(kv.put({ key: bytes("x") }))).toBe(USER_EMPTY);
+  expect(await failure(kv.put({ key: bytes("x") }, alice))).toBe(PERMISSION_DENIED);
+  expect(await failure(kv.range({ key: bytes("x") }, { headers: { token: "bogus.1" } }))).toBe(INVALID_TOKEN);
   expect(await failure(kv.range({ key: bytes("a") }, { headers: { authorization: alice.headers!.token! } }))).toBeUndefined();
 });
 
 test("a watch is authorized at creation, and rejected with a reason", async () => {
   await using s = await TestServer.start();
-  await s.users();
+  await s.enableAuthWithUsers();
   const alice = await s.token("alice", "apw");
   expect(await s.watch("a", "b", alice)).toEqual({ id: 0n, reason: "" });
   expect(await s.watch("a1", undefined, alice)).toEqual({ id: 0n, reason: "" });

@@ -41,11 +41,11 @@ const levels: Record<string, Level | ((request: never) => Level)> = {
 };
 
 /** Throws an RpcError unless the caller is root or an authenticated user, as `needed` requires. Only called while auth is enabled. */
-export async function admit(needed: Level, call: HandlerContext, member: Member, authenticator: Authenticator): Promise<void> {
+export async function authorizeCall(needed: Level, call: HandlerContext, member: Member, authenticator: Authenticator): Promise<void> {
   try {
-    const by = await authenticator.authenticate(call);
-    if (needed === "root") member.state.auth.requireRoot(by);
-    else member.state.auth.requireUser(by);
+    const authInfo = await authenticator.authenticate(call);
+    if (needed === "root") member.state.auth.requireRoot(authInfo);
+    else member.state.auth.requireUser(authInfo);
   } catch (error) {
     throw rpcError(error);
   }
@@ -54,14 +54,14 @@ export async function admit(needed: Level, call: HandlerContext, member: Member,
 type Handle = (request: never, call: HandlerContext) => unknown;
 
 /** Wraps a service's methods with their authorization checks. */
-export function guarded(service: Service, member: Member, authenticator: Authenticator): Service {
+export function withAuthorization(service: Service, member: Member, authenticator: Authenticator): Service {
   const impl: Record<string, unknown> = { ...service.impl };
   for (const method of service.desc.methods) {
     const level = levels[methodPath(method)] ?? "root";
     const handle = impl[method.localName];
     if (handle === undefined || level === "handler" || level === "anonymous") continue;
     const check = (request: unknown, call: HandlerContext) =>
-      admit(typeof level === "function" ? level(request as never) : level, call, member, authenticator);
+      authorizeCall(typeof level === "function" ? level(request as never) : level, call, member, authenticator);
     impl[method.localName] = guardedMethod(method, handle, authenticator, check);
   }
   return { desc: service.desc, impl };

@@ -29,14 +29,14 @@ export async function health(member: Member, query: URLSearchParams): Promise<Re
     () => "",
     (error) => `RANGE ERROR:${messageOf(error)}`,
   );
-  if (reason) member.metrics.unhealthy++;
-  else member.metrics.healthy++;
+  if (reason) member.metrics.healthFailures++;
+  else member.metrics.healthSuccesses++;
   return new Response(`${JSON.stringify({ health: String(!reason), reason })}\n`, reason ? unavailable : ok);
 }
 
 type Check = (member: Member) => void | Promise<void>;
 
-const reads =
+const readCheck =
   (linearizable: boolean): Check =>
   (member) =>
     read(member, linearizable).catch((error) => {
@@ -47,8 +47,8 @@ const checks: Record<string, Check> = {
   data_corruption: ({ alarms }) => {
     if (alarms.some((a) => a.kind === "corrupt")) throw new Error("alarm activated: CORRUPT");
   },
-  serializable_read: reads(false),
-  linearizable_read: reads(true),
+  serializable_read: readCheck(false),
+  linearizable_read: readCheck(true),
   non_learner: ({ isLearner }) => {
     if (isLearner) throw new Error("not supported for learner");
   },
@@ -61,11 +61,11 @@ const probes: Record<string, readonly string[]> = {
 
 /** Serves /livez, /readyz and their per-check subpaths, with ?verbose and ?exclude=CHECK. Returns undefined for other paths. */
 export function probe(member: Member, path: string, query: URLSearchParams): Promise<Response> | undefined {
-  const [, name, only, ...more] = path.split("/");
+  const [, name, checkName, ...more] = path.split("/");
   const all = probes[`/${name}`];
-  if (!all || more.length > 0 || (only !== undefined && !all.includes(only))) return undefined;
+  if (!all || more.length > 0 || (checkName !== undefined && !all.includes(checkName))) return undefined;
   const excluded = new Set(query.getAll("exclude"));
-  return run(member, only === undefined ? all.filter((c) => !excluded.has(c)) : [only], query.has("verbose"));
+  return run(member, checkName === undefined ? all.filter((c) => !excluded.has(c)) : [checkName], query.has("verbose"));
 }
 
 async function run(member: Member, names: readonly string[], verbose: boolean): Promise<Response> {

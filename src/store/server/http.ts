@@ -4,9 +4,9 @@ import type { Address, TlsServerOptions } from "../../rpc/model/types.ts";
 import { serverTls } from "../../rpc/transport/tls.ts";
 import { VERSION } from "../model/version.ts";
 import { health, probe } from "./health.ts";
-import { metricsText, type Scrape } from "./metrics.ts";
+import { type MetricsSource, metricsText } from "./metrics.ts";
 
-type Handler = (scrape: Scrape, query: URLSearchParams) => Response | Promise<Response>;
+type Handler = (scrape: MetricsSource, query: URLSearchParams) => Response | Promise<Response>;
 
 const paths: Record<string, Handler> = {
   "/health": ({ member }, query) => health(member, query),
@@ -19,7 +19,7 @@ const paths: Record<string, Handler> = {
 
 const notFound = () => new Response("404 page not found\n", { status: 404, headers: { "content-type": "text/plain; charset=utf-8" } });
 
-export async function handleHttp(scrape: Scrape, request: Request): Promise<Response> {
+export async function handleHttp(scrape: MetricsSource, request: Request): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url);
   const handler = paths[pathname];
   if (handler) {
@@ -30,5 +30,5 @@ export async function handleHttp(scrape: Scrape, request: Request): Promise<Resp
 }
 
 /** Starts a separate HTTP or HTTPS server for these endpoints. */
-export const serveHealth = (scrape: Scrape, address: Address, tls?: TlsServerOptions): HttpServer =>
+export const serveHealth = (scrape: MetricsSource, address: Address, tls?: TlsServerOptions): HttpServer =>
   serveHttp(address, (request) => handleHttp(scrape, request), tls && serverTls(tls));

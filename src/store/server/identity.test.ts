@@ -11,7 +11,7 @@ import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { parseTokenOptions } from "../auth/options.ts";
 import { Store } from "../mod.ts";
-import { bytes, DENIED, EMPTY, failure, INVALID, OLD, TestServer } from "../testing/served.ts";
+import { bytes, failure, INVALID_TOKEN, OLD_AUTH_REVISION, PERMISSION_DENIED, TestServer, USER_EMPTY } from "../testing/served.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-identity-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -28,23 +28,23 @@ test("users, roles and tokens survive a restart, from the log and from a snapsho
     let token: CallOptions;
     {
       await using s = await TestServer.start({ dataDir });
-      if (round === "log") await s.users();
+      if (round === "log") await s.enableAuthWithUsers();
       token = await s.token("alice", "apw");
       await s.kv.put({ key: bytes("a"), value: bytes(round) }, token);
       if (round === "snapshot") await s.store.member.snapshot();
     }
     await using s = await TestServer.start({ dataDir });
-    expect(await failure(s.kv.put({ key: bytes("x") }))).toBe(EMPTY);
+    expect(await failure(s.kv.put({ key: bytes("x") }))).toBe(USER_EMPTY);
     // Tokens are not in snapshots, so clients must authenticate again, as with etcd.
-    expect(await failure(s.kv.put({ key: bytes("a") }, token))).toBe(round === "log" ? undefined : INVALID);
+    expect(await failure(s.kv.put({ key: bytes("a") }, token))).toBe(round === "log" ? undefined : INVALID_TOKEN);
     expect(await failure(s.kv.put({ key: bytes("a") }, await s.token("alice", "apw")))).toBeUndefined();
-    expect(await failure(s.auth.userList({}, await s.token("alice", "apw")))).toBe(DENIED);
+    expect(await failure(s.auth.userList({}, await s.token("alice", "apw")))).toBe(PERMISSION_DENIED);
   }
 });
 
 test("a user may be added with the hash of a password, without one, and with an empty one", async () => {
   await using s = await TestServer.start();
-  await s.users();
+  await s.enableAuthWithUsers();
   const root = await s.token("root", "pw");
   const hash = await Bun.password.hash("secret", { algorithm: "bcrypt", cost: 4 });
   await s.auth.userAdd({ name: "hashed", hashedPassword: Buffer.from(hash.replace("$2b$", "$2a$")).toString("base64") }, root);
@@ -77,7 +77,7 @@ describe("JWT", () => {
   for (const [method, keys] of methods) {
     test(`${method}: a token carries the user and the auth revision`, async () => {
       await using s = await withToken(`jwt,sign-method=${method},${keys},ttl=10m`);
-      await s.users();
+      await s.enableAuthWithUsers();
       const alice = await s.token("alice", "apw");
       const claims = JSON.parse(Buffer.from(alice.headers!.token!.split(".")[1]!, "base64url").toString());
       const { authRevision } = await s.auth.authStatus({});
@@ -85,23 +85,23 @@ describe("JWT", () => {
       expect(Math.abs(claims.exp - Date.now() / 1000 - 600)).toBeLessThan(60);
       await s.kv.put({ key: bytes("a") }, alice);
       await s.kv.range({ key: bytes("a") }, alice);
-      expect(await failure(s.kv.put({ key: bytes("x") }, alice))).toBe(DENIED);
+      expect(await failure(s.kv.put({ key: bytes("x") }, alice))).toBe(PERMISSION_DENIED);
       const [head, body, signature] = alice.headers!.token!.split(".");
       const forged = Buffer.from(JSON.stringify({ ...claims, username: "root" })).toString("base64url");
-      expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: `${head}.${forged}.${signature}` } }))).toBe(INVALID);
+      expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: `${head}.${forged}.${signature}` } }))).toBe(INVALID_TOKEN);
       const none = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${body}.`;
-      expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: none } }))).toBe(INVALID);
+      expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: none } }))).toBe(INVALID_TOKEN);
       // Any change of users or roles invalidates the token.
       await s.auth.roleAdd({ name: "another" }, await s.token("root", "pw"));
-      expect(await failure(s.kv.put({ key: bytes("a") }, alice))).toBe(OLD);
-      expect(await failure(s.kv.range({ key: bytes("a") }, alice))).toBe(OLD);
+      expect(await failure(s.kv.put({ key: bytes("a") }, alice))).toBe(OLD_AUTH_REVISION);
+      expect(await failure(s.kv.range({ key: bytes("a") }, alice))).toBe(OLD_AUTH_REVISION);
       await s.kv.put({ key: bytes("a") }, await s.token("alice", "apw"));
     });
   }
 
   test("with only a public key, tokens are verified but not issued", async () => {
     await using s = await withToken(`jwt,sign-method=ES256,pub-key=${pem(ec.publicKey, "spki")}`);
-    await s.users();
+    await s.enableAuthWithUsers();
     expect(await failure(s.token("alice", "apw"))).toBe("Unknown: auth: token signing attempted with verify-only key");
     const { authRevision } = await s.auth.authStatus({});
     const sign = (exp: number, claims = {}) =>
@@ -112,9 +112,9 @@ describe("JWT", () => {
     const now = Math.floor(Date.now() / 1000);
     const call = async (token: string) => failure(s.kv.put({ key: bytes("a") }, { headers: { token } }));
     expect(await call(await sign(now + 600))).toBeUndefined();
-    expect(await call(await sign(now - 10))).toBe(INVALID);
-    expect(await call(await sign(now + 600, { username: 7 }))).toBe(INVALID);
-    expect(await call(await sign(now + 600, { username: "bob" }))).toBe(DENIED);
+    expect(await call(await sign(now - 10))).toBe(INVALID_TOKEN);
+    expect(await call(await sign(now + 600, { username: 7 }))).toBe(INVALID_TOKEN);
+    expect(await call(await sign(now + 600, { username: "bob" }))).toBe(PERMISSION_DENIED);
   });
 
   test("invalid options are rejected with etcd's messages", async () => {
@@ -162,7 +162,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
       dataDir: join(dir, "tls"),
       listen: [{ host: "127.0.0.1", port: 0 }],
       tls: { cert: server.cert, key: server.key, clientCa: pki.ca, requireClientCert: true },
-      auth: { bcryptCost: 4, certificateUsers: true },
+      auth: { bcryptCost: 4, useCommonNameAsUser: true },
     });
     await store.start();
     try {

@@ -8,57 +8,59 @@ import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
 import { spanOf } from "../mvcc/key.ts";
 import { isReadOnly } from "../mvcc/txn.ts";
 import type { MvccOpResult, MvccTxnResult, Op } from "../mvcc/types.ts";
-import { permitTxn } from "../state/check.ts";
+import { authorizeTxn } from "../state/check.ts";
 import { readDeleteRequest, readPutRequest, readRangeRequest, readTxnRequest } from "../wire/requests.ts";
 import { deleteResponse, putResponse, rangeResponse, txnResponse } from "../wire/responses.ts";
 import { type ServerContext, wireHeader } from "./context.ts";
-import { decoded, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
+import { decodeRequest, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
 
 export function authorizedKvService(context: ServerContext) {
   const { member, authenticator } = context;
 
-  const asUser = (handle: (request: Uint8Array, run: <T>(as: (by: AuthInfo) => Promise<T>) => Promise<T>) => Promise<Uint8Array>) =>
-    rawUnary((request, call: HandlerContext) => withRpcErrors(() => handle(request, (as) => authenticator.runAs(call, as))));
+  const asUser = (
+    handle: (request: Uint8Array, run: <T>(action: (authInfo: AuthInfo) => Promise<T>) => Promise<T>) => Promise<Uint8Array>,
+  ) =>
+    rawUnary((request, call: HandlerContext) => withRpcErrors(() => handle(request, (action) => authenticator.runAsCaller(call, action))));
 
-  const writing = (op: Op) => (by: AuthInfo) => member.propose({ type: "txn", by, compare: [], success: [op], failure: [] });
+  const proposeOp = (op: Op) => (authInfo: AuthInfo) => member.propose({ type: "txn", authInfo, compare: [], success: [op], failure: [] });
   const first = <T extends MvccOpResult["type"]>(answer: MvccTxnResult) => answer.results[0] as Extract<MvccOpResult, { type: T }>;
 
   return service(KV, {
     range: asUser(async (bytes, run) => {
-      const request = readRangeRequest(bytes) ?? rangeOf(decoded(RangeRequestSchema, bytes));
+      const request = readRangeRequest(bytes) ?? rangeOf(decodeRequest(RangeRequestSchema, bytes));
       checkRange(request);
-      return run(async (by) => {
+      return run(async (authInfo) => {
         if (!request.serializable) await member.consensus.readBarrier();
         const { auth, mvcc } = member.state;
-        if (auth.enabled) auth.permit(by, "read", spanOf(request.key, request.end));
+        if (auth.enabled) auth.requirePermission(authInfo, "read", spanOf(request.key, request.end));
         const answer = mvcc.range(request);
         return rangeResponse(wireHeader(context), answer.revision, answer);
       });
     }),
 
     put: asUser(async (bytes, run) => {
-      const op = readPutRequest(bytes) ?? (putOf(decoded(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
+      const op = readPutRequest(bytes) ?? (putOf(decodeRequest(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
       checkPut(op);
-      const answer = await run(writing(op));
+      const answer = await run(proposeOp(op));
       return putResponse(wireHeader(context), answer.revision, first<"put">(answer).prevKv);
     }),
 
     deleteRange: asUser(async (bytes, run) => {
-      const op = readDeleteRequest(bytes) ?? (deleteOf(decoded(DeleteRangeRequestSchema, bytes)) as Extract<Op, { type: "delete" }>);
+      const op = readDeleteRequest(bytes) ?? (deleteOf(decodeRequest(DeleteRangeRequestSchema, bytes)) as Extract<Op, { type: "delete" }>);
       checkDelete(op);
-      const answer = await run(writing(op));
+      const answer = await run(proposeOp(op));
       const { deleted, prevKvs } = first<"delete">(answer);
       return deleteResponse(wireHeader(context), answer.revision, deleted, prevKvs);
     }),
 
     txn: asUser(async (bytes, run) => {
-      const txn = readTxnRequest(bytes) ?? txnOf(decoded(TxnRequestSchema, bytes));
+      const txn = readTxnRequest(bytes) ?? txnOf(decodeRequest(TxnRequestSchema, bytes));
       checkTxn(txn, context.maxTxnOps);
-      const answer = await run(async (by) => {
-        if (!isReadOnly(txn)) return member.propose({ type: "txn", by, ...txn });
+      const answer = await run(async (authInfo) => {
+        if (!isReadOnly(txn)) return member.propose({ type: "txn", authInfo, ...txn });
         await member.consensus.readBarrier();
         const { auth, lessor } = member.state;
-        if (auth.enabled) permitTxn(auth, lessor, by, txn);
+        if (auth.enabled) authorizeTxn(auth, lessor, authInfo, txn);
         return member.state.read(txn);
       });
       return txnResponse(wireHeader(context), answer);

@@ -3,9 +3,9 @@
 import { DeleteRangeRequestSchema, KV, PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { type Reply, rawReply, service } from "../../rpc/model/service.ts";
 import { anonymous } from "../auth/types.ts";
-import { ENVELOPE } from "../consensus/envelope.ts";
-import { sentRequest } from "../model/codec.ts";
-import type { Command, SentRequest } from "../model/command.ts";
+import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
+import { copyRequestToEntry } from "../model/codec.ts";
+import type { Command, RawRequest } from "../model/command.ts";
 import type { ProposalCallbacks } from "../model/consensus.ts";
 import { rpcError, withRpcErrors } from "../model/rpc-errors.ts";
 import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
@@ -15,7 +15,7 @@ import type { MvccOpResult, MvccTxnResult, Op, RangeRequest } from "../mvcc/type
 import { readDeleteRequest, readPutRequest, readRangeRequest, readTxnRequest } from "../wire/requests.ts";
 import { deleteResponse, putResponse, rangeResponse, txnResponse } from "../wire/responses.ts";
 import { header, type ServerContext, wireHeader } from "./context.ts";
-import { decoded, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
+import { decodeRequest, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
 import { rangeStream } from "./range-stream.ts";
 
 type Txn = Extract<Command, { type: "txn" }>;
@@ -38,9 +38,9 @@ class Write implements ProposalCallbacks<MvccTxnResult> {
   readonly #reply: Reply;
   readonly #encode: Encoder;
 
-  constructor(reply: Reply, answer: Encoder) {
+  constructor(reply: Reply, encode: Encoder) {
     this.#reply = reply;
-    this.#encode = answer;
+    this.#encode = encode;
   }
 
   resolve(applied: MvccTxnResult): void {
@@ -59,7 +59,7 @@ class Write implements ProposalCallbacks<MvccTxnResult> {
 export function kvService(context: ServerContext) {
   const { member, authenticator } = context;
 
-  const propose = (command: Txn, reply: Reply, answer: Encoder) => member.submit(command, new Write(reply, answer));
+  const propose = (command: Txn, reply: Reply, encode: Encoder) => member.submit(command, new Write(reply, encode));
 
   /** Replies after a read barrier, unless the read is serializable. */
   const afterReadBarrier = (reply: Reply, serializable: boolean, read: () => Uint8Array): void => {
@@ -80,13 +80,13 @@ export function kvService(context: ServerContext) {
 
   const encodeTxn: Encoder = (applied) => txnResponse(wireHeader(context), applied);
 
-  const singleOpTxn = (op: Op, sent?: SentRequest): Txn => ({
+  const singleOpTxn = (op: Op, rawRequest?: RawRequest): Txn => ({
     type: "txn",
-    by: anonymous,
+    authInfo: anonymous,
     compare: empty,
     success: [op],
     failure: empty,
-    sent,
+    rawRequest,
   });
 
   /** Rejects this unauthenticated read if auth was enabled while the request waited for the read barrier. */
@@ -102,7 +102,7 @@ export function kvService(context: ServerContext) {
 
   return service(KV, {
     range: rawMethod((bytes, reply) => {
-      const request = readRangeRequest(bytes) ?? rangeOf(decoded(RangeRequestSchema, bytes));
+      const request = readRangeRequest(bytes) ?? rangeOf(decodeRequest(RangeRequestSchema, bytes));
       checkRange(request);
       afterReadBarrier(reply, request.serializable === true, () => range(request));
     }),
@@ -110,25 +110,26 @@ export function kvService(context: ServerContext) {
     rangeStream: (request, call) => rangeStream(context, request, call),
 
     put: rawMethod((bytes, reply) => {
-      const sent = sentRequest("PutRequest", bytes, ENVELOPE);
-      const inPlace = readPutRequest(sent.entry, sent.at);
-      const op = inPlace ?? (putOf(decoded(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
+      const rawRequest = copyRequestToEntry("PutRequest", bytes, ENVELOPE_SIZE);
+      const inPlace = readPutRequest(rawRequest.entry, rawRequest.at);
+      const op = inPlace ?? (putOf(decodeRequest(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
       checkPut(op);
-      propose(singleOpTxn(op, inPlace && sent), reply, encodePut);
+      propose(singleOpTxn(op, inPlace && rawRequest), reply, encodePut);
     }),
 
     deleteRange: rawMethod((bytes, reply) => {
-      const op = readDeleteRequest(bytes) ?? (deleteOf(decoded(DeleteRangeRequestSchema, bytes)) as Extract<Op, { type: "delete" }>);
+      const op = readDeleteRequest(bytes) ?? (deleteOf(decodeRequest(DeleteRangeRequestSchema, bytes)) as Extract<Op, { type: "delete" }>);
       checkDelete(op);
       propose(singleOpTxn(op), reply, encodeDelete);
     }),
 
     txn: rawMethod((bytes, reply) => {
-      const sent = sentRequest("TxnRequest", bytes, ENVELOPE);
-      const asSent = readTxnRequest(sent.entry, sent.at);
-      const txn = asSent ?? txnOf(decoded(TxnRequestSchema, bytes));
+      const rawRequest = copyRequestToEntry("TxnRequest", bytes, ENVELOPE_SIZE);
+      const inPlace = readTxnRequest(rawRequest.entry, rawRequest.at);
+      const txn = inPlace ?? txnOf(decodeRequest(TxnRequestSchema, bytes));
       checkTxn(txn, context.maxTxnOps);
-      if (!isReadOnly(txn)) return propose({ type: "txn", by: anonymous, ...txn, sent: asSent && sent }, reply, encodeTxn);
+      if (!isReadOnly(txn))
+        return propose({ type: "txn", authInfo: anonymous, ...txn, rawRequest: inPlace && rawRequest }, reply, encodeTxn);
       afterReadBarrier(reply, false, () => {
         requireAuthDisabled();
         return encodeTxn(member.state.read(txn));
@@ -137,7 +138,7 @@ export function kvService(context: ServerContext) {
 
     compact: (r, call) =>
       withRpcErrors(async () => {
-        const { revision } = await authenticator.runAs(call, (by) => member.compact(Number(r.revision), r.physical, by));
+        const { revision } = await authenticator.runAsCaller(call, (authInfo) => member.compact(Number(r.revision), r.physical, authInfo));
         return { header: header(context, revision) };
       }),
   });

@@ -26,7 +26,7 @@ const learnerMethods = new Set(["Status", "Snapshot"]);
 type Handle = (request: unknown, context: HandlerContext) => unknown;
 
 /** Ends require-leader streams once there has been no leader for several election timeouts. */
-export class LeaderWatch {
+export class LeaderLossMonitor {
   readonly #member: Member;
   readonly #timeout: number;
   readonly #streams = new Set<() => void>();
@@ -36,19 +36,19 @@ export class LeaderWatch {
   constructor(member: Member, election: number) {
     this.#member = member;
     this.#timeout = MAX_NO_LEADER_ELECTIONS * election;
-    member.leaderChanged.add(() => this.#updateTimer());
+    member.leaderChangeListeners.add(() => this.#updateTimer());
   }
 
   /** Registers a callback for the loss of the leader, and returns a function that unregisters it. */
-  add(lost: () => void): () => void {
-    this.#streams.add(lost);
+  add(leaderLost: () => void): () => void {
+    this.#streams.add(leaderLost);
     this.#updateTimer();
-    return () => this.#streams.delete(lost);
+    return () => this.#streams.delete(leaderLost);
   }
 
   #updateTimer(): void {
-    const lost = this.#member.consensus.leader === 0n && this.#streams.size > 0;
-    if (lost) this.#timer ??= setTimeout(() => this.#end(), this.#timeout).unref();
+    const leaderLost = this.#member.consensus.leader === 0n && this.#streams.size > 0;
+    if (leaderLost) this.#timer ??= setTimeout(() => this.#end(), this.#timeout).unref();
     else {
       clearTimeout(this.#timer);
       this.#timer = undefined;
@@ -59,11 +59,11 @@ export class LeaderWatch {
     this.#timer = undefined;
     const streams = [...this.#streams];
     this.#streams.clear();
-    for (const lost of streams) lost();
+    for (const leaderLost of streams) leaderLost();
   }
 }
 
-export function withLeaderChecks(service: Service, member: Member, leader: LeaderWatch): Service {
+export function withLeaderChecks(service: Service, member: Member, monitor: LeaderLossMonitor): Service {
   const impl: Record<string, unknown> = {};
   for (const method of service.desc.methods) {
     const handle = service.impl[method.localName];
@@ -82,7 +82,7 @@ export function withLeaderChecks(service: Service, member: Member, leader: Leade
         checkLeader(call);
         if (!serializableMethods.has(name)) checkLearner(() => false);
         const listener = handle.open(call);
-        if (streams) return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, leader) : listener;
+        if (streams) return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, monitor) : listener;
         if (!serializableMethods.has(name) || !member.isLearner) return listener;
         return {
           ...bind(listener),
@@ -102,7 +102,7 @@ export function withLeaderChecks(service: Service, member: Member, leader: Leade
         ? async function* (request: unknown, context: HandlerContext) {
             check(request, context);
             const responses = run(request, context) as AsyncIterable<unknown>;
-            if (wantsLeader(context)) yield* untilLeaderLoss(responses, leader);
+            if (wantsLeader(context)) yield* untilLeaderLoss(responses, monitor);
             else yield* responses;
           }
         : (request: unknown, context: HandlerContext) => {
@@ -126,9 +126,9 @@ function bind(listener: Listener): Listener {
   };
 }
 
-function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWatch): Listener {
+function cancelOnLeaderLoss(call: RawCall, listener: Listener, monitor: LeaderLossMonitor): Listener {
   const error = noLeader() as Parameters<NonNullable<Listener["canceled"]>>[0];
-  const unsubscribe = leader.add(() => {
+  const unsubscribe = monitor.add(() => {
     if (call.finished) return;
     call.end(error);
     listener.canceled?.(error);
@@ -146,14 +146,14 @@ function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWat
   };
 }
 
-async function* untilLeaderLoss(responses: AsyncIterable<unknown>, leader: LeaderWatch): AsyncGenerator<unknown> {
-  const lost = Promise.withResolvers<never>();
-  lost.promise.catch(() => {});
-  const unsubscribe = leader.add(() => lost.reject(noLeader()));
+async function* untilLeaderLoss(responses: AsyncIterable<unknown>, monitor: LeaderLossMonitor): AsyncGenerator<unknown> {
+  const leaderLost = Promise.withResolvers<never>();
+  leaderLost.promise.catch(() => {});
+  const unsubscribe = monitor.add(() => leaderLost.reject(noLeader()));
   const iterator = responses[Symbol.asyncIterator]();
   try {
     for (;;) {
-      const { value, done } = await Promise.race([iterator.next(), lost.promise]);
+      const { value, done } = await Promise.race([iterator.next(), leaderLost.promise]);
       if (done) return;
       yield value;
     }

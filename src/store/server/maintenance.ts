@@ -7,7 +7,7 @@ import { VERSION } from "../model/version.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { header, type ServerContext } from "./context.ts";
 import { downgrade } from "./downgrade.ts";
-import { selfOf, snapshotMethod } from "./snapshot.ts";
+import { localMemberOf, snapshotMethod } from "./snapshot.ts";
 
 const kinds: Partial<Record<AlarmType, AlarmKind>> = { [AlarmType.NOSPACE]: "nospace", [AlarmType.CORRUPT]: "corrupt" };
 const types: Record<AlarmKind, AlarmType> = { nospace: AlarmType.NOSPACE, corrupt: AlarmType.CORRUPT };
@@ -51,7 +51,7 @@ export function maintenanceService(context: ServerContext) {
         const kind = kinds[r.alarm];
         if (!kind) return { header: header(context) };
         const alarm: Alarm = { memberId: r.memberID || member.identity.memberId, kind };
-        const changed = await authenticator.runAs(call, (by) => member.alarm(raise, alarm, by));
+        const changed = await authenticator.runAsCaller(call, (authInfo) => member.alarm(raise, alarm, authInfo));
         // An alarm that was already active is returned too.
         return { header: header(context), alarms: changed || raise ? [message(alarm)] : [] };
       }),
@@ -72,12 +72,12 @@ export function maintenanceService(context: ServerContext) {
 
     hash: () =>
       withRpcErrors(async () => {
-        const { contentOf } = await import("../backup/backup.ts");
+        const { collectBackendState } = await import("../backup/backup.ts");
         const { bucketsOf } = await import("../backup/content.ts");
         const { backendHash } = await import("../backend/hash.ts");
         const { metrics } = member;
         const hash = await metrics.timed(metrics.hash, async () =>
-          runCooperatively(backendHash(bucketsOf(await contentOf(member, selfOf(context))))),
+          runCooperatively(backendHash(bucketsOf(await collectBackendState(member, localMemberOf(context))))),
         );
         return { header: header(context), hash };
       }),
@@ -97,7 +97,7 @@ export function maintenanceService(context: ServerContext) {
 
     moveLeader: (r) =>
       withRpcErrors(async () => {
-        await member.consensus.transfer(r.targetID);
+        await member.consensus.transferLeadership(r.targetID);
         return { header: header(context) };
       }),
   });

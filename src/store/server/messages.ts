@@ -18,7 +18,7 @@ import { Refused } from "../mvcc/errors.ts";
 import type { Compare, RangeRequest as CoreRange, TxnRequest as CoreTxn, Op } from "../mvcc/types.ts";
 
 /** Decodes a request, and throws gRPC's unmarshalling error if it is invalid. */
-export function decoded<D extends DescMessage>(desc: D, request: Uint8Array): MessageShape<D> {
+export function decodeRequest<D extends DescMessage>(desc: D, request: Uint8Array): MessageShape<D> {
   try {
     return fromBinary(desc, request);
   } catch (error) {
@@ -42,7 +42,7 @@ function sortOf(r: RangeRequest): CoreRange["sort"] {
   if (r.sortOrder === RangeRequest_SortOrder.NONE && target === "key") return undefined;
   const descending = r.sortOrder === RangeRequest_SortOrder.DESCEND;
   // Without a sort order, etcd applies the limit first and then sorts ascending.
-  return r.sortOrder === RangeRequest_SortOrder.NONE ? { target, descending, ofPage: true } : { target, descending };
+  return r.sortOrder === RangeRequest_SortOrder.NONE ? { target, descending, pageOnly: true } : { target, descending };
 }
 
 /** Converts a min or max revision filter; 0 means no filter. A negative value is equivalent to 1, because key revisions start at 2. */

@@ -1,7 +1,7 @@
 // /metrics, with etcd's names and types, collected at scrape time.
 
-import { family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
-import { openFiles, processMetrics, softLimit } from "../../platform/process-metrics.ts";
+import { type Labels, MetricSet, metricFamily, type Sample } from "../../platform/metrics.ts";
+import { openFdCount, processMetrics, softLimit } from "../../platform/process-metrics.ts";
 import { isLinux } from "../../platform/system.ts";
 import type { BoundMethod } from "../../rpc/model/service.ts";
 import { CallTimes } from "../../rpc/model/stats.ts";
@@ -10,13 +10,13 @@ import type { Member } from "../member/member.ts";
 import { VERSION } from "../model/version.ts";
 import type { PeerLink } from "../peer/link.ts";
 
-export interface Scrape {
+export interface MetricsSource {
   readonly member: Member;
   /** The client server's methods, or none without a client listener. */
   readonly methods: ReadonlyMap<string, BoundMethod>;
 }
 
-type Row = readonly [name: string, type: "gauge" | "counter", help: string, value: (scrape: Scrape) => number | Iterable<Sample>];
+type Row = readonly [name: string, type: "gauge" | "counter", help: string, value: (scrape: MetricsSource) => number | Iterable<Sample>];
 
 const label = (name: string, value: string): readonly Sample[] => [[{ [name]: value }, 1]];
 const minor = (version: string) => version.split(".").slice(0, 2).join(".");
@@ -29,7 +29,7 @@ const labelsOf = ({ method }: BoundMethod): Labels => ({
 });
 
 /** Yields the samples of every method. */
-function* byMethod({ methods }: Scrape, value: (m: BoundMethod) => number | Iterable<Sample>): Generator<Sample> {
+function* byMethod({ methods }: MetricsSource, value: (m: BoundMethod) => number | Iterable<Sample>): Generator<Sample> {
   for (const bound of methods.values()) {
     const labels = labelsOf(bound);
     const found = value(bound);
@@ -43,19 +43,20 @@ function* handled({ stats }: BoundMethod): Generator<Sample> {
   for (const [code, n] of stats.handled.entries()) if (n > 0 || code === Code.OK) yield [{ grpc_code: Code[code]! }, n];
 }
 
-const sum = ({ methods }: Scrape, value: (m: BoundMethod) => number) => [...methods.values()].reduce((total, m) => total + value(m), 0);
+const sum = ({ methods }: MetricsSource, value: (m: BoundMethod) => number) =>
+  [...methods.values()].reduce((total, m) => total + value(m), 0);
 
 const peer = (member: Member, id: bigint, value: number): Sample => [{ Local: hex(member.identity.memberId), Remote: hex(id) }, value];
 const links = (member: Member, sample: (link: PeerLink, id: bigint) => Sample): Sample[] =>
   [...member.transport.links].map(([id, link]) => sample(link, id));
 
 /** Watch streams that are open. */
-function watchStreams({ methods }: Scrape): number {
+function watchStreams({ methods }: MetricsSource): number {
   const stats = methods.get("/etcdserverpb.Watch/Watch")?.stats;
   return stats ? stats.started - stats.handled.reduce((a, b) => a + b, 0) : 0;
 }
 
-const counts = ({ member }: Scrape) => member.state.mvcc.counts;
+const counts = ({ member }: MetricsSource) => member.state.mvcc.counts;
 
 const storeRows: readonly Row[] = [
   [
@@ -88,13 +89,13 @@ const storeRows: readonly Row[] = [
     "etcd_server_proposals_pending",
     "gauge",
     "The current number of pending proposals to commit.",
-    ({ member }) => member.consensus.pending,
+    ({ member }) => member.consensus.pendingProposals,
   ],
   [
     "etcd_server_proposals_failed_total",
     "counter",
     "The total number of failed proposals seen.",
-    ({ member }) => member.consensus.failures,
+    ({ member }) => member.consensus.failedProposals,
   ],
   [
     "etcd_server_heartbeat_send_failures_total",
@@ -118,7 +119,7 @@ const storeRows: readonly Row[] = [
     "etcd_server_snapshot_apply_in_progress_total",
     "gauge",
     "1 if the server is applying the incoming snapshot. 0 if none.",
-    ({ member }) => member.metrics.installing,
+    ({ member }) => member.metrics.installingSnapshot,
   ],
   [
     "etcd_server_learner_promote_successes",
@@ -151,8 +152,8 @@ const storeRows: readonly Row[] = [
     "Which version is running. 1 for 'cluster_version' label with current cluster version",
     ({ member }) => label("cluster_version", minor(member.state.clusterVersion)),
   ],
-  ["etcd_server_health_success", "counter", "The total number of successful health checks", ({ member }) => member.metrics.healthy],
-  ["etcd_server_health_failures", "counter", "The total number of failed health checks", ({ member }) => member.metrics.unhealthy],
+  ["etcd_server_health_success", "counter", "The total number of successful health checks", ({ member }) => member.metrics.healthSuccesses],
+  ["etcd_server_health_failures", "counter", "The total number of failed health checks", ({ member }) => member.metrics.healthFailures],
   [
     "etcd_disk_defrag_inflight",
     "gauge",
@@ -176,7 +177,7 @@ const storeRows: readonly Row[] = [
     "etcd_mvcc_db_open_read_transactions",
     "gauge",
     "The number of currently open read transactions",
-    ({ member }) => member.snapshots.holds,
+    ({ member }) => member.snapshots.openReaders,
   ],
   ["etcd_mvcc_put_total", "counter", "Total number of puts seen by this member.", (s) => counts(s).puts],
   ["etcd_mvcc_delete_total", "counter", "Total number of deletes seen by this member.", (s) => counts(s).deletes],
@@ -201,7 +202,7 @@ const storeRows: readonly Row[] = [
     ({ member }) => member.state.size,
   ],
   ["etcd_debugging_mvcc_db_compaction_keys_total", "counter", "Total number of db keys compacted.", (s) => counts(s).pruned],
-  ["etcd_debugging_mvcc_keys_total", "gauge", "Total number of keys.", ({ member }) => member.state.mvcc.keys.live],
+  ["etcd_debugging_mvcc_keys_total", "gauge", "Total number of keys.", ({ member }) => member.state.mvcc.keys.liveCount],
   ["etcd_debugging_mvcc_current_revision", "gauge", "The current revision of store.", ({ member }) => member.state.mvcc.revision],
   [
     "etcd_debugging_mvcc_compact_revision",
@@ -209,7 +210,7 @@ const storeRows: readonly Row[] = [
     "The revision of the last compaction in store.",
     ({ member }) => member.state.mvcc.compactRevision,
   ],
-  ["etcd_debugging_mvcc_events_total", "counter", "Total number of events sent by this member.", ({ member }) => member.watches.sent],
+  ["etcd_debugging_mvcc_events_total", "counter", "Total number of events sent by this member.", ({ member }) => member.watches.eventsSent],
   ["etcd_debugging_mvcc_watcher_total", "gauge", "Total number of watchers.", ({ member }) => member.watches.size],
   ["etcd_debugging_mvcc_slow_watcher_total", "gauge", "Total number of unsynced slow watchers.", ({ member }) => member.watches.unsynced],
   ["etcd_debugging_mvcc_watch_stream_total", "gauge", "Total number of watch streams.", watchStreams],
@@ -221,7 +222,12 @@ const storeRows: readonly Row[] = [
     "The number of renewed leases seen by the leader.",
     ({ member }) => member.state.lessor.renewed,
   ],
-  ["etcd_debugging_server_lease_expired_total", "counter", "The total number of expired leases.", ({ member }) => member.leases.expired],
+  [
+    "etcd_debugging_server_lease_expired_total",
+    "counter",
+    "The total number of expired leases.",
+    ({ member }) => member.leaseExpirer.expiredCount,
+  ],
   ["etcd_debugging_auth_revision", "gauge", "The current revision of auth store.", ({ member }) => member.state.auth.revision],
   [
     "etcd_network_client_grpc_received_bytes_total",
@@ -293,7 +299,7 @@ const storeRows: readonly Row[] = [
 ];
 
 /** Renders the grpc_server_handling_seconds histogram, which only has samples if `timeCalls` is set. */
-function handlingSeconds({ methods }: Scrape): string {
+function handlingSeconds({ methods }: MetricsSource): string {
   const set = new MetricSet();
   const seconds = set.histogram(
     "grpc_server_handling_seconds",
@@ -305,16 +311,16 @@ function handlingSeconds({ methods }: Scrape): string {
 }
 
 const fileRows: readonly Row[] = [
-  ["os_fd_used", "gauge", "The number of used file descriptors.", openFiles],
+  ["os_fd_used", "gauge", "The number of used file descriptors.", openFdCount],
   ["os_fd_limit", "gauge", "The file descriptor limit.", () => softLimit("Max open files")],
 ];
 
 /** Prometheus' text format, version 0.0.4. */
-export function metricsText(scrape: Scrape): string {
+export function metricsText(scrape: MetricsSource): string {
   const families = [...storeRows, ...(isLinux ? fileRows : [])].map(([name, type, help, value]) => {
     const found = value(scrape);
     const samples = typeof found === "number" ? [[{}, found] as const] : [...found];
-    return samples.length > 0 ? family(name, help, type, samples) : "";
+    return samples.length > 0 ? metricFamily(name, help, type, samples) : "";
   });
   return families.join("") + processMetrics() + handlingSeconds(scrape) + scrape.member.metrics.text();
 }

@@ -5,7 +5,7 @@ import { rpcError } from "../model/rpc-errors.ts";
 import { checkTxn } from "../mvcc/check.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { type MvccTxnResult, noBytes, type Op, type TxnRequest, type Version } from "../mvcc/types.ts";
-import { permitTxn } from "../state/check.ts";
+import { authorizeTxn } from "../state/check.ts";
 import type { ServerContext } from "./context.ts";
 
 /** The TTL in seconds of the lease that is created for a request without one. */
@@ -22,20 +22,20 @@ export interface QueueEntry {
 }
 
 /** Returns a gRPC error with the code Unknown. */
-export const unknown = (message: string) => new RpcError(Code.Unknown, message);
+export const unknownError = (message: string) => new RpcError(Code.Unknown, message);
 
 /** Reports errors with the code Unknown, as etcd's lock and election servers do, except for a stopping store. */
 export async function withConcurrencyErrors<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    if (error instanceof Refused && error.refusal !== "unavailable") throw unknown(error.message);
+    if (error instanceof Refused && error.reason !== "unavailable") throw unknownError(error.message);
     throw rpcError(error);
   }
 }
 
 /** Accesses a lock's or an election's queue with one client's permissions. */
-export class Queue {
+export class WaiterQueue {
   readonly prefix: Uint8Array;
   readonly #context: ServerContext;
   readonly #call: HandlerContext;
@@ -47,7 +47,7 @@ export class Queue {
   }
 
   /** The request for the oldest key. */
-  get oldest(): Op {
+  get oldestKeyRequest(): Op {
     return { type: "range", ...this.#range, limit: 1, sort: { target: "create", descending: false } } as Op;
   }
 
@@ -55,7 +55,7 @@ export class Queue {
   async lease(id: bigint): Promise<bigint> {
     if (id !== 0n) return id;
     const { authenticator, member } = this.#context;
-    return (await authenticator.runAs(this.#call, (by) => member.grantLease(DEFAULT_TTL, 0n, by))).id;
+    return (await authenticator.runAsCaller(this.#call, (authInfo) => member.grantLease(DEFAULT_TTL, 0n, authInfo))).id;
   }
 
   /** Returns the key "NAME/LEASE". The lease ID is in signed hexadecimal, as Go's %x formats an int64. */
@@ -69,17 +69,17 @@ export class Queue {
     const { authenticator, member, maxTxnOps } = this.#context;
     // Validate the transaction, because its keys and values come from the client.
     checkTxn(txn, maxTxnOps);
-    return authenticator.runAs(this.#call, (by) => member.propose({ type: "txn", by, ...txn }));
+    return authenticator.runAsCaller(this.#call, (authInfo) => member.propose({ type: "txn", authInfo, ...txn }));
   }
 
   /** Runs a linearizable read with the client's permissions. */
   async read(op: Op): Promise<{ revision: number; kvs: Version[] }> {
     const { authenticator, member } = this.#context;
     const txn = { compare: [], success: [op], failure: [] };
-    const answer = await authenticator.runAs(this.#call, async (by) => {
+    const answer = await authenticator.runAsCaller(this.#call, async (authInfo) => {
       await member.consensus.readBarrier();
       const { auth, lessor } = member.state;
-      if (auth.enabled) permitTxn(auth, lessor, by, txn);
+      if (auth.enabled) authorizeTxn(auth, lessor, authInfo, txn);
       return member.state.read(txn);
     });
     return { revision: answer.revision, kvs: kvsOf(answer, 0) };
@@ -102,7 +102,7 @@ export class Queue {
   }
 
   /** Deletes an abandoned key, regardless of the client's current permissions. */
-  async leave({ key, revision }: QueueEntry): Promise<void> {
+  async removeEntry({ key, revision }: QueueEntry): Promise<void> {
     await this.#context.member.propose({
       type: "txn",
       compare: [{ key, op: "=", target: "createRevision", value: revision }],
@@ -112,7 +112,7 @@ export class Queue {
   }
 
   /** Yields the keys' events by revision, until the call or the store ends, or the revision is compacted. */
-  async *changes(key: Uint8Array, end: Uint8Array | undefined, startRevision: number): AsyncGenerator<{ put: boolean; kv: Version }[]> {
+  async *watch(key: Uint8Array, end: Uint8Array | undefined, startRevision: number): AsyncGenerator<{ put: boolean; kv: Version }[]> {
     const { watches } = this.#context.member;
     const { signal } = this.#call;
     let batches: { put: boolean; kv: Version }[][] = [];
@@ -170,7 +170,7 @@ export class Queue {
   }
 
   async #waitForDeletion(key: Uint8Array, from: number): Promise<void> {
-    for await (const events of this.changes(key, undefined, from)) if (events.some((e) => !e.put)) return;
+    for await (const events of this.watch(key, undefined, from)) if (events.some((e) => !e.put)) return;
   }
 }
 
@@ -181,11 +181,11 @@ export function kvsOf(answer: MvccTxnResult, n: number): Version[] {
 }
 
 /** Builds the transaction that creates this lease's key, or reads it if it exists. */
-export function enqueueTxn(queue: Queue, lease: bigint, value: Uint8Array = noBytes): TxnRequest {
+export function enqueueTxn(queue: WaiterQueue, lease: bigint, value: Uint8Array = noBytes): TxnRequest {
   const key = queue.keyOf(lease);
   return {
     compare: [{ key, op: "=", target: "createRevision", value: 0 }],
-    success: [{ type: "put", key, value, lease }, queue.oldest],
-    failure: [{ type: "range", key }, queue.oldest],
+    success: [{ type: "put", key, value, lease }, queue.oldestKeyRequest],
+    failure: [{ type: "range", key }, queue.oldestKeyRequest],
   };
 }

@@ -19,18 +19,18 @@ export async function* rangeStream(context: ServerContext, request: RangeRequest
   for (const bytes of rangeStreamResponses(wireHeader(context), answer, context.fragmentBytes)) yield new PreparedMessage(bytes);
 }
 
-async function select({ member, authenticator }: ServerContext, sent: RangeRequest, call: HandlerContext): Promise<MvccRangeResult> {
-  const request = rangeOf(sent);
+async function select({ member, authenticator }: ServerContext, message: RangeRequest, call: HandlerContext): Promise<MvccRangeResult> {
+  const request = rangeOf(message);
   checkRange(request);
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
-  if (sort && !sort.ofPage && (sort.target !== "key" || sort.descending))
+  if (sort && !sort.pageOnly && (sort.target !== "key" || sort.descending))
     throw new RpcError(Code.Unimplemented, "RangeStream does not support custom sort orders");
   if (minModRevision || maxModRevision || minCreateRevision || maxCreateRevision)
     throw new RpcError(Code.Unimplemented, "RangeStream does not support revision filters");
-  return authenticator.runAs(call, async (by) => {
+  return authenticator.runAsCaller(call, async (authInfo) => {
     if (!request.serializable) await member.consensus.readBarrier();
     const { auth, mvcc } = member.state;
-    if (auth.enabled) auth.permit(by, "read", spanOf(request.key, request.end));
+    if (auth.enabled) auth.requirePermission(authInfo, "read", spanOf(request.key, request.end));
     return mvcc.range(request);
   });
 }

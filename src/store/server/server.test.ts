@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Op } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
-import { Requests } from "../../client/etcd-grpc-endpoints.ts";
+import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { KV, Lease, Maintenance, Watch, type WatchRequestSchema, type WatchResponse } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
@@ -204,7 +204,7 @@ describe("the gRPC codes of errors", () => {
 
 describe("a watch stream", () => {
   async function stream(requests: MessageInitShape<typeof WatchRequestSchema>["requestUnion"][]) {
-    const queue = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
+    const queue = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
     const stop = new AbortController();
     const answers = createClient(Watch, channel).watch(queue, { signal: stop.signal })[Symbol.asyncIterator]();
     for (const requestUnion of requests) queue.push({ requestUnion });
@@ -309,7 +309,7 @@ describe("a watch stream", () => {
     const quick = await serve({ progressInterval: 30 });
     try {
       using own = connect({ host: "127.0.0.1", port: Number(new URL(quick.address!).port) });
-      const queue = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
+      const queue = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
       queue.push({ requestUnion: create({ key: bytes("a"), progressNotify: true }) });
       const answers = createClient(Watch, own).watch(queue)[Symbol.asyncIterator]();
       expect(((await answers.next()).value as WatchResponse).created).toBe(true);

@@ -14,10 +14,10 @@ import { Authenticator, type AuthOptions } from "./authenticator.ts";
 import { clusterService } from "./cluster.ts";
 import type { ServerContext } from "./context.ts";
 import { electionService } from "./election.ts";
-import { admit, guarded, switchOnAuth } from "./guard.ts";
+import { authorizeCall, switchOnAuth, withAuthorization } from "./guard.ts";
 import { kvService } from "./kv.ts";
 import { authorizedKvService } from "./kv-auth.ts";
-import { LeaderWatch, withLeaderChecks } from "./leadership.ts";
+import { LeaderLossMonitor, withLeaderChecks } from "./leadership.ts";
 import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
@@ -61,12 +61,12 @@ const GRPC_OVERHEAD = 512 * 1024;
 
 /** The routes are loaded on first use. */
 const gateway = (authenticator: Authenticator): Gateway => ({
-  owns: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
+  handlesPath: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
   route: (path) =>
     ((lacksRequire ? createRequire(import.meta.url)("./gateway.ts") : require("./gateway.ts")) as typeof import("./gateway.ts")).routeOf(
       path,
     ),
-  refusal: ({ certificate }) =>
+  denyReason: ({ certificate }) =>
     certificate && authenticator.certificateIdentifiesUser(certificate)
       ? "CommonName of client sending a request against gateway will be ignored and not used as expected"
       : undefined,
@@ -96,14 +96,14 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
     electionService(context),
   ];
   const { connections = {} } = options;
-  const leader = new LeaderWatch(member, options.electionTimeout);
+  const leader = new LeaderLossMonitor(member, options.electionTimeout);
   const server: RpcServer = createRpcServer({
     services: [
-      ...services.map((s) => withLeaderChecks(guarded(s, member, context.authenticator), member, leader)),
+      ...services.map((s) => withLeaderChecks(withAuthorization(s, member, context.authenticator), member, leader)),
       new HealthStatus().service,
     ],
     tls: options.tls,
-    reflection: async (call) => context.authenticator.enabled && admit("user", call, member, context.authenticator),
+    reflection: async (call) => context.authenticator.enabled && authorizeCall("user", call, member, context.authenticator),
     cors: connections.cors ?? ["*"],
     handshakeFailed: logRejectedConnection,
     pings: { minInterval: connections.minPingInterval ?? 5000 },

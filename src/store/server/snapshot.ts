@@ -28,7 +28,7 @@ export const snapshotMethod = (context: ServerContext) =>
   });
 
 /** Returns this member's record for a backup. */
-export const selfOf = ({ member, name, peerUrls, clientUrls }: ServerContext) => ({
+export const localMemberOf = ({ member, name, peerUrls, clientUrls }: ServerContext) => ({
   id: member.identity.memberId,
   name,
   peerUrls,
@@ -39,7 +39,7 @@ export const selfOf = ({ member, name, peerUrls, clientUrls }: ServerContext) =>
 async function send(context: ServerContext, call: RawCall, drained: () => Promise<void>): Promise<void> {
   // Loaded on first use.
   const { backupOf } = await import("../backup/backup.ts");
-  const file = await backupOf(context.member, selfOf(context));
+  const file = await backupOf(context.member, localMemberOf(context));
   const hash = createHash("sha256");
   const message = new MessageBuffer();
   let remaining = file.size;
@@ -49,7 +49,7 @@ async function send(context: ServerContext, call: RawCall, drained: () => Promis
       const blob = chunk.subarray(at, at + CHUNK_BYTES);
       remaining -= blob.length;
       if (call.finished) return;
-      if (!call.send(message.of(remaining, blob))) await drained();
+      if (!call.send(message.encode(remaining, blob))) await drained();
       // Yield after each chunk, so that other calls run and the connection's buffer stays small.
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -66,7 +66,7 @@ class MessageBuffer {
   readonly #bytes = new Uint8Array(CHUNK_BYTES + 64);
   readonly #tail = [0x22, VERSION.length, ...new TextEncoder().encode(VERSION)];
 
-  of(remaining: number, blob: Uint8Array): Uint8Array {
+  encode(remaining: number, blob: Uint8Array): Uint8Array {
     const head = [0x10, ...varint(remaining), 0x1a, ...varint(blob.length)];
     this.#bytes.set(head);
     this.#bytes.set(blob, head.length);

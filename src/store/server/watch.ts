@@ -18,7 +18,7 @@ import type { Event } from "../mvcc/types.ts";
 import type { Watcher } from "../mvcc/watch.ts";
 import { header, type ServerContext } from "./context.ts";
 import { type EventFormat, EventWriter } from "./events.ts";
-import { decoded } from "./messages.ts";
+import { decodeRequest } from "./messages.ts";
 
 type Response = MessageInitShape<typeof WatchResponseSchema>;
 
@@ -26,7 +26,7 @@ type Request = WatchRequest["requestUnion"];
 
 interface ActiveWatch {
   watcher: Watcher;
-  form: EventFormat;
+  format: EventFormat;
   progressNotify: boolean;
   /** Whether the watch had no events since the last progress interval. */
   isIdle: boolean;
@@ -67,7 +67,7 @@ class WatchStream implements RawListener {
   }
 
   message(bytes: Uint8Array): void {
-    const { requestUnion: request } = decoded(WatchRequestSchema, bytes);
+    const { requestUnion: request } = decodeRequest(WatchRequestSchema, bytes);
     // Requests must stay in order behind one that is being authorized.
     if (this.#authorizing || (request.case === "createRequest" && this.#context.authenticator.enabled)) this.#authorizeAndHandle(request);
     else this.#handle(request);
@@ -145,9 +145,9 @@ class WatchStream implements RawListener {
   async #authorizationError({ key, rangeEnd }: WatchCreateRequest): Promise<string | undefined> {
     const { authenticator, member } = this.#context;
     try {
-      await authenticator.runAs(this.#call, async (by) => {
+      await authenticator.runAsCaller(this.#call, async (authInfo) => {
         const first = key.length > 0 ? key : Uint8Array.of(0);
-        if (authenticator.enabled) member.state.auth.permit(by, "read", spanOf(first, rangeEnd));
+        if (authenticator.enabled) member.state.auth.requirePermission(authInfo, "read", spanOf(first, rangeEnd));
       });
       return undefined;
     } catch (error) {
@@ -196,8 +196,8 @@ class WatchStream implements RawListener {
       },
     );
     if (this.#paused) watches.pause(watcher);
-    const form = { watchId: id, prevKv: request.prevKv, fragment: request.fragment };
-    this.#watches.set(id, { watcher, form, progressNotify: request.progressNotify, isIdle: true });
+    const format = { watchId: id, prevKv: request.prevKv, fragment: request.fragment };
+    this.#watches.set(id, { watcher, format, progressNotify: request.progressNotify, isIdle: true });
     if (request.progressNotify && !this.#timer) {
       this.#timer = setInterval(() => this.#notifyIdleWatches(), this.#context.progressInterval);
       this.#timer.unref();
@@ -217,7 +217,7 @@ class WatchStream implements RawListener {
     const active = this.#watches.get(id);
     if (!active) return;
     active.isIdle = false;
-    for (const message of this.#writer.messages(events, revision, active.form)) this.#send(message);
+    for (const message of this.#writer.messages(events, revision, active.format)) this.#send(message);
     this.#maybeSendProgress();
   }
 
@@ -237,7 +237,7 @@ class WatchStream implements RawListener {
   #maybeSendProgress(): void {
     if (!this.#progressRequested || this.#ended) return;
     const { watches } = this.#context.member;
-    if (!watches.published) return void setImmediate(() => this.#maybeSendProgress());
+    if (!watches.isFullyPublished) return void setImmediate(() => this.#maybeSendProgress());
     for (const { watcher } of this.#watches.values()) if (!watches.isCurrent(watcher)) return;
     this.#progressRequested = false;
     this.#respond({ watchId: NO_WATCH });

@@ -1,13 +1,13 @@
 // A snapshot contains the pairs as of the compacted revision and every change since, so a restored store keeps its history.
 import type { AuthDump } from "../auth/types.ts";
-import { fromPlain, plain } from "../membership/members.ts";
+import { deserializeMembership, serializeMembership } from "../membership/members.ts";
 import type { Alarm } from "../model/command.ts";
 import type { KeyRecord } from "../mvcc/keyspace.ts";
 import type { Version } from "../mvcc/types.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { SnapshotId } from "./file.ts";
 import { visitFlat } from "./flat.ts";
-import { type Packed, Packer, unpack } from "./packed.ts";
+import { type PackedVersions, Packer, unpack } from "./packed.ts";
 
 /** The maximum number of keys scanned per chunk, including keys that did not exist at the compacted revision. */
 const CHUNK_KEYS = 2048;
@@ -20,13 +20,13 @@ interface Head {
     alarms: { memberId: bigint | number; kind: Alarm["kind"] }[];
     /** Absent in older snapshots. */
     auth?: AuthDump;
-    membership?: ReturnType<typeof plain>;
+    membership?: ReturnType<typeof serializeMembership>;
     downgradeTarget?: string;
   };
 }
 
-/** In snapshot formats 1 and 2, `pairs` and `changes` are flat arrays (flat.ts) instead of `Packed`. */
-type Chunk = Head | { pairs: Packed } | { changes: Packed };
+/** In snapshot formats 1 and 2, `pairs` and `changes` are flat arrays (flat.ts) instead of `PackedVersions`. */
+type Chunk = Head | { pairs: PackedVersions } | { changes: PackedVersions };
 
 /** Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks are read, but nothing may be pruned. */
 export function snapshotOf(state: StateMachine): { id: SnapshotId; chunks: Iterable<Chunk> } {
@@ -38,7 +38,7 @@ export function snapshotOf(state: StateMachine): { id: SnapshotId; chunks: Itera
       leases: [...lessor.all()].map((l) => [l.id, l.ttl]),
       alarms: state.alarms.map((a) => ({ ...a })),
       auth: state.auth.dump(),
-      membership: plain(state.membership.state()),
+      membership: serializeMembership(state.membership.state()),
       downgradeTarget: state.downgradeTarget,
     },
   };
@@ -62,14 +62,14 @@ function* chunksOf(state: StateMachine, head: Head): Generator<Chunk> {
       return true;
     });
     start = next;
-    if (!packer.empty) yield { pairs: packer.take() };
+    if (!packer.empty) yield { pairs: packer.finishChunk() };
   }
   const change = ({ kv }: { kv: Version }) => packer.add(kv);
-  for (let r = Math.max(state.mvcc.log.first, compactRevision); r <= revision; r++) {
+  for (let r = Math.max(state.mvcc.log.firstRevision, compactRevision); r <= revision; r++) {
     state.mvcc.log.visit(r, change);
-    if (packer.full) yield { changes: packer.take() };
+    if (packer.full) yield { changes: packer.finishChunk() };
   }
-  if (!packer.empty) yield { changes: packer.take() };
+  if (!packer.empty) yield { changes: packer.finishChunk() };
 }
 
 /** Collects the chunks of a snapshot and sets up a state machine from them. */
@@ -88,15 +88,15 @@ export class SnapshotLoader {
 
   /** @param now the time in milliseconds at which the leases' TTLs start */
   add(chunk: unknown, now: number): void {
-    const c = chunk as Partial<Head & { pairs: Packed | unknown[]; changes: Packed | unknown[] }>;
+    const c = chunk as Partial<Head & { pairs: PackedVersions | unknown[]; changes: PackedVersions | unknown[] }>;
     if (c.head) {
       this.#head = c.head;
-      this.#state.mvcc.restoreAt(c.head.compactRevision);
+      this.#state.mvcc.beginRestore(c.head.compactRevision);
       for (const [id, ttl] of c.head.leases) this.#state.lessor.grant(BigInt(id), ttl, now);
       this.#state.restoreAlarms(c.head.alarms.map((a) => ({ memberId: BigInt.asUintN(64, BigInt(a.memberId)), kind: a.kind })));
       if (c.head.auth) this.#state.auth.restore(c.head.auth);
       this.#state.downgradeTarget = c.head.downgradeTarget ?? "";
-      if (c.head.membership) this.#state.membership.restore(fromPlain(c.head.membership));
+      if (c.head.membership) this.#state.membership.restore(deserializeMembership(c.head.membership));
     } else if (c.pairs) visitVersions(c.pairs, (v) => this.#state.mvcc.restorePair(v));
     else if (c.changes) visitVersions(c.changes, (v) => this.#change(v));
     else throw new Error("a snapshot has a chunk of a kind that this version doesn't know");
@@ -136,11 +136,11 @@ export class SnapshotLoader {
   }
 }
 
-const visitVersions = (versions: Packed | readonly unknown[], visit: (version: Version) => void) =>
-  Array.isArray(versions) ? visitFlat(versions, visit) : unpack(versions as Packed, visit);
+const visitVersions = (versions: PackedVersions | readonly unknown[], visit: (version: Version) => void) =>
+  Array.isArray(versions) ? visitFlat(versions, visit) : unpack(versions as PackedVersions, visit);
 
 /** Visits the pairs or changes of a chunk, if it has any. */
-export function versionsIn(chunk: object, visit: (version: Version) => void): void {
-  const { pairs, changes } = chunk as Partial<Record<"pairs" | "changes", Packed | unknown[]>>;
+export function visitChunkVersions(chunk: object, visit: (version: Version) => void): void {
+  const { pairs, changes } = chunk as Partial<Record<"pairs" | "changes", PackedVersions | unknown[]>>;
   visitVersions(pairs ?? changes ?? [], visit);
 }

@@ -8,13 +8,13 @@ import { syncDirectory } from "../../platform/files.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import { readAt } from "../wal/files.ts";
-import { CorruptFile, refuseNewer } from "../wal/format.ts";
+import { CorruptFile, checkFormatVersion } from "../wal/format.ts";
 
 const magic = new TextEncoder().encode("kubunsnp");
 /** Version 1 has no membership. Before version 3, chunks are lists of items. */
 const FORMAT_VERSION = 3;
-export const HEADER = 16;
-export const CHUNK_HEADER = 8;
+export const FILE_HEADER_SIZE = 16;
+export const CHUNK_HEADER_SIZE = 8;
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 const NAME_OR_RECEIVED = /^[0-9a-f]{16}-([0-9a-f]{16})\.(?:received\.snap\.tmp|snap)$/;
 
@@ -32,7 +32,7 @@ export const receivedPath = (dir: string, id: SnapshotId) => join(dir, `${nameOf
 let parts = 0;
 
 /** Returns a unique path for an incoming snapshot, because two leaders may be sending at once. */
-export const partPath = (dir: string) => join(dir, `${++parts}.part.snap.tmp`);
+export const partialSnapshotPath = (dir: string) => join(dir, `${++parts}.part.snap.tmp`);
 
 /** Undefined for a file name that is not a snapshot's. */
 export function snapshotIdOf(name: string): SnapshotId | undefined {
@@ -52,7 +52,7 @@ export function newestSnapshot(dir: string): (SnapshotId & { path: string }) | u
 }
 
 /** Removes the snapshots that `id` supersedes. Newer ones are waiting to be installed. */
-export async function removeOlder(dir: string, id: SnapshotId): Promise<void> {
+export async function removeOlderSnapshots(dir: string, id: SnapshotId): Promise<void> {
   const currentName = `${nameOf(id)}.snap`;
   for (const name of readdirSync(dir)) {
     const index = NAME_OR_RECEIVED.exec(name)?.[1];
@@ -75,12 +75,12 @@ export interface WriteTimes {
 
 /** Writes a temporary file, and renames it once it is durable. Yields to the event loop between chunks. */
 export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterable<unknown>, times?: WriteTimes): Promise<string> {
-  const { encode } = bound(await chunkCodec());
+  const { encode } = bindCodec(await chunkCodec());
   const path = snapshotPath(dir, id);
   const temporary = `${path}.tmp`;
   const fd = openSync(temporary, "w", 0o600);
   try {
-    const header = new Uint8Array(HEADER);
+    const header = new Uint8Array(FILE_HEADER_SIZE);
     header.set(magic);
     const headerView = new DataView(header.buffer);
     headerView.setUint32(8, FORMAT_VERSION, true);
@@ -92,7 +92,7 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
     const put = (value: unknown) => {
       const body = encode(value);
       encoding += performance.now() - since;
-      const head = new Uint8Array(CHUNK_HEADER);
+      const head = new Uint8Array(CHUNK_HEADER_SIZE);
       const view = new DataView(head.buffer);
       view.setUint32(0, body.length, true);
       view.setUint32(4, crc32c(body), true);
@@ -124,21 +124,21 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
 
 /** Reads a snapshot's chunks, and awaits `visit` for each. Throws CorruptFile, or an Error if a newer version wrote it. */
 export async function readSnapshot(path: string, visit: (chunk: unknown) => Promise<void> | undefined): Promise<void> {
-  const { decode } = bound(await chunkCodec());
+  const { decode } = bindCodec(await chunkCodec());
   const fd = openSync(path, "r");
   try {
     const size = fstatSync(fd).size;
-    checkSnapshotHeader(path, readAt(fd, 0, HEADER));
+    checkSnapshotHeader(path, readAt(fd, 0, FILE_HEADER_SIZE));
     let count = 0;
-    for (let at = HEADER; ; count++) {
-      if (at + CHUNK_HEADER > size) throw new CorruptFile(path, at, "the file ends early");
-      const view = viewOf(readAt(fd, at, CHUNK_HEADER));
+    for (let at = FILE_HEADER_SIZE; ; count++) {
+      if (at + CHUNK_HEADER_SIZE > size) throw new CorruptFile(path, at, "the file ends early");
+      const view = viewOf(readAt(fd, at, CHUNK_HEADER_SIZE));
       const length = view.getUint32(0, true);
-      if (at + CHUNK_HEADER + length > size) throw new CorruptFile(path, at, "a chunk is cut short");
-      const body = readAt(fd, at + CHUNK_HEADER, length);
+      if (at + CHUNK_HEADER_SIZE + length > size) throw new CorruptFile(path, at, "a chunk is cut short");
+      const body = readAt(fd, at + CHUNK_HEADER_SIZE, length);
       if (crc32c(body) !== view.getUint32(4, true)) throw new CorruptFile(path, at, "checksum of a chunk");
       const chunk = decode(body) as unknown;
-      at += CHUNK_HEADER + length;
+      at += CHUNK_HEADER_SIZE + length;
       if (isEnd(chunk)) {
         if (chunk.end !== count || at !== size) throw new CorruptFile(path, at, "the end mark is not where it should be");
         return;
@@ -153,17 +153,18 @@ export async function readSnapshot(path: string, visit: (chunk: unknown) => Prom
 
 /** Throws CorruptFile, or an Error if a newer version wrote it. */
 export function checkSnapshotHeader(path: string, header: Uint8Array): void {
-  if (header.length < HEADER || !magic.every((b, i) => header[i] === b)) throw new CorruptFile(path, 0, "not a snapshot (wrong magic)");
+  if (header.length < FILE_HEADER_SIZE || !magic.every((b, i) => header[i] === b))
+    throw new CorruptFile(path, 0, "not a snapshot (wrong magic)");
   const view = viewOf(header);
   if (crc32c(header, 0, 12) !== view.getUint32(12, true)) throw new CorruptFile(path, 8, "checksum of the header");
-  refuseNewer(path, view.getUint32(8, true), FORMAT_VERSION);
+  checkFormatVersion(path, view.getUint32(8, true), FORMAT_VERSION);
 }
 
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 const isEnd = (chunk: unknown): chunk is { end: number } => typeof chunk === "object" && chunk !== null && "end" in chunk;
 
-function bound(e: { encode(value: unknown): Uint8Array; decode(bytes: Uint8Array): unknown }) {
+function bindCodec(e: { encode(value: unknown): Uint8Array; decode(bytes: Uint8Array): unknown }) {
   return { encode: (value: unknown) => e.encode(value), decode: (bytes: Uint8Array) => e.decode(bytes) };
 }
 

@@ -4,7 +4,7 @@ import { rounds } from "../../testing/seed.ts";
 import { keyBytes } from "../mvcc/key.ts";
 import { Version } from "../mvcc/types.ts";
 import { visitFlat } from "./flat.ts";
-import { type Packed, Packer, unpack } from "./packed.ts";
+import { type PackedVersions, Packer, unpack } from "./packed.ts";
 
 const number = fc.oneof(fc.nat(), fc.maxSafeNat());
 const version = fc
@@ -24,7 +24,7 @@ const version = fc
     return new Version(text, new Uint8Array(bytes), create, mod, version, lease, sub, before, before + value.length);
   });
 
-const fields = (v: Version) => [v.text, [...v.value], v.createRevision, v.modRevision, v.version, v.lease, v.sub];
+const fields = (v: Version) => [v.keyString, [...v.value], v.createRevision, v.modRevision, v.version, v.lease, v.subRevision];
 
 test("versions round-trip, regardless of the previous chunk", () => {
   const packer = new Packer();
@@ -33,7 +33,7 @@ test("versions round-trip, regardless of the previous chunk", () => {
       const all = Array.from({ length: times }, () => versions).flat();
       for (const v of all) packer.add(v);
       const unpacked: Version[] = [];
-      unpack(packer.take(), (v) => unpacked.push(v));
+      unpack(packer.finishChunk(), (v) => unpacked.push(v));
       expect(unpacked.map(fields)).toEqual(all.map(fields));
       expect(packer.empty).toBe(true);
     }),
@@ -44,9 +44,9 @@ test("versions round-trip, regardless of the previous chunk", () => {
 test("a chunk whose rows and bytes do not fit together is refused", () => {
   const packer = new Packer();
   packer.add(new Version("key", new Uint8Array(10), 1, 2, 1, 0n, 0));
-  const { rows, bytes } = packer.take();
+  const { rows, bytes } = packer.finishChunk();
   const ignore = () => {};
-  const wrong: Packed[] = [
+  const wrong: PackedVersions[] = [
     { rows, bytes: bytes.subarray(1) },
     { rows, bytes: new Uint8Array(14) },
     { rows: rows.subarray(1), bytes },

@@ -6,12 +6,12 @@
 import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
 
-const ROW = 44;
+const ROW_SIZE = 44;
 /** A chunk is full at either limit. */
 const CHUNK_VERSIONS = 512;
 const CHUNK_BYTES = 256 * 1024;
 
-export interface Packed {
+export interface PackedVersions {
   rows: Uint8Array;
   /** Key and value of the first version, then of the second, and so on. */
   bytes: Uint8Array;
@@ -21,7 +21,7 @@ type CopyParts = { copy(this: Uint8Array, target: Uint8Array, at: number, start:
 const { copy } = Buffer.prototype as unknown as CopyParts;
 
 export class Packer {
-  #rows = new Uint8Array(CHUNK_VERSIONS * ROW);
+  #rows = new Uint8Array(CHUNK_VERSIONS * ROW_SIZE);
   #view = new DataView(this.#rows.buffer);
   #bytes = new Uint8Array(2 * CHUNK_BYTES);
   #count = 0;
@@ -36,31 +36,31 @@ export class Packer {
   }
 
   add(v: Version): void {
-    const row = this.#count++ * ROW;
-    const { text, valueAt, valueEnd } = v;
-    const valueStart = this.#end + text.length;
-    const end = valueStart + valueEnd - valueAt;
+    const row = this.#count++ * ROW_SIZE;
+    const { keyString, valueStart, valueEnd } = v;
+    const targetOffset = this.#end + keyString.length;
+    const end = targetOffset + valueEnd - valueStart;
     if (row === this.#rows.length) {
-      this.#rows = grown(this.#rows, row + ROW);
+      this.#rows = grown(this.#rows, row + ROW_SIZE);
       this.#view = new DataView(this.#rows.buffer);
     }
     if (end > this.#bytes.length) this.#bytes = grown(this.#bytes, end);
     const view = this.#view;
-    view.setUint32(row, text.length, true);
-    view.setUint32(row + 4, valueEnd - valueAt, true);
+    view.setUint32(row, keyString.length, true);
+    view.setUint32(row + 4, valueEnd - valueStart, true);
     view.setFloat64(row + 8, v.createRevision, true);
     view.setFloat64(row + 16, v.modRevision, true);
     view.setFloat64(row + 24, v.version, true);
     view.setBigInt64(row + 32, v.lease, true);
-    view.setUint32(row + 40, v.sub, true);
-    writeKey(text, this.#bytes, this.#end);
-    copy.call(v.bytes, this.#bytes, valueStart, valueAt, valueEnd);
+    view.setUint32(row + 40, v.subRevision, true);
+    writeKey(keyString, this.#bytes, this.#end);
+    copy.call(v.bytes, this.#bytes, targetOffset, valueStart, valueEnd);
     this.#end = end;
   }
 
   /** Returns the data added since the last call. */
-  take(): Packed {
-    const packed = { rows: this.#rows.slice(0, this.#count * ROW), bytes: this.#bytes.slice(0, this.#end) };
+  finishChunk(): PackedVersions {
+    const packed = { rows: this.#rows.slice(0, this.#count * ROW_SIZE), bytes: this.#bytes.slice(0, this.#end) };
     this.#count = this.#end = 0;
     return packed;
   }
@@ -77,19 +77,19 @@ function grown(bytes: Uint8Array, minSize: number): Uint8Array<ArrayBuffer> {
  *
  * @throws Error if the lengths in `rows` do not add up to the length of `bytes`
  */
-export function unpack({ rows, bytes }: Packed, visit: (version: Version) => void): void {
+export function unpack({ rows, bytes }: PackedVersions, visit: (version: Version) => void): void {
   const view = new DataView(rows.buffer, rows.byteOffset, rows.byteLength);
   let at = 0;
-  for (let row = 0; row + ROW <= rows.length; row += ROW) {
-    const valueAt = at + view.getUint32(row, true);
-    const end = valueAt + view.getUint32(row + 4, true);
+  for (let row = 0; row + ROW_SIZE <= rows.length; row += ROW_SIZE) {
+    const valueStart = at + view.getUint32(row, true);
+    const end = valueStart + view.getUint32(row + 4, true);
     if (end > bytes.length) break;
     const lease = view.getBigInt64(row + 32, true);
     visit(
       new Version(
-        keyTextAt(bytes, at, valueAt),
+        keyTextAt(bytes, at, valueStart),
         // A view would keep the whole chunk in memory.
-        bytes.slice(valueAt, end),
+        bytes.slice(valueStart, end),
         view.getFloat64(row + 8, true),
         view.getFloat64(row + 16, true),
         view.getFloat64(row + 24, true),
@@ -99,5 +99,5 @@ export function unpack({ rows, bytes }: Packed, visit: (version: Version) => voi
     );
     at = end;
   }
-  if (at !== bytes.length || rows.length % ROW !== 0) throw new Error("a snapshot has versions that do not fill their chunk");
+  if (at !== bytes.length || rows.length % ROW_SIZE !== 0) throw new Error("a snapshot has versions that do not fill their chunk");
 }

@@ -36,7 +36,7 @@ test("repeated compactions each free their history", async () => {
   for (let round = 0; round < 10; round++) {
     for (let i = 0; i < 20; i++) await store.put(String(i % 10));
     await store.member.compact(mvcc.revision, true);
-    expect([round, mvcc.size, mvcc.log.first]).toEqual([round, size, mvcc.revision]);
+    expect([round, mvcc.size, mvcc.log.firstRevision]).toEqual([round, size, mvcc.revision]);
   }
 });
 
@@ -66,7 +66,7 @@ test("the old state is served, without blocking the event loop, until a received
     leader.lessor.grant(7n, 60, 0);
     leader.index = KEYS;
     leader.term = 1;
-    const { path, meta } = await new Snapshots(mkdirIn(dir, "leader"), leader, 512, new MemberMetrics()).take();
+    const { path, meta } = await new Snapshots(mkdirIn(dir, "leader"), leader, 512, new MemberMetrics()).save();
 
     const own = new StateMachine();
     own.mvcc.write(() => own.mvcc.put("before", bytes("x"), 0n));
@@ -104,7 +104,7 @@ test("a snapshot that arrives while an older one is being installed stays intact
     const snapshots = new Snapshots(mkdirIn(dir, "own"), own, 512, new MemberMetrics());
     const receive = async () => {
       leader.mvcc.write(() => leader.mvcc.put("k", bytes(String(++leader.index)), 0n));
-      const { path, meta } = await written.take();
+      const { path, meta } = await written.save();
       copyFileSync(path, receivedPath(snapshots.dir, meta));
       return meta;
     };
@@ -120,7 +120,7 @@ test("a snapshot that arrives while an older one is being installed stays intact
     // The next snapshot removes an older one that was never installed.
     writeFileSync(receivedPath(snapshots.dir, first), "");
     own.index = 3;
-    const { path } = await snapshots.take();
+    const { path } = await snapshots.save();
     expect(readdirSync(snapshots.dir)).toEqual([basename(path)]);
   } finally {
     rmSync(dir, { recursive: true, force: true });

@@ -6,9 +6,9 @@ import type { MemberMetrics } from "../model/metrics.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import { StateMachine } from "../state/machine.ts";
 import { SnapshotLoader, snapshotOf } from "./content.ts";
-import { newestSnapshot, readSnapshot, receivedPath, removeOlder, type SnapshotId, snapshotPath, writeSnapshot } from "./file.ts";
+import { newestSnapshot, readSnapshot, receivedPath, removeOlderSnapshots, type SnapshotId, snapshotPath, writeSnapshot } from "./file.ts";
 
-export interface TakenSnapshot {
+export interface SavedSnapshot {
   readonly path: string;
   readonly meta: SnapshotMeta;
 }
@@ -18,11 +18,11 @@ export class Snapshots {
   readonly #state: StateMachine;
   /** The number of revisions to prune before yielding to the event loop. */
   readonly #revisionsPerYield: number;
-  #newest: TakenSnapshot | undefined;
-  #taking: Promise<TakenSnapshot> | undefined;
+  #newest: SavedSnapshot | undefined;
+  #saving: Promise<SavedSnapshot> | undefined;
   #pruning: Promise<void> | undefined;
   #installing: Promise<void> | undefined;
-  #holds = 0;
+  #openReaders = 0;
 
   readonly #metrics: MemberMetrics;
 
@@ -34,17 +34,17 @@ export class Snapshots {
   }
 
   /** The number of readers that prevent pruning. */
-  get holds(): number {
-    return this.#holds;
+  get openReaders(): number {
+    return this.#openReaders;
   }
 
-  get newest(): TakenSnapshot | undefined {
+  get newest(): SavedSnapshot | undefined {
     return this.#newest;
   }
 
   /** Whether a snapshot is being written. */
-  get taking(): boolean {
-    return this.#taking !== undefined;
+  get isSaving(): boolean {
+    return this.#saving !== undefined;
   }
 
   /** Loads the newest snapshot into the empty state. Throws CorruptFile. */
@@ -56,12 +56,12 @@ export class Snapshots {
   }
 
   /** Writes a snapshot, or waits for the one in progress. */
-  take(): Promise<TakenSnapshot> {
-    this.#taking ??= this.#take().finally(() => {
-      this.#taking = undefined;
+  save(): Promise<SavedSnapshot> {
+    this.#saving ??= this.#save().finally(() => {
+      this.#saving = undefined;
       this.prune();
     });
-    return this.#taking;
+    return this.#saving;
   }
 
   /** Replaces the state with a received snapshot, and resolves once it is durable. The old state stays readable until then. */
@@ -74,7 +74,7 @@ export class Snapshots {
   }
 
   async #install(meta: SnapshotMeta): Promise<void> {
-    await this.#taking?.catch(() => {});
+    await this.#saving?.catch(() => {});
     await this.#pruning;
     const path = snapshotPath(this.dir, meta);
     const received = receivedPath(this.dir, meta);
@@ -84,13 +84,13 @@ export class Snapshots {
     }
     const next = new StateMachine();
     await this.#read(path, meta, next, nextTurn);
-    this.#state.adopt(next);
-    await removeOlder(this.dir, meta);
+    this.#state.replaceWith(next);
+    await removeOlderSnapshots(this.dir, meta);
   }
 
   /** Frees compacted versions in the background, unless they are being read. */
   prune(): void {
-    if (this.#pruning || this.#taking || this.#installing || this.#holds > 0) return;
+    if (this.#pruning || this.#saving || this.#installing || this.#openReaders > 0) return;
     this.#pruning = this.#prune();
   }
 
@@ -109,17 +109,17 @@ export class Snapshots {
   }
 
   /** Resolves when pruning has finished. */
-  async pruned(): Promise<void> {
+  async waitForPruning(): Promise<void> {
     await this.#pruning;
   }
 
   /** Prevents pruning until the result is disposed. */
-  async hold(): Promise<Disposable> {
-    this.#holds++;
+  async blockPruning(): Promise<Disposable> {
+    this.#openReaders++;
     await this.#pruning;
     return {
       [Symbol.dispose]: () => {
-        this.#holds--;
+        this.#openReaders--;
         this.prune();
       },
     };
@@ -127,22 +127,22 @@ export class Snapshots {
 
   /** Resolves when no snapshot is being written and pruning has finished. */
   async idle(): Promise<void> {
-    await this.#taking?.catch((error) => logger("etcd").error("Failed to save snapshot", error));
+    await this.#saving?.catch((error) => logger("etcd").error("Failed to save snapshot", error));
     await this.#pruning;
   }
 
-  async #take(): Promise<TakenSnapshot> {
+  async #save(): Promise<SavedSnapshot> {
     await this.#installing?.catch(() => {});
     await this.#pruning;
     const { id, chunks } = snapshotOf(this.#state);
     const meta = { ...id, configuration: this.#state.membership.configuration };
     const path = await this.#metrics.timed(this.#metrics.snapSave, () => writeSnapshot(this.dir, id, chunks, this.#metrics));
     // Update this before removing the older file, which a sender may be about to open.
-    const taken = { path, meta };
-    this.#newest = taken;
-    await removeOlder(this.dir, id);
+    const saved = { path, meta };
+    this.#newest = saved;
+    await removeOlderSnapshots(this.dir, id);
     logger("etcd").info("Saved snapshot", { index: id.index, revision: this.#state.mvcc.revision }, 2);
-    return taken;
+    return saved;
   }
 
   /**

@@ -17,12 +17,12 @@ export class SnapshotTrigger {
   }
 
   /** Counts the size of a log entry that was applied, or replayed at startup. */
-  applied(dataBytes: number): void {
+  recordEntry(dataBytes: number): void {
     this.#bytes += dataBytes + ENTRY_OVERHEAD;
   }
 
   /** @param stateBytes the estimated size of a snapshot */
-  due(index: number, stateBytes: number): boolean {
+  isDue(index: number, stateBytes: number): boolean {
     return index - this.#index >= this.#entries && this.#bytes * 2 >= stateBytes;
   }
 

@@ -114,21 +114,21 @@ class Run {
         const v = typeof c.is.value === "string" ? bytes(c.is.value) : c.is.value;
         return { key: bytes(c.key), op: c.op, target: c.is.target, value: v } as Compare;
       });
-      const holds = s.compare.every((c) => model.holds(c.key, { op: c.op, ...c.is } as never));
+      const holds = s.compare.every((c) => model.evaluateCompare(c.key, { op: c.op, ...c.is } as never));
       const refused = this.apply({ type: "txn", compare: compares, success: s.success.map(opOf), failure: s.failure.map(opOf) });
-      expect(refused?.refusal).toBe(model.write(holds ? s.success : s.failure) ? undefined : "lease-not-found");
+      expect(refused?.reason).toBe(model.write(holds ? s.success : s.failure) ? undefined : "lease-not-found");
     } else if (s.do === "grant") {
       const refused = this.apply({ type: "leaseGrant", id: s.id, ttl: 10 });
-      expect(refused?.refusal).toBe(model.leases.has(s.id) ? "lease-exists" : undefined);
+      expect(refused?.reason).toBe(model.leases.has(s.id) ? "lease-exists" : undefined);
       model.leases.add(s.id);
     } else if (s.do === "revoke") {
       const refused = this.apply({ type: "leaseRevoke", id: s.id });
-      expect(refused?.refusal).toBe(model.leases.has(s.id) ? undefined : "lease-not-found");
+      expect(refused?.reason).toBe(model.leases.has(s.id) ? undefined : "lease-not-found");
       if (!refused) model.revoke(s.id);
     } else if (s.do === "compact") {
       const at = Math.max(1, model.revision - s.back);
       const refused = this.apply({ type: "compact", revision: at });
-      expect(refused?.refusal).toBe(at <= model.compacted ? "compacted" : undefined);
+      expect(refused?.reason).toBe(at <= model.compacted ? "compacted" : undefined);
       model.compacted = Math.max(model.compacted, at);
     } else if (s.do === "watch") this.watch(s.key, s.end, Math.max(1, model.revision + 1 - s.back));
     else {
@@ -167,7 +167,7 @@ class Run {
       expect(pairsOf(state, from, to)).toEqual(model.range(from, to));
       expect(pairsOf(state, from, to, at)).toEqual(model.range(from, to, at));
     }
-    expect(state.mvcc.keys.live).toBe(model.now.size);
+    expect(state.mvcc.keys.liveCount).toBe(model.current.size);
     expect(state.mvcc.range({ key: bytes("a"), end: bytes("c"), countOnly: true }).count).toBe(model.range("a", "c").length);
     if (model.compacted > 1) expect(() => state.mvcc.range({ key: bytes("a"), revision: model.compacted - 1 })).toThrow(Refused);
   }
@@ -190,11 +190,11 @@ test("random histories read and watch as the model says, and replay and snapshot
         run.step(s);
         if (i % 3 === 0) run.state.mvcc.prune(slice);
         run.hub.publish();
-        if (i % 2 === 0) run.hub.step(slice);
+        if (i % 2 === 0) run.hub.syncWatchers(slice);
         run.check(at);
       }
       for (const w of run.watched) if (!w.compacted) run.hub.resume(w.watcher);
-      for (let i = 0; !run.hub.step(slice); i++) expect(i).toBeLessThan(1000);
+      for (let i = 0; !run.hub.syncWatchers(slice); i++) expect(i).toBeLessThan(1000);
       run.checkWatches();
 
       const replayed = new StateMachine();
@@ -223,7 +223,7 @@ test("random histories read and watch as the model says, and replay and snapshot
       const from = Math.max(run.model.compacted, 2);
       const logs = [run.state, restored].map(({ mvcc }) => {
         const lines: string[] = [];
-        mvcc.events(from, mvcc.revision, { start: "", end: undefined }, (e) => lines.push(eventLine(e)));
+        mvcc.visitEvents(from, mvcc.revision, { start: "", end: undefined }, (e) => lines.push(eventLine(e)));
         return lines;
       });
       expect(logs[1]).toEqual(logs[0]!);

@@ -9,7 +9,7 @@ import { Refused } from "../mvcc/errors.ts";
 import { Mvcc } from "../mvcc/mvcc.ts";
 import { applyTxn, hasPut } from "../mvcc/txn.ts";
 import type { MvccTxnResult, TxnRequest } from "../mvcc/types.ts";
-import { permitCommand } from "./check.ts";
+import { authorizeCommand } from "./check.ts";
 
 /** The size that is counted for members, users and alarms: one bbolt page. */
 const FIXED_OVERHEAD = 4096;
@@ -54,11 +54,11 @@ export class StateMachine {
   }
 
   /** Whether a NOSPACE alarm is active. */
-  get full(): boolean {
+  get hasNoSpaceAlarm(): boolean {
     return this.#alarms.some((a) => a.kind === "nospace");
   }
 
-  get corrupt(): boolean {
+  get hasCorruptAlarm(): boolean {
     return this.#alarms.some((a) => a.kind === "corrupt");
   }
 
@@ -87,19 +87,19 @@ export class StateMachine {
 
   #run(command: Command, now: number): CommandResults[Command["type"]] {
     const { mvcc, auth } = this;
-    if (auth.enabled && command.by) permitCommand(auth, this.lessor, command.by, command);
+    if (auth.enabled && command.authInfo) authorizeCommand(auth, this.lessor, command.authInfo, command);
     switch (command.type) {
       case "txn": {
-        if (this.corrupt) throw new Refused("corrupt");
+        if (this.hasCorruptAlarm) throw new Refused("corrupt");
         // A full store still allows deletes and compaction, but no put in either branch.
-        if (this.full && hasPut(command)) throw new Refused("no-space");
+        if (this.hasNoSpaceAlarm && hasPut(command)) throw new Refused("no-space");
         return applyTxn({ mvcc, hasLease: (id) => this.lessor.has(id) }, command);
       }
       case "compact":
         mvcc.compact(command.revision);
         return { revision: mvcc.revision };
       case "leaseGrant": {
-        if (this.full) throw new Refused("no-space");
+        if (this.hasNoSpaceAlarm) throw new Refused("no-space");
         const { id, ttl } = this.lessor.grant(command.id, command.ttl, now);
         return { revision: mvcc.revision, id, ttl };
       }
@@ -126,9 +126,9 @@ export class StateMachine {
   }
 
   /** Replaces this state with that of `other`, which must not be used afterwards. */
-  adopt(other: StateMachine): void {
-    this.mvcc.adopt(other.mvcc);
-    this.lessor.adopt(other.lessor);
+  replaceWith(other: StateMachine): void {
+    this.mvcc.replaceWith(other.mvcc);
+    this.lessor.replaceWith(other.lessor);
     this.auth.restore(other.auth.dump());
     this.membership.restore(other.membership.state());
     this.#alarms = [...other.alarms];

@@ -9,12 +9,12 @@ import type { Random } from "../raft/sim/random.ts";
 import { firstWatchResponse, keepAliveOnce } from "./streams.ts";
 
 export interface AuthStep {
-  readonly what: string;
+  readonly description: string;
   /** The user whose token is sent, if it has one. */
-  readonly as: string;
+  readonly caller: string;
   /** The user that gets a token from this step. */
-  readonly authenticates?: string;
-  ask(channel: Channel, options: CallOptions): Promise<unknown>;
+  readonly issuesTokenFor?: string;
+  send(channel: Channel, options: CallOptions): Promise<unknown>;
 }
 
 const bytes = (s: string) => Uint8Array.from(s, (c) => c.charCodeAt(0));
@@ -24,7 +24,7 @@ const unusualNames = ["", "none", "rot", "root\0"];
 const someKeys = ["a", "aa", "ab", "b", "c", "d"];
 const someEnds = ["", "", "", "b", "c", "aa", "\0", "a\0"];
 /** Each key has one range, because etcd 3.4 can duplicate ranges with the same start. */
-const granted: Record<string, string> = { a: "b", aa: "", ab: "", b: "d", c: "\0", d: "e" };
+const grantedRangeEnds: Record<string, string> = { a: "b", aa: "", ab: "", b: "d", c: "\0", d: "e" };
 const leases = [5n, 6n, 7n];
 const empty = new Uint8Array(0);
 
@@ -49,102 +49,102 @@ export class AuthSteps {
   }
 
   /**
-   * @param on whether auth is enabled
+   * @param authEnabled whether auth is enabled
    * @param hasToken whether a user has a valid token
    */
-  next(on: boolean, hasToken: (user: string) => boolean): AuthStep {
+  next(authEnabled: boolean, hasToken: (user: string) => boolean): AuthStep {
     for (;;) {
-      const as = this.#random.weighted({ root: 60, u1: 10, u2: 8, u3: 4, nobody: 4, bad: on ? 1 : 0 });
+      const caller = this.#random.weighted({ root: 60, u1: 10, u2: 8, u3: 4, nobody: 4, bad: authEnabled ? 1 : 0 });
       const kind = this.#random.weighted(weights);
       const step = this.#step(kind);
-      if (on && needsToken.has(kind) && !(hasToken(as) && (as === "root" || !needsRoot.has(kind)))) continue;
-      if (!on && removals.has(kind) && Object.values(step.request as object).includes("root")) continue;
+      if (authEnabled && needsToken.has(kind) && !(hasToken(caller) && (caller === "root" || !needsRoot.has(kind)))) continue;
+      if (!authEnabled && removals.has(kind) && Object.values(step.request as object).includes("root")) continue;
       const json = JSON.stringify(step.request, (_, v) =>
         v instanceof Uint8Array ? Buffer.from(v).toString("latin1") : typeof v === "bigint" ? String(v) : v,
       );
-      return { ...step, as, what: `step ${++this.#count}: ${kind} ${json} as ${as}` };
+      return { ...step, caller, description: `step ${++this.#count}: ${kind} ${json} as ${caller}` };
     }
   }
 
-  #step(kind: keyof typeof weights): { request: unknown; authenticates?: string } & Pick<AuthStep, "ask"> {
+  #step(kind: keyof typeof weights): { request: unknown; issuesTokenFor?: string } & Pick<AuthStep, "send"> {
     const random = this.#random;
     const user = this.#pickName(users);
     const role = this.#pickName(roles);
-    const of = <T>(request: T, call: (channel: Channel, request: T, options: CallOptions) => Promise<unknown>) => ({
+    const stepOf = <T>(request: T, call: (channel: Channel, request: T, options: CallOptions) => Promise<unknown>) => ({
       request,
-      ask: (channel: Channel, options: CallOptions) => call(channel, request, options),
+      send: (channel: Channel, options: CallOptions) => call(channel, request, options),
     });
     switch (kind) {
       case "enable":
-        return of({}, (c, r, o) => createClient(Auth, c).authEnable(r, o));
+        return stepOf({}, (c, r, o) => createClient(Auth, c).authEnable(r, o));
       case "disable":
-        return of({}, (c, r, o) => createClient(Auth, c).authDisable(r, o));
+        return stepOf({}, (c, r, o) => createClient(Auth, c).authDisable(r, o));
       case "authenticate":
         return {
-          ...of({ name: user, password: this.#password(user) }, (c, r) => createClient(Auth, c).authenticate(r)),
-          authenticates: user,
+          ...stepOf({ name: user, password: this.#password(user) }, (c, r) => createClient(Auth, c).authenticate(r)),
+          issuesTokenFor: user,
         };
       case "userAdd": {
         const options = random.chance(0.15) ? { noPassword: random.chance(0.7) } : undefined;
         const request = { name: user, password: random.chance(0.9) ? `pw-${user}` : this.#password(user), options };
-        return of(request, (c, r, o) => createClient(Auth, c).userAdd(r, o));
+        return stepOf(request, (c, r, o) => createClient(Auth, c).userAdd(r, o));
       }
       case "userDelete":
-        return of({ name: user }, (c, r, o) => createClient(Auth, c).userDelete(r, o));
+        return stepOf({ name: user }, (c, r, o) => createClient(Auth, c).userDelete(r, o));
       case "userPassword":
-        return of({ name: user, password: this.#password(user) }, (c, r, o) => createClient(Auth, c).userChangePassword(r, o));
+        return stepOf({ name: user, password: this.#password(user) }, (c, r, o) => createClient(Auth, c).userChangePassword(r, o));
       case "userGrant":
-        return of({ user, role }, (c, r, o) => createClient(Auth, c).userGrantRole(r, o));
+        return stepOf({ user, role }, (c, r, o) => createClient(Auth, c).userGrantRole(r, o));
       case "userRevoke":
-        return of({ name: user, role }, (c, r, o) => createClient(Auth, c).userRevokeRole(r, o));
+        return stepOf({ name: user, role }, (c, r, o) => createClient(Auth, c).userRevokeRole(r, o));
       case "userGet":
         // An empty name would match the anonymous user.
-        return of({ name: user || "none" }, (c, r, o) => createClient(Auth, c).userGet(r, o));
+        return stepOf({ name: user || "none" }, (c, r, o) => createClient(Auth, c).userGet(r, o));
       case "userList":
-        return of({}, (c, r, o) => createClient(Auth, c).userList(r, o));
+        return stepOf({}, (c, r, o) => createClient(Auth, c).userList(r, o));
       case "roleAdd":
-        return of({ name: role }, (c, r, o) => createClient(Auth, c).roleAdd(r, o));
+        return stepOf({ name: role }, (c, r, o) => createClient(Auth, c).roleAdd(r, o));
       case "roleDelete":
-        return of({ role }, (c, r, o) => createClient(Auth, c).roleDelete(r, o));
+        return stepOf({ role }, (c, r, o) => createClient(Auth, c).roleDelete(r, o));
       case "roleGrant": {
-        const perm = { permType: random.below(3), ...this.#granted() };
-        return of({ name: role, perm }, (c, r, o) => createClient(Auth, c).roleGrantPermission(r, o));
+        const perm = { permType: random.below(3), ...this.#permissionRange() };
+        return stepOf({ name: role, perm }, (c, r, o) => createClient(Auth, c).roleGrantPermission(r, o));
       }
       case "roleRevoke": {
-        const range = random.chance(0.9) ? this.#granted() : this.#range();
-        return of({ role, ...range }, (c, r, o) => createClient(Auth, c).roleRevokePermission(r, o));
+        const range = random.chance(0.9) ? this.#permissionRange() : this.#range();
+        return stepOf({ role, ...range }, (c, r, o) => createClient(Auth, c).roleRevokePermission(r, o));
       }
       case "roleGet":
         // etcd 3.4 lists the root role's explicit permissions.
-        return of({ role: role === "root" ? "r1" : role }, (c, r, o) => createClient(Auth, c).roleGet(r, o));
+        return stepOf({ role: role === "root" ? "r1" : role }, (c, r, o) => createClient(Auth, c).roleGet(r, o));
       case "roleList":
-        return of({}, (c, r, o) => createClient(Auth, c).roleList(r, o));
+        return stepOf({}, (c, r, o) => createClient(Auth, c).roleList(r, o));
       case "put":
-        return of(this.#put(this.#key()), (c, r, o) => createClient(KV, c).put(r, o));
+        return stepOf(this.#put(this.#key()), (c, r, o) => createClient(KV, c).put(r, o));
       case "range":
-        return of({ ...this.#range(), serializable: random.chance(0.5) }, (c, r, o) => createClient(KV, c).range(r, o));
+        return stepOf({ ...this.#range(), serializable: random.chance(0.5) }, (c, r, o) => createClient(KV, c).range(r, o));
       case "deleteRange":
-        return of({ ...this.#range(), prevKv: random.chance(0.5) }, (c, r, o) => createClient(KV, c).deleteRange(r, o));
+        return stepOf({ ...this.#range(), prevKv: random.chance(0.5) }, (c, r, o) => createClient(KV, c).deleteRange(r, o));
       case "txn":
-        return of(this.#txn(), (c, r, o) => createClient(KV, c).txn(r, o));
+        return stepOf(this.#txn(), (c, r, o) => createClient(KV, c).txn(r, o));
       case "leaseGrant":
-        return of({ ID: random.pick(leases), TTL: 1000n }, (c, r, o) => createClient(Lease, c).leaseGrant(r, o));
+        return stepOf({ ID: random.pick(leases), TTL: 1000n }, (c, r, o) => createClient(Lease, c).leaseGrant(r, o));
       case "leaseRevoke":
-        return of({ ID: random.pick([...leases, 8n]) }, (c, r, o) => createClient(Lease, c).leaseRevoke(r, o));
+        return stepOf({ ID: random.pick([...leases, 8n]) }, (c, r, o) => createClient(Lease, c).leaseRevoke(r, o));
       case "leaseTimeToLive":
-        return of({ ID: random.pick([...leases, 8n]), keys: random.chance(0.6) }, async (c, r, o) => {
+        return stepOf({ ID: random.pick([...leases, 8n]), keys: random.chance(0.6) }, async (c, r, o) => {
           const { TTL, keys, ...rest } = await createClient(Lease, c).leaseTimeToLive(r, o);
           return { ...rest, alive: TTL > 0n, keys: keys.map((k) => Buffer.from(k).toString("latin1")).sort() };
         });
       case "keepAlive":
-        return of({ ID: random.pick([...leases, 8n]) }, (c, r, o) => keepAliveOnce(c, r.ID, o));
+        return stepOf({ ID: random.pick([...leases, 8n]) }, (c, r, o) => keepAliveOnce(c, r.ID, o));
       case "watch":
-        return of(this.#watched(), (c, r, o) => firstWatchResponse(c, r, o));
+        return stepOf(this.#watchRange(), (c, r, o) => firstWatchResponse(c, r, o));
     }
   }
 
-  #pickName(of: readonly string[]): string {
-    return this.#random.pick(this.#random.chance(0.04) ? unusualNames : of);
+  #pickName(names: readonly string[]): string {
+    return this.#random.pick(this.#random.chance(0.04) ? unusualNames : names);
   }
 
   #password(user: string): string {
@@ -165,16 +165,16 @@ export class AuthSteps {
   }
 
   /** Avoids open-ended ranges, for which etcd 3.4 only checks the first key. */
-  #watched(): { key: Uint8Array; rangeEnd: Uint8Array } {
+  #watchRange(): { key: Uint8Array; rangeEnd: Uint8Array } {
     for (;;) {
       const range = this.#range();
       if (range.rangeEnd[0] !== 0) return range;
     }
   }
 
-  #granted(): { key: Uint8Array; rangeEnd: Uint8Array } {
+  #permissionRange(): { key: Uint8Array; rangeEnd: Uint8Array } {
     const key = this.#random.pick(someKeys);
-    return { key: bytes(key), rangeEnd: bytes(granted[key]!) };
+    return { key: bytes(key), rangeEnd: bytes(grantedRangeEnds[key]!) };
   }
 
   #put(key: Uint8Array): MessageInitShape<typeof PutRequestSchema> {

@@ -1,10 +1,10 @@
 // Runs the real Raft core and driver without a disk or sockets. Tests control writes and message delivery.
 
 import { RaftConsensus } from "../consensus/driver.ts";
-import { ENVELOPE } from "../consensus/envelope.ts";
+import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
 import { encodeCommand } from "../model/codec.ts";
 import type { Command } from "../model/command.ts";
-import type { Host, Timing } from "../model/consensus.ts";
+import type { ConsensusHost, Timing } from "../model/consensus.ts";
 import type { Message } from "../raft/messages.ts";
 import { Raft } from "../raft/raft.ts";
 import type { ConfChange, MemberChange, StoredState } from "../raft/types.ts";
@@ -12,23 +12,23 @@ import type { Wal } from "../wal/wal.ts";
 
 /** Ticks of an election timeout. */
 const ELECTION = 5;
-const defaultTiming: Timing = { tickMillis: 10, electionMillis: 10 * ELECTION, reads: "quorum" };
+const defaultTiming: Timing = { tickMillis: 10, electionMillis: 10 * ELECTION, readMode: "quorum" };
 
-const noopHost: Host = {
+const noopHost: ConsensusHost = {
   apply: (entry) => entry.index,
   applyConfChange() {},
   applyEmpty() {},
-  applied() {},
-  install: async () => {},
-  status() {},
-  failed() {},
+  onBatchApplied() {},
+  installSnapshot: async () => {},
+  onStatusChange() {},
+  onWriteFailed() {},
   onDataLoss() {},
-  recovered() {},
-  dismissed() {},
+  onWriteSucceeded() {},
+  onRemovalComplete() {},
 };
 
 export interface CoreOptions {
-  host?: Partial<Host>;
+  host?: Partial<ConsensusHost>;
   /** Replaces the WAL's append. */
   append?: () => Promise<void>;
   timing?: Partial<Timing>;
@@ -48,20 +48,20 @@ export function core(id: bigint, stored: StoredState, { host, append, timing, el
     { id, random: Math.random, clock: () => performance.now(), electionTicks, tickMillis: defaultTiming.tickMillis },
     stored,
   );
-  const wal = { append: append ?? (async () => {}), restart() {}, hardState: undefined } as unknown as Wal;
+  const wal = { append: append ?? (async () => {}), resetToSnapshot() {}, hardState: undefined } as unknown as Wal;
   const network = {
     send: (messages: readonly Message[]) => messages.forEach((m) => send?.(m)),
     connectedSince: () => 0,
-    stopping: () => false,
+    isPeerStopping: () => false,
   };
   const consensus = new RaftConsensus(raft, wal, stored.base.index, { ...noopHost, ...host }, network, { ...defaultTiming, ...timing });
   return { raft, consensus };
 }
 
 export const command: Command = { type: "txn", compare: [], success: [], failure: [] };
-export const sealed = () => Buffer.concat([new Uint8Array(ENVELOPE), encodeCommand(command)]);
+export const encodedCommand = () => Buffer.concat([new Uint8Array(ENVELOPE_SIZE), encodeCommand(command)]);
 /** Resolves with the index of a new entry, once it is applied. */
-export const write = ({ consensus }: Core) => consensus.propose(command, sealed()) as unknown as Promise<number>;
+export const write = ({ consensus }: Core) => consensus.propose(command, encodedCommand()) as unknown as Promise<number>;
 
 export const confChange = (type: MemberChange["type"], id: bigint): ConfChange => ({
   changes: [{ type, id }],

@@ -90,13 +90,13 @@ interface Node {
   /** All answered operations with an index below this value have been linearized. */
   prefix: number;
   /** The indexes, in ascending order, of linearized answered operations after `prefix`. */
-  beyond: readonly number[];
+  afterPrefix: readonly number[];
   /** The indexes, in ascending order, of linearized operations that received no response. */
   unanswered: readonly number[];
   /** Whether the last operation was unanswered, in which case the next must observe its effect. */
   mustBeObserved: boolean;
   parent: Node | undefined;
-  taken: Operation | undefined;
+  lastOperation: Operation | undefined;
 }
 
 /** The maximum number of search states to visit per key before the checker gives up. */
@@ -127,12 +127,12 @@ class Search {
   /** @throws Error if there are too many orders to try */
   run(): Verdict {
     const stack: Node[] = [
-      { value: null, prefix: 0, beyond: [], unanswered: [], mustBeObserved: false, parent: undefined, taken: undefined },
+      { value: null, prefix: 0, afterPrefix: [], unanswered: [], mustBeObserved: false, parent: undefined, lastOperation: undefined },
     ];
     for (let node = stack.pop(); node; node = stack.pop()) {
       // The remaining unanswered operations can be ordered last.
       if (node.prefix === this.#answered.length) return { linearizable: true };
-      const depth = node.prefix + node.beyond.length;
+      const depth = node.prefix + node.afterPrefix.length;
       if (depth > this.#depth) {
         this.#depth = depth;
         this.#deepest = node;
@@ -149,17 +149,17 @@ class Search {
     for (const i of candidates) {
       const o = this.#answered[i]!;
       // A matching read-only operation can always go first.
-      if (isDetermined(o) && step(node.value, o)?.value === node.value) return [this.#take(node, i, node.value)];
+      if (isDetermined(o) && step(node.value, o)?.value === node.value) return [this.#linearize(node, i, node.value)];
     }
     // This value is never written again, so its readers must precede the next write.
     const waiting = this.#pendingReaders(node, node.value);
     if (waiting.length > 1) return [];
-    const horizon = this.#horizon(node);
+    const earliestReturn = this.#earliestReturn(node);
     const unlikely: Node[] = [];
     if (waiting.length === 0) {
       let hasDelete = false;
       for (const [u, o] of this.#unanswered.entries()) {
-        if (o.call > horizon) break;
+        if (o.call > earliestReturn) break;
         // Unanswered deletes are interchangeable, so only try the first that is not yet linearized. An outage can leave thousands.
         if (hasDelete && o.type === "delete") continue;
         if (node.unanswered.includes(u) || (node.mustBeObserved && isBlind(o))) continue;
@@ -172,63 +172,71 @@ class Search {
           unanswered: insert(node.unanswered, u),
           mustBeObserved: true,
           parent: node,
-          taken: o,
+          lastOperation: o,
         });
       }
     }
-    const free: Node[] = [];
+    const withoutReaders: Node[] = [];
     const likely: Node[] = [];
     for (const i of candidates.reverse()) {
       const o = this.#answered[i]!;
       if ((waiting.length > 0 && i !== waiting[0]) || (node.mustBeObserved && isBlind(o))) continue;
       const after = step(node.value, o);
       if (!after) continue;
-      const next = this.#take(node, i, after.value);
+      const next = this.#linearize(node, i, after.value);
       const readers = this.#pendingReaders(next, after.value);
-      if (readers.length === 0) free.push(next);
-      else if (readers.some((r) => this.#answered[r]!.call <= this.#horizon(next))) likely.push(next);
+      if (readers.length === 0) withoutReaders.push(next);
+      else if (readers.some((r) => this.#answered[r]!.call <= this.#earliestReturn(next))) likely.push(next);
       else unlikely.push(next);
     }
-    return [...unlikely, ...free, ...likely];
+    return [...unlikely, ...withoutReaders, ...likely];
   }
 
   /** Returns the readers of this value that are not ordered yet. */
   #pendingReaders(node: Node, value: Value): number[] {
-    return (this.#readers.get(value) ?? []).filter((i) => i >= node.prefix && !node.beyond.includes(i));
+    return (this.#readers.get(value) ?? []).filter((i) => i >= node.prefix && !node.afterPrefix.includes(i));
   }
 
   /** Returns the earliest return time of the unordered operations. Those called later cannot be next. */
-  #horizon(node: Node): number {
+  #earliestReturn(node: Node): number {
     let earliest = Number.POSITIVE_INFINITY;
     for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= earliest; i++) {
-      if (!node.beyond.includes(i)) earliest = Math.min(earliest, this.#answered[i]!.return);
+      if (!node.afterPrefix.includes(i)) earliest = Math.min(earliest, this.#answered[i]!.return);
     }
     return earliest;
   }
 
   #candidates(node: Node): number[] {
-    const horizon = this.#horizon(node);
+    const earliestReturn = this.#earliestReturn(node);
     const candidates: number[] = [];
-    for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= horizon; i++) {
-      if (!node.beyond.includes(i)) candidates.push(i);
+    for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= earliestReturn; i++) {
+      if (!node.afterPrefix.includes(i)) candidates.push(i);
     }
     return candidates;
   }
 
-  #take(node: Node, i: number, value: Value): Node {
-    let beyond = insert(node.beyond, i);
+  #linearize(node: Node, i: number, value: Value): Node {
+    let afterPrefix = insert(node.afterPrefix, i);
     let { prefix } = node;
     let n = 0;
-    while (beyond[n] === prefix) {
+    while (afterPrefix[n] === prefix) {
       prefix++;
       n++;
     }
-    if (n > 0) beyond = beyond.slice(n);
-    return { value, prefix, beyond, unanswered: node.unanswered, mustBeObserved: false, parent: node, taken: this.#answered[i] };
+    if (n > 0) afterPrefix = afterPrefix.slice(n);
+    return {
+      value,
+      prefix,
+      afterPrefix,
+      unanswered: node.unanswered,
+      mustBeObserved: false,
+      parent: node,
+      lastOperation: this.#answered[i],
+    };
   }
 
   #isNew(n: Node): boolean {
-    const configuration = `${n.prefix}|${n.beyond}|${n.unanswered}|${n.mustBeObserved ? 1 : 0}${n.value === null ? "" : `=${n.value}`}`;
+    const configuration = `${n.prefix}|${n.afterPrefix}|${n.unanswered}|${n.mustBeObserved ? 1 : 0}${n.value === null ? "" : `=${n.value}`}`;
     if (this.#seen.has(configuration)) return false;
     this.#seen.add(configuration);
     return true;
@@ -236,7 +244,7 @@ class Search {
 
   #failure(): Verdict {
     const prefix: Operation[] = [];
-    for (let n = this.#deepest; n?.taken; n = n.parent) prefix.push(n.taken);
+    for (let n = this.#deepest; n?.lastOperation; n = n.parent) prefix.push(n.lastOperation);
     const stuck = this.#candidates(this.#deepest!).map((i) => this.#answered[i]!);
     return { linearizable: false, key: this.#key, prefix: prefix.reverse(), stuck };
   }

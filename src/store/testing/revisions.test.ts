@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { assertNone, type Change, checkRevisions, checkWatch, type Delivery, type Read, type Write } from "./revisions.ts";
+import { assertNoViolations, type Change, checkRevisions, checkWatch, type Delivery, type Read, type Write } from "./revisions.ts";
 
 const someHistory: Change[] = [
   { key: "a", value: "1", revision: 2 },
@@ -120,8 +120,10 @@ describe("revisions", () => {
   }
 
   test("are listed in an error, up to a limit", () => {
-    expect(() => assertNone("revisions", Array(30).fill("wrong"))).toThrow(/^revisions:\n {2}wrong\n(?: {2}wrong\n){19} {2}and 10 more$/);
-    assertNone("revisions", []);
+    expect(() => assertNoViolations("revisions", Array(30).fill("wrong"))).toThrow(
+      /^revisions:\n {2}wrong\n(?: {2}wrong\n){19} {2}and 10 more$/,
+    );
+    assertNoViolations("revisions", []);
   });
 });
 

@@ -47,7 +47,7 @@ export interface Delivery {
 const MAX_REPORTED = 20;
 
 /** Throws if there are violations. */
-export function assertNone(what: string, violations: readonly string[]): void {
+export function assertNoViolations(what: string, violations: readonly string[]): void {
   if (violations.length === 0) return;
   const more = violations.length > MAX_REPORTED ? [`and ${violations.length - MAX_REPORTED} more`] : [];
   throw new Error(`${what}:\n${[...violations.slice(0, MAX_REPORTED), ...more].map((v) => `  ${v}`).join("\n")}`);
@@ -172,7 +172,7 @@ function checkReads(history: readonly Change[], reads: readonly Read[]): string[
   return violations;
 }
 
-export interface WatchSpan {
+export interface RecordedWatch {
   /** The first revision that was asked for. */
   start: number;
   includes: (key: string) => boolean;
@@ -185,7 +185,7 @@ export interface WatchSpan {
 }
 
 /** Returns a watch's gaps, duplicates, reorderings and split revisions. */
-export function checkWatch(history: readonly Change[], watch: WatchSpan): string[] {
+export function checkWatch(history: readonly Change[], watch: RecordedWatch): string[] {
   const violations: string[] = [];
   let last = watch.start - 1;
   let progress = 0;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Requests } from "../../client/etcd-grpc-endpoints.ts";
+import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { Permission_Type } from "../../rpc/gen/etcd/auth_pb.ts";
 import { Auth, KV, Watch, type WatchRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
@@ -22,10 +22,10 @@ export async function failure(promise: Promise<unknown>): Promise<string | undef
   return e && `${Code[e.code]}: ${e.message}`;
 }
 
-export const EMPTY = "InvalidArgument: etcdserver: user name is empty";
-export const DENIED = "PermissionDenied: etcdserver: permission denied";
-export const INVALID = "Unauthenticated: etcdserver: invalid auth token";
-export const OLD = "InvalidArgument: etcdserver: revision of auth store is old";
+export const USER_EMPTY = "InvalidArgument: etcdserver: user name is empty";
+export const PERMISSION_DENIED = "PermissionDenied: etcdserver: permission denied";
+export const INVALID_TOKEN = "Unauthenticated: etcdserver: invalid auth token";
+export const OLD_AUTH_REVISION = "InvalidArgument: etcdserver: revision of auth store is old";
 
 export class TestServer implements AsyncDisposable {
   readonly store: Store;
@@ -70,7 +70,7 @@ export class TestServer implements AsyncDisposable {
   }
 
   /** Enables auth with two users: root, and alice, who can read and write the prefix "a" and write "w". */
-  async users(): Promise<void> {
+  async enableAuthWithUsers(): Promise<void> {
     const { auth } = this;
     await auth.userAdd({ name: "root", password: "pw" });
     await auth.userGrantRole({ user: "root", role: "root" });
@@ -88,7 +88,7 @@ export class TestServer implements AsyncDisposable {
 
   /** Returns the first response of a watch. */
   async watch(key: string, end: string | undefined, options: CallOptions): Promise<{ id: bigint; reason: string }> {
-    const requests = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
+    const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
     const rangeEnd = end === undefined ? undefined : bytes(end);
     requests.push({ requestUnion: { case: "createRequest", value: { key: bytes(key), rangeEnd } } });
     try {

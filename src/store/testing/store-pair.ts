@@ -13,19 +13,19 @@ export const seedsOf = (...defaults: number[]): number[] => process.env.KUBUN_ST
 const ignoredFields = new Set(["$typeName", "$unknown", "clusterId", "memberId", "raftTerm"]);
 
 /** Normalizes a response for comparison. */
-export function plain(value: unknown): unknown {
+export function normalizeResponse(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
   if (value instanceof Uint8Array) return Buffer.from(value).toString("latin1");
-  if (Array.isArray(value)) return value.map(plain);
+  if (Array.isArray(value)) return value.map(normalizeResponse);
   if (typeof value !== "object" || value === null) return value;
   const fields = Object.entries(value).filter(([name]) => !ignoredFields.has(name));
-  return Object.fromEntries(fields.map(([name, v]) => [name, plain(v)]));
+  return Object.fromEntries(fields.map(([name, v]) => [name, normalizeResponse(v)]));
 }
 
 /** Returns a call's response, or its error as "Code: message". */
 export async function outcome(call: Promise<unknown>): Promise<unknown> {
   try {
-    return plain(await call);
+    return normalizeResponse(await call);
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
     return `${Code[error.code]}: ${error.message}`;
@@ -56,13 +56,13 @@ export class StorePair implements AsyncDisposable {
     await Promise.all([this.etcd[Symbol.asyncDispose](), this.ours[Symbol.asyncDispose]()]);
   }
 
-  both<T>(run: (channel: Channel, side: 0 | 1) => Promise<T>): Promise<[T, T]> {
+  runOnBoth<T>(run: (channel: Channel, side: 0 | 1) => Promise<T>): Promise<[T, T]> {
     return Promise.all([run(this.channels[0], 0), run(this.channels[1], 1)]);
   }
 
   /** Sends a request to both, asserts that the results are equal, and returns them. */
-  async same(what: string, call: Call): Promise<unknown> {
-    const [theirs, ours] = await this.both((channel, side) => outcome(call(channel, side)));
+  async expectSameResult(what: string, call: Call): Promise<unknown> {
+    const [theirs, ours] = await this.runOnBoth((channel, side) => outcome(call(channel, side)));
     expect([what, ours]).toEqual([what, theirs]);
     return ours;
   }

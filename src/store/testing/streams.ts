@@ -1,6 +1,6 @@
 // Helpers that read a single response from a streaming method.
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Requests } from "../../client/etcd-grpc-endpoints.ts";
+import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import {
   Lease,
@@ -14,7 +14,11 @@ import {
 import type { CallOptions } from "../../rpc/model/types.ts";
 
 /** Returns undefined if the stream ends without a response. */
-async function first<Q, A>(requests: Requests<Q>, request: Q, open: (options: CallOptions) => AsyncIterable<A>): Promise<A | undefined> {
+async function first<Q, A>(
+  requests: RequestQueue<Q>,
+  request: Q,
+  open: (options: CallOptions) => AsyncIterable<A>,
+): Promise<A | undefined> {
   const stop = new AbortController();
   requests.push(request);
   try {
@@ -27,7 +31,7 @@ async function first<Q, A>(requests: Requests<Q>, request: Q, open: (options: Ca
 }
 
 export function keepAliveOnce(channel: Channel, ID: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse | undefined> {
-  const requests = new Requests<MessageInitShape<typeof LeaseKeepAliveRequestSchema>>();
+  const requests = new RequestQueue<MessageInitShape<typeof LeaseKeepAliveRequestSchema>>();
   return first(requests, { ID }, (o) => createClient(Lease, channel).leaseKeepAlive(requests, { ...options, ...o }));
 }
 
@@ -36,7 +40,7 @@ export function firstWatchResponse(
   value: MessageInitShape<typeof WatchCreateRequestSchema>,
   options: CallOptions = {},
 ): Promise<WatchResponse | undefined> {
-  const requests = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
+  const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
   const request = { requestUnion: { case: "createRequest" as const, value } };
   return first(requests, request, (o) => createClient(Watch, channel).watch(requests, { ...options, ...o }));
 }

@@ -1,9 +1,9 @@
 // Records the responses of a watch stream step by step, for differential tests.
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Requests } from "../../client/etcd-grpc-endpoints.ts";
+import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { KV, Watch, type WatchRequestSchema, type WatchResponse } from "../../rpc/gen/etcd/rpc_pb.ts";
-import { plain } from "./store-pair.ts";
+import { normalizeResponse } from "./store-pair.ts";
 
 export type WatchRequestInit = NonNullable<MessageInitShape<typeof WatchRequestSchema>["requestUnion"]>;
 
@@ -15,7 +15,7 @@ const TIMEOUT = 15_000;
 
 export class WatchStream implements Disposable {
   readonly kv;
-  readonly #requests = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
+  readonly #requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
   readonly #stop = new AbortController();
   readonly #responses: AsyncIterator<WatchResponse>;
   #received: WatchResponse[] = [];
@@ -58,19 +58,19 @@ export class WatchStream implements Disposable {
   async takeResponses(): Promise<unknown> {
     const { header } = await this.kv.put({ key: barrier, value: Uint8Array.of(++this.#barriers) });
     await this.until("all", (r) => r.watchId === BARRIER_ID && r.events.at(-1)?.kv?.modRevision === header!.revision);
-    const by = new Map<string, WatchResponse[]>();
+    const groups = new Map<string, WatchResponse[]>();
     for (const r of this.#received) {
       if (r.watchId === BARRIER_ID && !r.created && !r.canceled) continue;
       const kind = r.created ? "created" : r.canceled ? "canceled" : r.events.length > 0 ? "events" : "progress";
       const name = `${kind} ${r.watchId}`;
-      const before = by.get(name)?.at(-1);
+      const before = groups.get(name)?.at(-1);
       if (kind === "events" && before) {
         before.events.push(...r.events);
         before.header = r.header;
-      } else by.set(name, [...(by.get(name) ?? []), r]);
+      } else groups.set(name, [...(groups.get(name) ?? []), r]);
     }
     this.#received = [];
-    return plain([...by].sort(([a], [b]) => (a < b ? -1 : 1)));
+    return normalizeResponse([...groups].sort(([a], [b]) => (a < b ? -1 : 1)));
   }
 
   [Symbol.dispose](): void {

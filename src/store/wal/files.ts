@@ -15,7 +15,7 @@ export function readAt(fd: number, position: number, length: number): Uint8Array
 }
 
 /** Reads a whole file. After failed writes, ext4 may refuse to read it until it is remounted. */
-export function readWhole(path: string): Buffer {
+export function readEntireFile(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {
@@ -27,7 +27,7 @@ export function readWhole(path: string): Buffer {
 const FADV_DONTNEED = 4;
 
 /** Drops a file's clean pages from the page cache, so that reads come from the disk. */
-export function dropCached(fd: number): void {
+export function dropPageCache(fd: number): void {
   libc().posix_fadvise(fd, 0n, 0n, FADV_DONTNEED);
 }
 
@@ -35,7 +35,7 @@ const ENOSPC = 28;
 const EDQUOT = 122;
 
 /** Preallocates a byte range, so that later writes do not have to extend the file. Returns false if the disk is full. */
-export function reserve(fd: number, offset: number, length: number): boolean {
+export function preallocate(fd: number, offset: number, length: number): boolean {
   // Other errors only mean that the file system does not support preallocation.
   const errno = libc().posix_fallocate(fd, BigInt(offset), BigInt(length));
   return errno !== ENOSPC && errno !== EDQUOT;

@@ -27,16 +27,16 @@ import { crc32c } from "./crc32c.ts";
 export type { HardState };
 
 export const FORMAT_VERSION = 2;
-export const SEGMENT_HEADER = 64;
-export const FRAME_HEADER = 32;
+export const SEGMENT_HEADER_SIZE = 64;
+export const FRAME_HEADER_SIZE = 32;
 export const FRAME_MAGIC = 0x6d72464b;
 const magic = new TextEncoder().encode("kubunwal");
 
 /** The first record of a new cluster's log, which holds its membership. It is not a Raft entry. */
-export const BASE = 3;
+export const BASE_RECORD = 3;
 
 export interface Entry extends Position {
-  readonly type: EntryType | typeof BASE;
+  readonly type: EntryType | typeof BASE_RECORD;
   readonly data: Uint8Array;
 }
 
@@ -47,7 +47,7 @@ const types = new Map<number, Entry["type"]>([
   [1, EntryType.normal],
   [3, EntryType.confChange],
   [4, EntryType.empty],
-  [5, BASE],
+  [5, BASE_RECORD],
 ]);
 const RECORD_HEADER = 5;
 
@@ -90,7 +90,7 @@ export interface SegmentHeader extends Identity {
 }
 
 export function encodeSegmentHeader(h: SegmentHeader): Uint8Array {
-  const bytes = new Uint8Array(SEGMENT_HEADER);
+  const bytes = new Uint8Array(SEGMENT_HEADER_SIZE);
   const view = viewOf(bytes);
   bytes.set(magic);
   view.setUint32(8, FORMAT_VERSION, true);
@@ -103,22 +103,22 @@ export function encodeSegmentHeader(h: SegmentHeader): Uint8Array {
   return bytes;
 }
 
-const headerCrc = (bytes: Uint8Array) => crc32c(bytes, 16, SEGMENT_HEADER, crc32c(bytes, 8, 12));
+const headerCrc = (bytes: Uint8Array) => crc32c(bytes, 16, SEGMENT_HEADER_SIZE, crc32c(bytes, 8, 12));
 
 /** Throws an Error for a format that only a newer kubun can read. */
-export function refuseNewer(file: string, version: number, supportedVersion: number): void {
+export function checkFormatVersion(file: string, version: number, supportedVersion: number): void {
   if (version > supportedVersion)
     throw new Error(`${file}: written by a newer version of kubun (format ${version}, this one reads up to ${supportedVersion})`);
 }
 
 /** Throws CorruptFile, or an Error if a newer version wrote it. */
 export function decodeSegmentHeader(file: string, bytes: Uint8Array): SegmentHeader & { version: number } {
-  if (bytes.length < SEGMENT_HEADER) throw new CorruptFile(file, 0, `the header has ${bytes.length} of ${SEGMENT_HEADER} bytes`);
+  if (bytes.length < SEGMENT_HEADER_SIZE) throw new CorruptFile(file, 0, `the header has ${bytes.length} of ${SEGMENT_HEADER_SIZE} bytes`);
   if (!magic.every((b, i) => bytes[i] === b)) throw new CorruptFile(file, 0, "not a WAL segment (wrong magic)");
   const view = viewOf(bytes);
   const version = view.getUint32(8, true);
   if (view.getUint32(12, true) !== headerCrc(bytes)) throw new CorruptFile(file, 8, "checksum of the header");
-  refuseNewer(file, version, FORMAT_VERSION);
+  checkFormatVersion(file, version, FORMAT_VERSION);
   return {
     version,
     segment: getNumber(view, 16),
@@ -133,7 +133,7 @@ const HARD_STATE_BYTES = 24;
 const ENTRY_BYTES = 16;
 
 /** Bytes of a frame on disk, its padding included. */
-export const frameBytes = (body: number) => FRAME_HEADER + ((body + 7) & ~7);
+export const frameBytes = (body: number) => FRAME_HEADER_SIZE + ((body + 7) & ~7);
 
 let scratch = new Uint8Array(64 * 1024);
 
@@ -145,7 +145,7 @@ export function encodeFrame(sequence: number, entries: readonly Entry[], hardSta
   if (scratch.length < size) scratch = new Uint8Array(size * 2);
   const bytes = scratch.subarray(0, size);
   const view = viewOf(bytes);
-  let at = FRAME_HEADER;
+  let at = FRAME_HEADER_SIZE;
   const record = (kind: number, length: number) => {
     bytes[at] = kind;
     view.setUint32(at + 1, length, true);
@@ -168,16 +168,16 @@ export function encodeFrame(sequence: number, entries: readonly Entry[], hardSta
   bytes.fill(0, at);
   view.setUint32(0, FRAME_MAGIC, true);
   view.setUint32(8, body, true);
-  view.setUint32(12, crc32c(bytes, FRAME_HEADER, at), true);
+  view.setUint32(12, crc32c(bytes, FRAME_HEADER_SIZE, at), true);
   putNumber(view, 16, sequence);
   view.setUint32(24, entries.length + (hardState ? 1 : 0), true);
   view.setUint32(28, 0, true);
-  view.setUint32(4, crc32c(bytes, 8, FRAME_HEADER), true);
+  view.setUint32(4, crc32c(bytes, 8, FRAME_HEADER_SIZE), true);
   return bytes;
 }
 
 export interface FrameHeader {
-  body: number;
+  bodyBytes: number;
   crc: number;
   sequence: number;
   records: number;
@@ -185,12 +185,12 @@ export interface FrameHeader {
 
 /** The header at this offset, or undefined if there is none or its checksum fails. */
 export function decodeFrameHeader(bytes: Uint8Array, at: number): FrameHeader | undefined {
-  if (at + FRAME_HEADER > bytes.length) return undefined;
+  if (at + FRAME_HEADER_SIZE > bytes.length) return undefined;
   const view = viewOf(bytes);
   if (view.getUint32(at, true) !== FRAME_MAGIC) return undefined;
-  if (view.getUint32(at + 4, true) !== crc32c(bytes, at + 8, at + FRAME_HEADER)) return undefined;
+  if (view.getUint32(at + 4, true) !== crc32c(bytes, at + 8, at + FRAME_HEADER_SIZE)) return undefined;
   return {
-    body: view.getUint32(at + 8, true),
+    bodyBytes: view.getUint32(at + 8, true),
     crc: view.getUint32(at + 12, true),
     sequence: getNumber(view, at + 16),
     records: view.getUint32(at + 24, true),
@@ -206,7 +206,7 @@ export interface RecordVisitor {
 /** Decodes a body whose checksum has been verified. */
 export function decodeBody(file: string, bytes: Uint8Array, start: number, h: FrameHeader, visit: RecordVisitor): void {
   const view = viewOf(bytes);
-  const end = start + h.body;
+  const end = start + h.bodyBytes;
   let at = start;
   let state: HardState | undefined;
   for (let i = 0; i < h.records; i++) {

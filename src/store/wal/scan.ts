@@ -4,11 +4,11 @@ import {
   CorruptFile,
   decodeBody,
   decodeFrameHeader,
-  FRAME_HEADER,
+  FRAME_HEADER_SIZE,
   type FrameHeader,
   frameBytes,
   type RecordVisitor,
-  SEGMENT_HEADER,
+  SEGMENT_HEADER_SIZE,
 } from "./format.ts";
 
 /** Disks write each sector atomically, and a sector that was never written reads as zeros. */
@@ -36,7 +36,7 @@ export function scanSegment(
   firstFrame: number,
   last: boolean,
   visit: RecordVisitor,
-  from = SEGMENT_HEADER,
+  from = SEGMENT_HEADER_SIZE,
 ): ScanResult {
   let at = from;
   let sequence = firstFrame;
@@ -44,8 +44,8 @@ export function scanSegment(
     const header = decodeFrameHeader(bytes, at);
     const damagedPart = header ? checkFrame(bytes, at, header, sequence) : "frame header";
     if (header && !damagedPart) {
-      decodeBody(file, bytes, at + FRAME_HEADER, header, visit);
-      at += frameBytes(header.body);
+      decodeBody(file, bytes, at + FRAME_HEADER_SIZE, header, visit);
+      at += frameBytes(header.bodyBytes);
       sequence++;
       continue;
     }
@@ -67,15 +67,15 @@ export function scanSegment(
 
 function checkFrame(bytes: Uint8Array, at: number, h: FrameHeader, sequence: number): string | undefined {
   if (h.sequence !== sequence) return `frame header (sequence ${h.sequence}, expected ${sequence})`;
-  const start = at + FRAME_HEADER;
-  if (at + frameBytes(h.body) > bytes.length) return "frame, which is cut short";
-  if (crc32c(bytes, start, start + h.body) !== h.crc) return "frame body";
-  return allZero(bytes, start + h.body, at + frameBytes(h.body)) ? undefined : "frame padding";
+  const start = at + FRAME_HEADER_SIZE;
+  if (at + frameBytes(h.bodyBytes) > bytes.length) return "frame, which is cut short";
+  if (crc32c(bytes, start, start + h.bodyBytes) !== h.crc) return "frame body";
+  return allZero(bytes, start + h.bodyBytes, at + frameBytes(h.bodyBytes)) ? undefined : "frame padding";
 }
 
 /** Returns the offset of the next valid frame. If there is one, the damaged frame before it had been acknowledged. */
 export function findFrame(bytes: Uint8Array, after: number, sequence: number): number | undefined {
-  for (let at = after + 8; at + FRAME_HEADER <= bytes.length; at += 8) {
+  for (let at = after + 8; at + FRAME_HEADER_SIZE <= bytes.length; at += 8) {
     if (bytes[at] !== 0x4b || bytes[at + 1] !== 0x46) continue;
     const h = decodeFrameHeader(bytes, at);
     if (h && h.sequence > sequence && checkFrame(bytes, at, h, h.sequence) === undefined) return at;
@@ -85,7 +85,7 @@ export function findFrame(bytes: Uint8Array, after: number, sequence: number): n
 
 /** Whether sectors of the write at `at` never reached the disk. */
 function looksTorn(bytes: Uint8Array, at: number, header: FrameHeader | undefined): boolean {
-  const size = header ? frameBytes(header.body) : FRAME_HEADER;
+  const size = header ? frameBytes(header.bodyBytes) : FRAME_HEADER_SIZE;
   if (at + size > bytes.length) return true;
   for (let from = at; from < at + size; ) {
     const to = Math.min((Math.floor(from / SECTOR) + 1) * SECTOR, at + size);

@@ -2,7 +2,7 @@
 import { closeSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
-import { dropCached } from "./files.ts";
+import { dropPageCache } from "./files.ts";
 
 export interface Segment {
   readonly path: string;
@@ -35,7 +35,7 @@ export function syncAndDropCache(path: string): void {
   const fd = openSync(path, "r+");
   try {
     fsyncSync(fd);
-    dropCached(fd);
+    dropPageCache(fd);
   } finally {
     closeSync(fd);
   }

@@ -4,7 +4,7 @@ import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
 import { logger } from "../../platform/log.ts";
-import { reserve } from "./files.ts";
+import { preallocate } from "./files.ts";
 
 /** The size of each zero-filling write. Larger writes would delay WAL appends. */
 const WRITE_BYTES = 512 * 1024;
@@ -76,7 +76,7 @@ export class SpareSegment {
     if (bavail * bsize < MIN_FREE_SEGMENTS * this.#bytes) return false;
     const fd = openSync(path, "wx", 0o600);
     try {
-      if (!reserve(fd, 0, this.#bytes)) return false;
+      if (!preallocate(fd, 0, this.#bytes)) return false;
       const zeros = new Uint8Array(Math.min(WRITE_BYTES, this.#bytes));
       for (let at = 0; at < this.#bytes; ) {
         at += await writeAsync(fd, zeros, Math.min(zeros.length, this.#bytes - at), at);

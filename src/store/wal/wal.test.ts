@@ -5,7 +5,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { EntryType } from "../raft/entry.ts";
 import { crc32c } from "./crc32c.ts";
-import { CorruptFile, type Entry, FRAME_HEADER, SEGMENT_HEADER } from "./format.ts";
+import { CorruptFile, type Entry, FRAME_HEADER_SIZE, SEGMENT_HEADER_SIZE } from "./format.ts";
 import { DirectoryLocked, lockDirectory } from "./lock.ts";
 import { SpareSegment } from "./spare.ts";
 import { Wal, type WalError, type WalOptions } from "./wal.ts";
@@ -28,7 +28,7 @@ function open(dir: string, options: Partial<WalOptions> = {}): { wal: Wal; entri
     while (entries.length > 0 && entries.at(-1)!.index >= from) entries.pop();
   };
   const wal = Wal.open(dir, {
-    after: 0,
+    snapshotIndex: 0,
     create: () => identity,
     visit: {
       entry: (e) => {
@@ -101,7 +101,7 @@ test("a segment truncated at any offset keeps all batches before that offset", a
   const dir = await written(batches);
   const path = join(dir, files(dir)[0]!);
   const contents = readFileSync(path);
-  for (let size = SEGMENT_HEADER; size <= contents.length; size += 97) {
+  for (let size = SEGMENT_HEADER_SIZE; size <= contents.length; size += 97) {
     writeFileSync(path, contents);
     truncateSync(path, size);
     const { wal, entries } = open(dir);
@@ -172,7 +172,7 @@ test("a missing segment, a truncated earlier segment and a newer format are reje
   const kept = readFileSync(second);
   rmSync(second);
   expect(() => open(dir)).toThrow("segment 2 before it is missing");
-  writeFileSync(second, kept.subarray(0, kept.length - FRAME_HEADER));
+  writeFileSync(second, kept.subarray(0, kept.length - FRAME_HEADER_SIZE));
   expect(() => open(dir)).toThrow(CorruptFile);
   writeFileSync(second, kept);
   open(dir).wal.close();
@@ -183,15 +183,15 @@ test("segments are released once a snapshot covers them, and not before", async 
   const dir = await written([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1], 4096);
   const before = files(dir).length;
   const { wal } = open(dir, { segmentBytes: 4096 });
-  wal.release(0);
+  wal.removeSegmentsUpTo(0);
   expect(files(dir)).toHaveLength(before);
-  wal.release(6);
+  wal.removeSegmentsUpTo(6);
   expect(files(dir).length).toBeLessThan(before);
   wal.close();
-  const { wal: reopened, entries } = open(dir, { after: 6 });
+  const { wal: reopened, entries } = open(dir, { snapshotIndex: 6 });
   expect(entries.map((e) => e.index)).toEqual([7, 8, 9, 10, 11, 12]);
   reopened.close();
-  expect(() => open(dir, { after: 0 })).toThrow(/entries 1 to \d+ are missing/);
+  expect(() => open(dir, { snapshotIndex: 0 })).toThrow(/entries 1 to \d+ are missing/);
 });
 
 test("a new leader's entries overwrite the log from their index on, across segments and snapshots", async () => {
@@ -211,7 +211,7 @@ test("a new leader's entries overwrite the log from their index on, across segme
           if (restart && back === 0) {
             // The leader's snapshot may be beyond the end of this log or in the middle of it.
             base = Math.max(base + 1, wal.lastIndex - 2 + (n % 4));
-            wal.restart(base, { term, vote: 0n, commit: base });
+            wal.resetToSnapshot(base, { term, vote: 0n, commit: base });
             log = [];
             continue;
           }
@@ -224,9 +224,9 @@ test("a new leader's entries overwrite the log from their index on, across segme
           log = [...log.filter((e) => e.index < first), ...entries];
         }
         wal.close();
-        const after = Math.max(base, Math.min(snapshot, log.at(-1)?.index ?? base));
-        const reopened = open(dir, { after });
-        expect(reopened.entries).toEqual(log.filter((e) => e.index > after));
+        const snapshotIndex = Math.max(base, Math.min(snapshot, log.at(-1)?.index ?? base));
+        const reopened = open(dir, { snapshotIndex });
+        expect(reopened.entries).toEqual(log.filter((e) => e.index > snapshotIndex));
         expect(reopened.wal.lastIndex).toBe(log.at(-1)?.index ?? base);
         reopened.wal.close();
         rmSync(dir, { recursive: true });
@@ -238,11 +238,11 @@ test("a new leader's entries overwrite the log from their index on, across segme
 
 test("the log continues from a snapshot that was installed just before a crash", async () => {
   const dir = await written([1, 2, 1], 4096);
-  const { wal, entries } = open(dir, { after: 50 });
+  const { wal, entries } = open(dir, { snapshotIndex: 50 });
   expect([entries, wal.lastIndex]).toEqual([[], 50]);
   await wal.append([entry(51, filled(10), 7)], { term: 7, vote: 1n, commit: 50 });
   wal.close();
-  const reopened = open(dir, { after: 50 });
+  const reopened = open(dir, { snapshotIndex: 50 });
   expect(reopened.entries.map((e) => [e.index, e.term])).toEqual([[51, 7]]);
   expect(reopened.wal.hardState).toEqual({ term: 7, vote: 1n, commit: 50 });
   reopened.wal.close();
@@ -253,7 +253,7 @@ test("the format before this one is still read", async () => {
   const path = join(dir, files(dir)[0]!);
   const bytes = readFileSync(path);
   bytes.writeUInt32LE(1, 8);
-  bytes.writeUInt32LE(crc32c(bytes, 16, SEGMENT_HEADER, crc32c(bytes, 8, 12)), 12);
+  bytes.writeUInt32LE(crc32c(bytes, 16, SEGMENT_HEADER_SIZE, crc32c(bytes, 8, 12)), 12);
   writeFileSync(path, bytes);
   const { wal, entries } = open(dir);
   expect(entries).toHaveLength(3);
@@ -263,7 +263,7 @@ test("the format before this one is still read", async () => {
   open(dir).wal.close();
   rmSync(join(dir, files(dir)[1]!));
   bytes.writeUInt32LE(3, 8);
-  bytes.writeUInt32LE(crc32c(bytes, 16, SEGMENT_HEADER, crc32c(bytes, 8, 12)), 12);
+  bytes.writeUInt32LE(crc32c(bytes, 16, SEGMENT_HEADER_SIZE, crc32c(bytes, 8, 12)), 12);
   writeFileSync(path, bytes);
   expect(() => open(dir)).toThrow("written by a newer version of kubun (format 3, this one reads up to 2)");
 });
@@ -277,7 +277,7 @@ test("all writes fail after a failed fdatasync", async () => {
   await wal.append([entry(1, filled(10))]);
   broken = true;
   const failure = (await wal.append([entry(2, filled(10))]).catch((e: unknown) => e)) as WalError;
-  expect([failure.broken, failure.noSpace]).toEqual([true, false]);
+  expect([failure.isFatal, failure.noSpace]).toEqual([true, false]);
   broken = false;
   expect(await wal.append([entry(2, filled(10))]).catch((e: unknown) => e)).toBe(failure);
   expect(wal.lastIndex).toBe(1);
@@ -291,7 +291,7 @@ test("without fsync no write waits for the disk, and all of them are read back",
   const dir = tempDirectory();
   let syncs = 0;
   const count = async () => void syncs++;
-  const { wal } = open(dir, { unsafeNoFsync: true, segmentBytes: 2048, sync: count, synced: count });
+  const { wal } = open(dir, { unsafeNoFsync: true, segmentBytes: 2048, sync: count, onSync: count });
   for (let index = 1; index <= 5; index++) await wal.append([entry(index, filled(1000, index))]);
   wal.close();
   expect(syncs).toBe(0);

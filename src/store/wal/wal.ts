@@ -3,7 +3,7 @@ import { closeSync, existsSync, ftruncateSync, mkdirSync, openSync, readdirSync,
 import { join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
-import { isNoSpace, readWhole, reserve } from "./files.ts";
+import { isNoSpace, preallocate, readEntireFile } from "./files.ts";
 import {
   CorruptFile,
   decodeSegmentHeader,
@@ -15,7 +15,7 @@ import {
   type HardState,
   type Identity,
   IncompleteLog,
-  SEGMENT_HEADER,
+  SEGMENT_HEADER_SIZE,
 } from "./format.ts";
 import { scanSegment } from "./scan.ts";
 import { listSegments, type Segment, segmentAt, syncAndDropCache } from "./segments.ts";
@@ -28,14 +28,14 @@ export interface WalOptions {
   /** Returns a new log's identity, and its base record unless it starts from a snapshot. */
   create(): Identity & { base?: Entry; hardState?: HardState };
   /** The newest snapshot's index. Only later entries are visited. */
-  after: number;
+  snapshotIndex: number;
   visit: LogVisitor;
   /** Replaces fdatasync, so that tests can inject failures. */
   sync?: (fd: number) => Promise<void>;
   /** Skips fsync. This is faster, but a machine crash loses acknowledged writes. */
   unsafeNoFsync?: boolean;
   /** Called with the duration of each fdatasync. */
-  synced?: (milliseconds: number) => void;
+  onSync?: (milliseconds: number) => void;
 }
 
 /** Receives a log's records in the order in which they were written. */
@@ -49,18 +49,18 @@ export interface LogVisitor {
   truncate(from: number): void;
 }
 
-/** A write failed. Unless `broken` is set, none of it survives a restart. */
+/** A write failed. Unless `isFatal` is set, none of it survives a restart. */
 export class WalError extends Error {
   override name = "WalError";
   /** The disk failed, and its contents are unknown until the log is reopened. */
-  readonly broken: boolean;
-  constructor(message: string, broken: boolean, cause: unknown) {
+  readonly isFatal: boolean;
+  constructor(message: string, isFatal: boolean, cause: unknown) {
     super(message, { cause });
-    this.broken = broken;
+    this.isFatal = isFatal;
   }
   /** The disk is full, which may be temporary. */
   get noSpace(): boolean {
-    return !this.broken && isNoSpace(this.cause);
+    return !this.isFatal && isNoSpace(this.cause);
   }
 }
 
@@ -77,13 +77,13 @@ export class Wal {
   readonly truncated: { file: string; offset: number } | undefined;
   #hardState: HardState;
   /** The bytes written since the log was opened, for metrics. */
-  written = 0;
+  bytesWritten = 0;
   readonly #dir: string;
   readonly #segmentBytes: number;
   readonly #segments: Segment[];
   readonly #spare: SpareSegment;
   readonly #sync: (fd: number) => Promise<void>;
-  readonly #synced: (milliseconds: number) => void;
+  readonly #onSync: (milliseconds: number) => void;
   readonly #usesFsync: boolean;
   #fd: number;
   /** The next frame's offset, and the end of the preallocated space. */
@@ -91,21 +91,21 @@ export class Wal {
   #reserved: number;
   #nextFrame: number;
   #lastIndex: number;
-  #broken: WalError | undefined;
+  #fatalError: WalError | undefined;
 
   private constructor(dir: string, options: WalOptions) {
     this.#dir = dir;
     const disk = new DataSync();
-    this.#synced = options.synced ?? (() => {});
+    this.#onSync = options.onSync ?? (() => {});
     this.#usesFsync = !options.unsafeNoFsync;
     this.#sync = options.sync ?? ((fd) => disk.sync(fd));
     this.#segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024;
     this.#spare = new SpareSegment(dir, this.#segmentBytes);
-    const found = listSegments(dir);
+    const segmentFiles = listSegments(dir);
     this.#hardState = { term: 0, vote: 0n, commit: 0 };
     this.#segments = [];
-    this.#lastIndex = options.after;
-    if (found.length === 0) {
+    this.#lastIndex = options.snapshotIndex;
+    if (segmentFiles.length === 0) {
       const { clusterId, memberId, base, hardState } = options.create();
       this.identity = { clusterId, memberId };
       this.#fd = -1;
@@ -123,20 +123,21 @@ export class Wal {
     let lastIndex = 0;
     let visitedPastSnapshot = false;
     let version = FORMAT_VERSION;
-    syncAndDropCache(found.at(-1)!.path);
-    for (const [i, { number, path }] of found.entries()) {
-      const bytes = readWhole(path);
+    syncAndDropCache(segmentFiles.at(-1)!.path);
+    for (const [i, { number, path }] of segmentFiles.entries()) {
+      const bytes = readEntireFile(path);
       const header = decodeSegmentHeader(path, bytes);
       if (header.segment !== number) throw new CorruptFile(path, 16, `says it is segment ${header.segment}`);
-      const before = found[i - 1];
-      if (before && number !== before.number + 1) throw new IncompleteLog(`${path}: segment ${before.number + 1} before it is missing`);
+      const previous = segmentFiles[i - 1];
+      if (previous && number !== previous.number + 1)
+        throw new IncompleteLog(`${path}: segment ${previous.number + 1} before it is missing`);
       if (frame !== undefined && header.firstFrame !== frame) {
-        throw new CorruptFile(before!.path, end, `ends before frame ${header.firstFrame}, with which the next segment starts`);
+        throw new CorruptFile(previous!.path, end, `ends before frame ${header.firstFrame}, with which the next segment starts`);
       }
-      const lastKnown = Math.max(lastIndex, options.after);
+      const lastKnown = Math.max(lastIndex, options.snapshotIndex);
       if (header.firstIndex > lastKnown + 1) {
         throw new IncompleteLog(
-          `${dir}: entries ${lastKnown + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.after}`,
+          `${dir}: entries ${lastKnown + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.snapshotIndex}`,
         );
       }
       version = header.version;
@@ -145,18 +146,18 @@ export class Wal {
         identity = { clusterId: header.clusterId, memberId: header.memberId };
         options.visit.identity?.(identity);
       }
-      if (before && header.firstIndex <= lastIndex) options.visit.truncate(header.firstIndex);
+      if (previous && header.firstIndex <= lastIndex) options.visit.truncate(header.firstIndex);
       lastIndex = header.firstIndex - 1;
-      const scan = scanSegment(path, bytes, header.firstFrame, i === found.length - 1, {
+      const scan = scanSegment(path, bytes, header.firstFrame, i === segmentFiles.length - 1, {
         entry: (entry) => {
           if (entry.index > lastIndex + 1) throw new CorruptFile(path, 0, `entry ${entry.index} follows entry ${lastIndex}`);
           lastIndex = entry.index;
-          if (entry.index > options.after) {
+          if (entry.index > options.snapshotIndex) {
             options.visit.entry(entry);
             visitedPastSnapshot = true;
           } else if (visitedPastSnapshot) {
             // The snapshot covers this entry, but the entry still invalidates the higher-index entries that were already visited.
-            options.visit.truncate(options.after + 1);
+            options.visit.truncate(options.snapshotIndex + 1);
             visitedPastSnapshot = false;
           }
         },
@@ -171,7 +172,7 @@ export class Wal {
       torn = scan.torn;
     }
     this.identity = identity!;
-    this.#lastIndex = Math.max(lastIndex, options.after);
+    this.#lastIndex = Math.max(lastIndex, options.snapshotIndex);
     this.#nextFrame = frame!;
     const current = this.#segments.at(-1)!;
     this.#fd = openSync(current.path, "r+");
@@ -183,7 +184,7 @@ export class Wal {
       this.truncated = { file: current.path, offset: end };
     }
     // The snapshot is ahead of the log after a crash between installing it and resetting the log.
-    if (lastIndex < options.after) this.restart(options.after, this.#hardState);
+    if (lastIndex < options.snapshotIndex) this.resetToSnapshot(options.snapshotIndex, this.#hardState);
     else if (version < FORMAT_VERSION) this.#rotate();
   }
 
@@ -216,13 +217,13 @@ export class Wal {
    * @throws WalError
    */
   reserve(entries: number, bytes: number): void {
-    if (this.#broken) throw this.#broken;
+    if (this.#fatalError) throw this.#fatalError;
     this.#ensureSpace(frameBytes(64 + bytes + entries * 32));
   }
 
   /** Resets the log to empty after a snapshot. Must not be called during an append. Throws WalError. */
-  restart(index: number, hardState: HardState): void {
-    if (this.#broken) throw this.#broken;
+  resetToSnapshot(index: number, hardState: HardState): void {
+    if (this.#fatalError) throw this.#fatalError;
     this.#lastIndex = index;
     this.#hardState = hardState;
     this.#rotate();
@@ -234,7 +235,7 @@ export class Wal {
    * none of the entries is stored.
    */
   async append(entries: readonly Entry[], hardState?: HardState): Promise<void> {
-    if (this.#broken) throw this.#broken;
+    if (this.#fatalError) throw this.#fatalError;
     if (entries.length > 0 && entries[0]!.index > this.#lastIndex + 1) {
       throw new RangeError(`entry ${entries[0]!.index} can't follow entry ${this.#lastIndex}`);
     }
@@ -245,7 +246,7 @@ export class Wal {
     this.#write(bytes, this.#end);
     if (this.#usesFsync) await this.#syncData();
     this.#end += bytes.length;
-    this.written += bytes.length;
+    this.bytesWritten += bytes.length;
     this.#reserved = Math.max(this.#reserved, this.#end);
     this.#nextFrame++;
     if (hardState) this.#hardState = hardState;
@@ -255,7 +256,7 @@ export class Wal {
   }
 
   /** Removes the segments that hold nothing but entries up to this index. */
-  release(index: number): void {
+  removeSegmentsUpTo(index: number): void {
     const kept = this.#segments.findIndex((_, i) => (this.#segments[i + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) > index + 1);
     this.#remove(kept);
   }
@@ -270,7 +271,7 @@ export class Wal {
   close(): void {
     if (this.#fd < 0) return;
     this.#spare.discard();
-    if (!this.#broken) ftruncateSync(this.#fd, this.#end);
+    if (!this.#fatalError) ftruncateSync(this.#fd, this.#end);
     closeSync(this.#fd);
     this.#fd = -1;
   }
@@ -279,10 +280,10 @@ export class Wal {
     const started = performance.now();
     try {
       await this.#sync(this.#fd);
-      this.#synced(performance.now() - started);
+      this.#onSync(performance.now() - started);
     } catch (error) {
-      this.#broken = new WalError(`fdatasync of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`, true, error);
-      throw this.#broken;
+      this.#fatalError = new WalError(`fdatasync of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`, true, error);
+      throw this.#fatalError;
     }
   }
 
@@ -291,8 +292,8 @@ export class Wal {
     try {
       for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at, bytes.length - at, offset + at);
     } catch (error) {
-      const failure = this.#failed(`write to ${path}`, error);
-      if (!failure.broken) this.#truncate(offset);
+      const failure = this.#recordFailure(`write to ${path}`, error);
+      if (!failure.isFatal) this.#truncate(offset);
       throw failure;
     }
   }
@@ -303,17 +304,17 @@ export class Wal {
       ftruncateSync(this.#fd, offset);
       this.#reserved = offset;
     } catch (error) {
-      this.#broken = new WalError(`truncate of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`, true, error);
+      this.#fatalError = new WalError(`truncate of ${this.#segments.at(-1)!.path}: ${(error as Error).message}`, true, error);
     }
   }
 
   #ensureSpace(bytes: number): void {
-    if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER + 64) this.#rotate();
+    if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER_SIZE + 64) this.#rotate();
     if (this.#end + bytes <= this.#reserved) return;
     let reserveBytes = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
     reserveBytes = Math.max(bytes, Math.min(reserveBytes, this.#segmentBytes - this.#end));
     // Reserve less if the disk is nearly full.
-    while (!reserve(this.#fd, this.#end, reserveBytes)) {
+    while (!preallocate(this.#fd, this.#end, reserveBytes)) {
       if (reserveBytes === bytes && !this.#spare.discard()) throw noSpace(this.#segments.at(-1)!.path);
       reserveBytes = Math.max(bytes, reserveBytes >> 1);
     }
@@ -321,13 +322,13 @@ export class Wal {
   }
 
   #rotate(): void {
-    const before = { fd: this.#fd, end: this.#end };
+    const previous = { fd: this.#fd, end: this.#end };
     this.#openSegment(this.#segments.at(-1)!.number + 1);
     // Release the unused space. If a crash prevents that, the segment ends in zeros.
     try {
-      ftruncateSync(before.fd, before.end);
+      ftruncateSync(previous.fd, previous.end);
     } finally {
-      closeSync(before.fd);
+      closeSync(previous.fd);
     }
   }
 
@@ -353,7 +354,7 @@ export class Wal {
     } catch (error) {
       if (fd >= 0) closeSync(fd);
       rmSync(temporary, { force: true });
-      throw error instanceof WalError ? error : this.#failed(`new segment ${path}`, error);
+      throw error instanceof WalError ? error : this.#recordFailure(`new segment ${path}`, error);
     }
     this.#fd = fd;
     this.#segments.push(segment);
@@ -363,14 +364,14 @@ export class Wal {
   }
 
   /** Any error other than a full disk marks the log as broken. */
-  #failed(what: string, error: unknown): WalError {
+  #recordFailure(what: string, error: unknown): WalError {
     const failure = new WalError(`${what}: ${(error as Error).message}`, !isNoSpace(error), error);
-    if (failure.broken) this.#broken = failure;
+    if (failure.isFatal) this.#fatalError = failure;
     return failure;
   }
 
   #reserveFirst(fd: number, path: string): number {
-    for (const bytes of [Math.min(FIRST_RESERVE, this.#segmentBytes), 4096]) if (reserve(fd, 0, bytes)) return bytes;
+    for (const bytes of [Math.min(FIRST_RESERVE, this.#segmentBytes), 4096]) if (preallocate(fd, 0, bytes)) return bytes;
     throw noSpace(path);
   }
 }

@@ -32,17 +32,17 @@ const readFlag = (r: Reader): boolean => readNumber(r, 2) === 1;
 
 function readPut(r: Reader): PutInPlace {
   const { source } = r;
-  let text = "";
-  let valueAt = 0;
+  let keyString = "";
+  let valueStart = 0;
   let valueEnd = 0;
   let lease = 0n;
   let prevKv = false;
   let ignoreValue = false;
   let ignoreLease = false;
-  for (let field = r.next(); field !== 0; field = r.next()) {
-    if (field === 1) text = keyTextAt(source, r.delimited(), r.position);
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
+    if (field === 1) keyString = keyTextAt(source, r.skipDelimited(), r.position);
     else if (field === 2) {
-      valueAt = r.delimited();
+      valueStart = r.skipDelimited();
       valueEnd = r.position;
     } else if (field === 3) lease = r.int64();
     else if (field === 4) prevKv = readFlag(r);
@@ -52,23 +52,23 @@ function readPut(r: Reader): PutInPlace {
   }
   const flags = prevKv || ignoreValue || ignoreLease ? { prevKv, ignoreValue, ignoreLease } : undefined;
   // Copy a small value, so that it does not retain a large request.
-  if ((valueEnd - valueAt) * 2 < source.length && source.length > 256) {
-    const value = source.slice(valueAt, valueEnd);
-    return new PutInPlace(text, value, 0, value.length, lease, flags);
+  if ((valueEnd - valueStart) * 2 < source.length && source.length > 256) {
+    const value = source.slice(valueStart, valueEnd);
+    return new PutInPlace(keyString, value, 0, value.length, lease, flags);
   }
-  return new PutInPlace(text, source, valueAt, valueEnd, lease, flags);
+  return new PutInPlace(keyString, source, valueStart, valueEnd, lease, flags);
 }
 
 /** An empty range end means none. */
 function readEnd(r: Reader): Uint8Array | undefined {
-  const bytes = r.copy();
+  const bytes = r.copyBytes();
   return bytes.length > 0 ? bytes : undefined;
 }
 
 function readRange(r: Reader): RangeOp {
   const op: RangeOp = { type: "range", key: noKey, end: undefined, serializable: false };
-  for (let field = r.next(); field !== 0; field = r.next()) {
-    if (field === 1) op.key = r.copy();
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
+    if (field === 1) op.key = r.copyBytes();
     else if (field === 2) op.end = readEnd(r);
     else if (field === 3) op.limit = readNumber(r);
     else if (field === 4) op.revision = readNumber(r);
@@ -83,8 +83,8 @@ function readRange(r: Reader): RangeOp {
 
 function readDelete(r: Reader): DeleteOp {
   const op = { type: "delete" as const, key: noKey, end: undefined as Uint8Array | undefined, prevKv: false };
-  for (let field = r.next(); field !== 0; field = r.next()) {
-    if (field === 1) op.key = r.copy();
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
+    if (field === 1) op.key = r.copyBytes();
     else if (field === 2) op.end = readEnd(r);
     else if (field === 3) op.prevKv = readFlag(r);
     else leaveFastPath();
@@ -96,7 +96,7 @@ function readTxn(r: Reader): TxnRequest {
   let compare: Compare[] | undefined;
   let success: Op[] | undefined;
   let failure: Op[] | undefined;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) {
       compare ??= [];
       compare.push(readCompare(r.nested()));
@@ -112,7 +112,7 @@ function readTxn(r: Reader): TxnRequest {
 }
 
 function readOp(r: Reader): Op {
-  const field = r.next();
+  const field = r.nextField();
   const request = r.nested();
   // Leave repeated oneof fields to protobuf-es.
   if (!r.done) leaveFastPath();
@@ -133,13 +133,13 @@ function readCompare(r: Reader): Compare {
   let end: Uint8Array | undefined;
   let valueField = 0;
   let value: number | bigint | Uint8Array = 0;
-  for (let field = r.next(); field !== 0; field = r.next()) {
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
     if (field === 1) result = readNumber(r, results.length);
     else if (field === 2) target = readNumber(r);
-    else if (field === 3) key = r.copy();
+    else if (field === 3) key = r.copyBytes();
     else if (field === 64) end = readEnd(r);
     else if (field <= 8) {
-      value = field === 7 ? r.copy() : field === 8 ? r.int64() : readNumber(r);
+      value = field === 7 ? r.copyBytes() : field === 8 ? r.int64() : readNumber(r);
       valueField = field;
     } else leaveFastPath();
   }

@@ -21,7 +21,7 @@ function idSize(id: bigint): number {
 /** The size of a varint field, which is omitted for 0. */
 const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
 /** The size of a length-delimited field. */
-const lengthSize = (length: number) => 1 + varintSize(length) + length;
+const delimitedFieldSize = (length: number) => 1 + varintSize(length) + length;
 
 let out: Uint8Array;
 let at = 0;
@@ -40,13 +40,13 @@ function varint(n: number): void {
   out[at++] = rest;
 }
 
-function number(tag: number, n: number): void {
+function writeUintField(tag: number, n: number): void {
   if (n === 0) return;
   out[at++] = tag;
   varint(n);
 }
 
-function id(tag: number, value: bigint): void {
+function writeInt64Field(tag: number, value: bigint): void {
   if (value === 0n) return;
   out[at++] = tag;
   let rest = BigInt.asUintN(64, value);
@@ -54,7 +54,7 @@ function id(tag: number, value: bigint): void {
   varint(Number(rest));
 }
 
-function message(tag: number, size: number): void {
+function writeFieldHeader(tag: number, size: number): void {
   out[at++] = tag;
   varint(size);
 }
@@ -68,14 +68,14 @@ export class ResponseHeader {
   constructor(clusterId: bigint, memberId: bigint, term: number) {
     const size = (n: bigint) => (n === 0n ? 0 : 1 + idSize(n));
     begin(size(clusterId) + size(memberId));
-    id(0x08, clusterId);
-    id(0x10, memberId);
+    writeInt64Field(0x08, clusterId);
+    writeInt64Field(0x10, memberId);
     this.#identity = out;
     this.term = term;
   }
 
   size(revision: number): number {
-    return lengthSize(this.#length(revision));
+    return delimitedFieldSize(this.#length(revision));
   }
 
   #length(revision: number): number {
@@ -83,11 +83,11 @@ export class ResponseHeader {
   }
 
   write(revision: number): void {
-    message(0x0a, this.#length(revision));
+    writeFieldHeader(0x0a, this.#length(revision));
     const identity = this.#identity;
     for (let i = 0; i < identity.length; i++) out[at++] = identity[i]!;
-    number(0x18, revision);
-    number(0x20, this.term);
+    writeUintField(0x18, revision);
+    writeUintField(0x20, this.term);
   }
 }
 
@@ -96,56 +96,56 @@ const innerHeader = new ResponseHeader(0n, 0n, 0);
 
 function keyValueSize(v: Version): number {
   let size = numberSize(v.createRevision) + numberSize(v.modRevision) + numberSize(v.version);
-  if (v.text.length > 0) size += lengthSize(v.text.length);
-  if (v.valueLength > 0) size += lengthSize(v.valueLength);
+  if (v.keyString.length > 0) size += delimitedFieldSize(v.keyString.length);
+  if (v.valueLength > 0) size += delimitedFieldSize(v.valueLength);
   if (v.lease !== 0n) size += 1 + idSize(v.lease);
   return size;
 }
 
-function keyValue(tag: number, v: Version): void {
-  message(tag, keyValueSize(v));
-  const { text, valueAt, valueEnd } = v;
-  if (text.length > 0) {
-    message(0x0a, text.length);
-    writeKey(text, out, at);
-    at += text.length;
+function writeKeyValue(tag: number, v: Version): void {
+  writeFieldHeader(tag, keyValueSize(v));
+  const { keyString, valueStart, valueEnd } = v;
+  if (keyString.length > 0) {
+    writeFieldHeader(0x0a, keyString.length);
+    writeKey(keyString, out, at);
+    at += keyString.length;
   }
-  number(0x10, v.createRevision);
-  number(0x18, v.modRevision);
-  number(0x20, v.version);
-  if (valueEnd > valueAt) {
-    message(0x2a, valueEnd - valueAt);
-    copy.call(v.bytes, out, at, valueAt, valueEnd);
-    at += valueEnd - valueAt;
+  writeUintField(0x10, v.createRevision);
+  writeUintField(0x18, v.modRevision);
+  writeUintField(0x20, v.version);
+  if (valueEnd > valueStart) {
+    writeFieldHeader(0x2a, valueEnd - valueStart);
+    copy.call(v.bytes, out, at, valueStart, valueEnd);
+    at += valueEnd - valueStart;
   }
-  id(0x30, v.lease);
+  writeInt64Field(0x30, v.lease);
 }
 
 const keyValuesSize = (kvs: readonly Version[]): number => {
   let size = 0;
-  for (const v of kvs) size += lengthSize(keyValueSize(v));
+  for (const v of kvs) size += delimitedFieldSize(keyValueSize(v));
   return size;
 };
 
 export function putResponse(header: ResponseHeader, revision: number, prevKv: Version | undefined): Uint8Array {
-  begin(header.size(revision) + (prevKv ? lengthSize(keyValueSize(prevKv)) : 0));
+  begin(header.size(revision) + (prevKv ? delimitedFieldSize(keyValueSize(prevKv)) : 0));
   header.write(revision);
-  if (prevKv) keyValue(0x12, prevKv);
+  if (prevKv) writeKeyValue(0x12, prevKv);
   return out;
 }
 
 const rangeSize = (a: MvccRangeResult) => keyValuesSize(a.kvs) + (a.more ? 2 : 0) + numberSize(a.count);
 
-function range(a: MvccRangeResult): void {
-  for (const v of a.kvs) keyValue(0x12, v);
-  number(0x18, a.more ? 1 : 0);
-  number(0x20, a.count);
+function writeRangeBody(a: MvccRangeResult): void {
+  for (const v of a.kvs) writeKeyValue(0x12, v);
+  writeUintField(0x18, a.more ? 1 : 0);
+  writeUintField(0x20, a.count);
 }
 
 export function rangeResponse(header: ResponseHeader, revision: number, answer: MvccRangeResult): Uint8Array {
   begin(header.size(revision) + rangeSize(answer));
   header.write(revision);
-  range(answer);
+  writeRangeBody(answer);
   return out;
 }
 
@@ -155,11 +155,11 @@ export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeR
   let from = 0;
   let size = 0;
   for (const [i, v] of kvs.entries()) {
-    const entrySize = lengthSize(keyValueSize(v));
+    const entrySize = delimitedFieldSize(keyValueSize(v));
     if (i > from && size + entrySize > maxBytes) {
-      begin(lengthSize(size));
-      message(0x0a, size);
-      for (; from < i; from++) keyValue(0x12, kvs[from]!);
+      begin(delimitedFieldSize(size));
+      writeFieldHeader(0x0a, size);
+      for (; from < i; from++) writeKeyValue(0x12, kvs[from]!);
       yield out;
       size = 0;
     }
@@ -167,18 +167,18 @@ export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeR
   }
   const last = { ...answer, kvs: kvs.slice(from) };
   size = header.size(revision) + rangeSize(last);
-  begin(lengthSize(size));
-  message(0x0a, size);
+  begin(delimitedFieldSize(size));
+  writeFieldHeader(0x0a, size);
   header.write(revision);
-  range(last);
+  writeRangeBody(last);
   yield out;
 }
 
 const deleteSize = (deleted: number, prevKvs: readonly Version[]) => numberSize(deleted) + keyValuesSize(prevKvs);
 
 function writeDeleteBody(deleted: number, prevKvs: readonly Version[]): void {
-  number(0x10, deleted);
-  for (const v of prevKvs) keyValue(0x1a, v);
+  writeUintField(0x10, deleted);
+  for (const v of prevKvs) writeKeyValue(0x1a, v);
 }
 
 export function deleteResponse(header: ResponseHeader, revision: number, deleted: number, prevKvs: readonly Version[]): Uint8Array {
@@ -200,7 +200,7 @@ function opSize(a: MvccOpResult): number {
     case "range":
       return header + rangeSize(a);
     case "put":
-      return header + (a.prevKv ? lengthSize(keyValueSize(a.prevKv)) : 0);
+      return header + (a.prevKv ? delimitedFieldSize(keyValueSize(a.prevKv)) : 0);
     case "delete":
       return header + deleteSize(a.deleted, a.prevKvs);
     case "txn":
@@ -210,35 +210,39 @@ function opSize(a: MvccOpResult): number {
 
 function txnSize(a: MvccTxnResult): number {
   let size = a.succeeded ? 2 : 0;
-  for (const result of a.results) size += lengthSize(lengthSize(opSize(result)));
+  for (const result of a.results) size += delimitedFieldSize(delimitedFieldSize(opSize(result)));
   return size;
 }
 
-function txn(a: MvccTxnResult): void {
-  number(0x10, a.succeeded ? 1 : 0);
+function writeTxnBody(a: MvccTxnResult): void {
+  writeUintField(0x10, a.succeeded ? 1 : 0);
   for (const result of a.results) {
     const size = opSize(result);
-    message(0x1a, lengthSize(size));
-    message(ops[result.type], size);
+    writeFieldHeader(0x1a, delimitedFieldSize(size));
+    writeFieldHeader(ops[result.type], size);
     innerHeader.write(innerRevision(result));
-    if (result.type === "range") range(result);
+    if (result.type === "range") writeRangeBody(result);
     else if (result.type === "put") {
-      if (result.prevKv) keyValue(0x12, result.prevKv);
+      if (result.prevKv) writeKeyValue(0x12, result.prevKv);
     } else if (result.type === "delete") writeDeleteBody(result.deleted, result.prevKvs);
-    else txn(result);
+    else writeTxnBody(result);
   }
 }
 
 export function txnResponse(header: ResponseHeader, answer: MvccTxnResult): Uint8Array {
   begin(header.size(answer.revision) + txnSize(answer));
   header.write(answer.revision);
-  txn(answer);
+  writeTxnBody(answer);
   return out;
 }
 
 /** Bytes that an event takes in a response, without its tag and length. */
 export function eventSize(e: Event, prevKv: boolean): number {
-  return (e.type === "delete" ? 2 : 0) + lengthSize(keyValueSize(e.kv)) + (prevKv && e.prevKv ? lengthSize(keyValueSize(e.prevKv)) : 0);
+  return (
+    (e.type === "delete" ? 2 : 0) +
+    delimitedFieldSize(keyValueSize(e.kv)) +
+    (prevKv && e.prevKv ? delimitedFieldSize(keyValueSize(e.prevKv)) : 0)
+  );
 }
 
 /**
@@ -257,17 +261,17 @@ export function watchEvents(
 ): Uint8Array {
   const { prevKv, fragment } = options;
   let size = header.size(revision) + (watchId === 0n ? 0 : 1 + idSize(watchId)) + (fragment ? 2 : 0);
-  for (let i = from; i < to; i++) size += lengthSize(eventSize(events[i]!, prevKv));
+  for (let i = from; i < to; i++) size += delimitedFieldSize(eventSize(events[i]!, prevKv));
   begin(size);
   header.write(revision);
-  id(0x10, watchId);
-  number(0x38, fragment ? 1 : 0);
+  writeInt64Field(0x10, watchId);
+  writeUintField(0x38, fragment ? 1 : 0);
   for (let i = from; i < to; i++) {
     const e = events[i]!;
-    message(0x5a, eventSize(e, prevKv));
-    number(0x08, e.type === "delete" ? 1 : 0);
-    keyValue(0x12, e.kv);
-    if (prevKv && e.prevKv) keyValue(0x1a, e.prevKv);
+    writeFieldHeader(0x5a, eventSize(e, prevKv));
+    writeUintField(0x08, e.type === "delete" ? 1 : 0);
+    writeKeyValue(0x12, e.kv);
+    if (prevKv && e.prevKv) writeKeyValue(0x1a, e.prevKv);
   }
   return out;
 }

@@ -15,7 +15,7 @@ import {
 } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { rounds } from "../../testing/seed.ts";
 import { anonymous } from "../auth/types.ts";
-import { decodeCommand, encodeCommand, sentRequest } from "../model/codec.ts";
+import { copyRequestToEntry, decodeCommand, encodeCommand } from "../model/codec.ts";
 import type { Compare, Event, MvccOpResult, MvccRangeResult, MvccTxnResult, Op, TxnRequest } from "../mvcc/types.ts";
 import { tombstone, Version } from "../mvcc/types.ts";
 import { deleteOf, putOf, rangeOf, txnOf } from "../server/messages.ts";
@@ -209,27 +209,27 @@ test("a log entry that is the request itself decodes to the proposed operation",
       const read = readTxnRequest(request);
       const decode = (entry: Uint8Array) => decodeCommand(entry) as never as TxnRequest;
       if (read) {
-        const sent = sentRequest("TxnRequest", request, 8);
-        const entry = encodeCommand({ type: "txn", by: anonymous, ...read, sent }, headroom);
+        const rawRequest = copyRequestToEntry("TxnRequest", request, 8);
+        const entry = encodeCommand({ type: "txn", authInfo: anonymous, ...read, rawRequest }, headroom);
         expect(entry.length).toBe(headroom + 1 + request.length);
         expect(plainTxn(decode(entry.subarray(headroom)))).toEqual(plainTxn(read));
         expect(plainTxn(decodeCommand(entry, headroom, true) as never)).toEqual(plainTxn(read));
-        expect(plainTxn(readTxnRequest(sent.entry, sent.at)!)).toEqual(plainTxn(read));
+        expect(plainTxn(readTxnRequest(rawRequest.entry, rawRequest.at)!)).toEqual(plainTxn(read));
         // A command with a user is re-encoded.
-        const by = { user: "alice", revision: 3 };
-        const named = encodeCommand({ type: "txn", by, ...read, sent });
-        expect(decodeCommand(named).by).toEqual(by);
+        const authInfo = { user: "alice", revision: 3 };
+        const named = encodeCommand({ type: "txn", authInfo, ...read, rawRequest });
+        expect(decodeCommand(named).authInfo).toEqual(authInfo);
         expect(logged(decode(named))).toBe(logged(read));
       }
       const putRequest = toBinary(PutRequestSchema, create(PutRequestSchema, p));
       const op = readPutRequest(putRequest);
       if (op) {
-        const sent = sentRequest("PutRequest", putRequest, 8);
-        const entry = encodeCommand({ type: "txn", by: anonymous, compare: [], success: [op], failure: [], sent }, headroom);
+        const rawRequest = copyRequestToEntry("PutRequest", putRequest, 8);
+        const entry = encodeCommand({ type: "txn", authInfo: anonymous, compare: [], success: [op], failure: [], rawRequest }, headroom);
         expect(decode(entry.subarray(headroom)).success.map(plain)).toEqual([plain(op)]);
         expect((decodeCommand(entry, headroom, true) as never as TxnRequest).success.map(plain)).toEqual([plain(op)]);
-        expect(plain(readPutRequest(sent.entry, sent.at)!)).toEqual(plain(op));
-        expect(decodeCommand(entry.subarray(headroom)).by).toEqual(anonymous);
+        expect(plain(readPutRequest(rawRequest.entry, rawRequest.at)!)).toEqual(plain(op));
+        expect(decodeCommand(entry.subarray(headroom)).authInfo).toEqual(anonymous);
       }
     }),
     runs,

@@ -1,9 +1,9 @@
 // Valid objects of every kind that can be created. Generated objects are edits of these.
-import { newRequest } from "../../../src/platform/crypto/certificate-request.ts";
+import { generateCsr } from "../../../src/platform/crypto/certificate-request.ts";
 import { testPki } from "../../../src/testing/certificates.ts";
 import { definition } from "./custom-resource.ts";
 
-const { request } = newRequest({ commonName: "u", organizations: [] });
+const { request } = generateCsr({ commonName: "u", organizations: [] });
 const labels = { app: "a" };
 const selector = { matchLabels: labels };
 const podSpec = { containers: [{ name: "c", image: "i:1" }] };
@@ -153,7 +153,7 @@ export const samples: Readonly<Record<string, object | object[]>> = {
       serviceAccountUID: "s",
       nodeName: "n",
       nodeUID: "n",
-      stubPKCS10Request: newRequest({ commonName: "", organizations: [] }).request.replace(/-----.*-----|\n/g, ""),
+      stubPKCS10Request: generateCsr({ commonName: "", organizations: [] }).request.replace(/-----.*-----|\n/g, ""),
     },
   },
   "coordination.k8s.io/v1/Lease": { spec: { holderIdentity: "h" } },

@@ -1,7 +1,7 @@
 // A script is a sequence of requests for one object. This generates scripts, and turns their steps into requests.
 import { kindNamed } from "../../../src/api/kinds/mod.ts";
 import { applyMergePatch } from "../../../src/api/patch/merge.ts";
-import { schemaIn } from "../../../src/api/schema.ts";
+import { schemaForVersion } from "../../../src/api/schema.ts";
 import type { KubernetesVersion } from "../../../src/api/version.ts";
 import { type RawRequest, types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { type Edit, edited, type Json, type JsonObject, type Random, randomEdit } from "./edits.ts";
@@ -52,7 +52,7 @@ export function randomScript(
   const step = (verb: Step["verb"], subresource = ""): Step => {
     const { body, edits, isCreated } = subresources[subresource]!;
     const whole = body ? kindNamed(body[0] as never).schema : target.schema;
-    const schema = version ? schemaIn(version, whole) : whole;
+    const schema = version ? schemaForVersion(version, whole) : whole;
     const base = sampleOf({ kind, sample }, subresource, "a");
     const count = (others as readonly string[]).includes(verb) ? 0 : random.pick([0, 1, 1, 1, 1, 2, 2]);
     const startsAt = (field: string): boolean => edits(field) || random.chance(0.05);

@@ -1,6 +1,6 @@
 // What scripts are played to: a resource, with the valid objects that they start from.
 import { kindNamed } from "../../../src/api/kinds/mod.ts";
-import { kindIn } from "../../../src/api/kinds/model/kind.ts";
+import { kindForVersion } from "../../../src/api/kinds/model/kind.ts";
 import type { MessageSchema } from "../../../src/api/schema.ts";
 import { LATEST_VERSION } from "../../../src/api/version.ts";
 import { widgetSchema } from "./custom-resource.ts";
@@ -36,7 +36,7 @@ const widgets = {
 export function targetOf(name: string): Target {
   const apiVersion = name.slice(0, name.lastIndexOf("/"));
   // In a version that lacks a subresource, both servers must answer 404.
-  const info = name.endsWith("/Widget") ? widgets : kindIn(LATEST_VERSION, kindNamed(name as never));
+  const info = name.endsWith("/Widget") ? widgets : kindForVersion(LATEST_VERSION, kindNamed(name as never));
   const { kind, plural, namespaced, virtual, schema, subresources } = info;
   return {
     apiVersion,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type * as core from "../../../src/api/gen/core/v1.ts";
 import type * as storage from "../../../src/api/gen/storage/v1.ts";
 import { isTerminal } from "../../../src/api/rules/pods.ts";
-import { annotationFor } from "../../../src/api/rules/simulated.ts";
+import { simulationAnnotationKey } from "../../../src/api/rules/simulated.ts";
 import { FAKE_NODE_ANNOTATION } from "../../../src/api/rules/well-known.ts";
 import { DEFAULT_VERSION, kubernetesVersions } from "../../../src/api/version.ts";
 import { InformerFactory } from "../../../src/client/informer.ts";
@@ -45,7 +45,7 @@ const NON_ROOT = "-uid-1000:1";
 const containersOf = ({ spec }: core.Pod): core.Container[] => [...(spec.initContainers ?? []), ...spec.containers];
 const isUnready = (container: core.Container): boolean => container.readinessProbe?.exec?.command?.[0] === FAILING_COMMAND;
 const behavior = (container: core.Container, exit: string): [string, string] => [
-  annotationFor("simulate", container.name),
+  simulationAnnotationKey("simulate", container.name),
   `${exit},${isUnready(container) ? "unready" : ""}`,
 ];
 
@@ -185,7 +185,7 @@ test.skipIf(lacks("root")).each([DEFAULT_VERSION, kubernetesVersions.at(-1)!])(
     );
 
     const { capacity, allocatable } = (await api.get<core.Node>({ ...nodes, name: real.name })).status!;
-    const annotations = { [FAKE_NODE_ANNOTATION]: "fake", [annotationFor("simulate")]: "strict" };
+    const annotations = { [FAKE_NODE_ANNOTATION]: "fake", [simulationAnnotationKey("simulate")]: "strict" };
     await api.create(nodes, { metadata: { name: SIMULATED, annotations }, spec: {}, status: { capacity, allocatable } });
     const clock = new OffsetClock();
     const simulation = new Simulation({ transport: api, kubernetesVersion, clock });

@@ -1,6 +1,6 @@
 // Generated calls of exec, attach, port-forward and logs, and the pod that they go to.
 import { IMAGE } from "../../../src/kubelet/testing/node.ts";
-import { EXEC_V5, portForwardChannels, websocketExecProtocols } from "../../../src/rpc/remotecommand/protocol.ts";
+import { EXEC_V5, portForwardChannelProtocols, websocketExecProtocols } from "../../../src/rpc/remotecommand/protocol.ts";
 import type { Random } from "../api/edits.ts";
 
 export interface Call {
@@ -57,7 +57,7 @@ const refusedAttach = (random: Random): Call => ({
 
 const portForward = (random: Random): Call => ({
   path: `portforward?ports=${random.pick([OPEN_PORT, OPEN_PORT, OPEN_PORT, CLOSED_PORT, "a"])}`,
-  ...transportOf(portForwardChannels, random),
+  ...transportOf(portForwardChannelProtocols, random),
 });
 
 function log(random: Random): Call {

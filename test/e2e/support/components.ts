@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { addressIn } from "../../../src/api/rules/ip.ts";
+import { nthAddressInCidr } from "../../../src/api/rules/ip.ts";
 import { type KeyPair, Pki } from "../../../src/cluster/certificates/pki.ts";
 import { writeKubeconfig } from "../../../src/cluster/kubeconfig/kubeconfig.ts";
 import { nodeAddress } from "../../../src/cluster/machine/address.ts";
@@ -151,7 +151,7 @@ export class ComponentCluster implements AsyncDisposable {
     mkdirSync(this.runDir, { recursive: true });
     this.#pki = Pki.open(join(this.dir, "pki"));
     await this.#pki.serviceAccountKeys();
-    const hosts = ["localhost", "127.0.0.1", this.ip, addressIn(this.serviceCidr, 1), "kubernetes.default.svc"];
+    const hosts = ["localhost", "127.0.0.1", this.ip, nthAddressInCidr(this.serviceCidr, 1), "kubernetes.default.svc"];
     this.#pki.leaf({ name: "apiserver", commonName: "kube-apiserver", hosts });
     const kubelet = { commonName: `system:node:${this.node}`, organizations: ["system:nodes"] };
     this.#pki.leaf({ name: "kubelet-serving", ...kubelet, hosts: [this.node, this.ip] });
@@ -183,7 +183,7 @@ export class ComponentCluster implements AsyncDisposable {
   }
 
   get dnsIp(): string {
-    return addressIn(this.serviceCidr, 10);
+    return nthAddressInCidr(this.serviceCidr, 10);
   }
 
   /** What an administrator applies: the DNS server's Service, the RuntimeClass, and the permission to use kubelets' APIs. */

@@ -5,9 +5,9 @@ import { openPage } from "../../../src/testing/chromium.ts";
 
 await using page = await openPage(process.argv[2]!, ["--window-size=1280,800"]);
 const user = userOf(page);
-await user.loaded();
-await user.go("#/pods");
+await user.waitForLoad();
+await user.navigate("#/pods");
 await page.shows("hello-", 60_000);
 // The editor is a script that the page loads on demand.
-await user.go("#/deployments.apps/default/hello/yaml");
+await user.navigate("#/deployments.apps/default/hello/yaml");
 await page.shows("apiVersion: apps/v1", 60_000);

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type * as networkingV1 from "../../../src/api/gen/networking/v1.ts";
-import { addressIn } from "../../../src/api/rules/ip.ts";
+import { nthAddressInCidr } from "../../../src/api/rules/ip.ts";
 import type { ModelPod } from "../../../src/calico/felix/testing/reference.ts";
 import { stagedKinds } from "../../../src/calico/flow-logs/staged.ts";
 import { endpointText, portText, reasonText } from "../../../src/client/flow-text.ts";
@@ -50,9 +50,9 @@ export async function checkFlowLogs(
     [xa, tcp(service.spec.clusterIP!, 8080)],
     [xa, { ip: yb.ip, protocol: "UDP", port: 81 }],
     [ya, tcp(xa.ip, 81)],
-    [xa, tcp(addressIn(cluster.state.serviceCidr, 10), 53)],
-    [xb, tcp(addressIn(cluster.state.serviceCidr, 10), 53)],
-    [xb, tcp(addressIn(cluster.state.serviceCidr, 1), 443)],
+    [xa, tcp(nthAddressInCidr(cluster.state.serviceCidr, 10), 53)],
+    [xb, tcp(nthAddressInCidr(cluster.state.serviceCidr, 10), 53)],
+    [xb, tcp(nthAddressInCidr(cluster.state.serviceCidr, 1), 443)],
   ];
   const others: Attempt[] = [
     [xa, tcp(xb.ip, 81)],

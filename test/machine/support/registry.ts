@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { issue } from "../../../src/platform/crypto/certificate.ts";
+import { issueCertificate } from "../../../src/platform/crypto/certificate.ts";
 import { mustRun } from "../../../src/platform/process.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { until } from "../../../src/testing/until.ts";
@@ -61,8 +61,8 @@ export async function startRegistry(): Promise<Registry> {
   undo.defer(() => rmSync(dir, { recursive: true, force: true }));
 
   const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
-  const ca = issue({ commonName: "registry-ca", isCa: true, ...validity });
-  const server = issue({ commonName: "registry", usages: ["serverAuth"], hosts: ["127.0.0.1", HOST_ADDRESS], ...validity }, ca);
+  const ca = issueCertificate({ commonName: "registry-ca", isCa: true, ...validity });
+  const server = issueCertificate({ commonName: "registry", usages: ["serverAuth"], hosts: ["127.0.0.1", HOST_ADDRESS], ...validity }, ca);
   const port = freePort();
   const http = { addr: `127.0.0.1:${port}`, tls: { certificate: "cert.pem", key: "key.pem" } };
   writeFileSync(join(dir, "cert.pem"), server.cert);

@@ -3,7 +3,7 @@ import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../../src/rpc/client.ts";
 import { KV, Maintenance, type StatusResponse } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { assertLinearizable } from "../../../src/store/testing/linearizability.ts";
-import { assertNone, checkRevisions, checkWatch } from "../../../src/store/testing/revisions.ts";
+import { assertNoViolations, checkRevisions, checkWatch } from "../../../src/store/testing/revisions.ts";
 import type { Member, StoreCluster } from "./cluster.ts";
 import { until } from "./commands.ts";
 import { type Compaction, listing } from "./compaction.ts";
@@ -104,15 +104,15 @@ export async function verifyHistory(
   const history = compaction ? compaction.history(last) : views[0]!.changes;
   if (compaction) {
     for (const m of cluster.members) await listing(load)(m.endpoint);
-    assertNone("what was told of compacted revisions", compaction.violations(history, last));
+    assertNoViolations("what was told of compacted revisions", compaction.violations(history, last));
   }
   const assertComplete = (what: string, w: Watcher) => {
-    for (const span of w.spans(last)) assertNone(what, checkWatch(history, span));
+    for (const span of w.spans(last)) assertNoViolations(what, checkWatch(history, span));
   };
   for (const [i, view] of views.entries()) assertComplete(`the history of ${cluster.members[i]!.name}`, view);
   for (const [i, w] of watchers.entries()) assertComplete(`watch ${i} of ${w.streams} streams`, w);
   const writes = [...load.writes, { ...ended, revision: last }];
-  assertNone("what clients were told", checkRevisions(history, writes, load.reads));
+  assertNoViolations("what clients were told", checkRevisions(history, writes, load.reads));
   assertLinearizable(load.operations);
   const agreed = await sameHashes(cluster, last);
   if (!compaction) return;

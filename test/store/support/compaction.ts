@@ -4,7 +4,7 @@ import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { connect, createClient } from "../../../src/rpc/client.ts";
 import { KV, type RangeResponse } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../../src/rpc/model/types.ts";
-import { type Change, checkWatch, type WatchSpan } from "../../../src/store/testing/revisions.ts";
+import { type Change, checkWatch, type RecordedWatch } from "../../../src/store/testing/revisions.ts";
 import type { StoreCluster } from "./cluster.ts";
 import { until } from "./commands.ts";
 import { indeterminateCodes, type Load, PREFIX } from "./load.ts";
@@ -115,7 +115,7 @@ export class Compaction implements AsyncDisposable {
   /** Returns one line per violation that the watches saw. */
   violations(history: readonly Change[], through: number): string[] {
     const historical = this.#historicalWatches.flatMap((w) => w.spans(0));
-    const spans: WatchSpan[] = [...historical, ...this.recorders.flatMap((w) => w.spans(through))];
+    const spans: RecordedWatch[] = [...historical, ...this.recorders.flatMap((w) => w.spans(through))];
     const compactions = [...this.#historicalWatches, ...this.recorders].flatMap((w) => w.compactions);
     return [
       ...spans.flatMap((span) => checkWatch(history, span)),

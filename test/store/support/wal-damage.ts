@@ -2,7 +2,7 @@
 import { closeSync, fsyncSync, openSync, readdirSync, readFileSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { EntryType } from "../../../src/store/raft/entry.ts";
-import { decodeFrameHeader, encodeFrame, FRAME_HEADER, frameBytes, SEGMENT_HEADER } from "../../../src/store/wal/format.ts";
+import { decodeFrameHeader, encodeFrame, FRAME_HEADER_SIZE, frameBytes, SEGMENT_HEADER_SIZE } from "../../../src/store/wal/format.ts";
 import type { Member } from "./cluster.ts";
 
 const SECTOR = 512;
@@ -23,11 +23,11 @@ export function frames(member: Member): Frame[] {
     .sort()) {
     const file = join(dir, name);
     const bytes = readFileSync(file);
-    for (let at = SEGMENT_HEADER; ; ) {
+    for (let at = SEGMENT_HEADER_SIZE; ; ) {
       const header = decodeFrameHeader(bytes, at);
       if (!header) break;
-      found.push({ file, offset: at, bytes: frameBytes(header.body), sequence: header.sequence });
-      at += frameBytes(header.body);
+      found.push({ file, offset: at, bytes: frameBytes(header.bodyBytes), sequence: header.sequence });
+      at += frameBytes(header.bodyBytes);
     }
   }
   return found;
@@ -45,7 +45,7 @@ function patch(file: string, offset: number, bytes: Uint8Array): void {
 
 /** Flips one bit of the frame's body. */
 export function flipBit({ file, offset }: Frame): void {
-  const at = offset + FRAME_HEADER + 10;
+  const at = offset + FRAME_HEADER_SIZE + 10;
   const byte = readFileSync(file)[at]!;
   patch(file, at, Uint8Array.of(byte ^ 0x10));
 }

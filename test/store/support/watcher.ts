@@ -2,12 +2,12 @@
 // gaps and duplicates.
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { parseEndpoint, Requests } from "../../../src/client/etcd-grpc-endpoints.ts";
+import { parseEndpoint, RequestQueue } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { connect, createClient } from "../../../src/rpc/client.ts";
 import type { Event } from "../../../src/rpc/gen/etcd/kv_pb.ts";
 import { Watch, type WatchRequestSchema } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { RpcError } from "../../../src/rpc/model/types.ts";
-import type { Change, Delivery, WatchSpan } from "../../../src/store/testing/revisions.ts";
+import type { Change, Delivery, RecordedWatch } from "../../../src/store/testing/revisions.ts";
 import { until } from "./commands.ts";
 
 const encoder = new TextEncoder();
@@ -82,7 +82,7 @@ export class Watcher {
   }
 
   /** Returns the revision ranges that the watch must have seen completely. Compaction leaves gaps between them. */
-  spans(through: number): WatchSpan[] {
+  spans(through: number): RecordedWatch[] {
     const includes = (key: string) => key.startsWith(this.#prefix);
     const { seen } = this;
     return this.#spans.map(({ start, deliveries }, i) => {
@@ -136,7 +136,7 @@ export class Watcher {
   }
 
   async #follow(client: ReturnType<typeof createClient<typeof Watch>>): Promise<void> {
-    const requests = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
+    const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
     const createRequest = { key: bytes(this.#prefix), rangeEnd: endOf(this.#prefix), startRevision: BigInt(this.#last + 1) };
     requests.push({ requestUnion: { case: "createRequest", value: createRequest } });
     this.streams++;

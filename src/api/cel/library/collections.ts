@@ -1,17 +1,17 @@
 // CEL's libraries for lists, sets and optionals.
 import {
   add,
+  type CallArguments,
   type Cost,
   cost,
   type Estimate,
-  exactly,
+  exactRange,
   type Functions,
-  global,
+  globalOverload,
   LIST_COST,
-  method,
+  memberOverload,
   multiply,
   type Range,
-  type Sizes,
   STRING_COST_FACTOR,
   scale,
 } from "../model/functions.ts";
@@ -24,10 +24,10 @@ import {
   intType,
   list,
   optional,
-  param,
   stringType,
   type Type,
   timestampType,
+  typeParam,
   uintType,
 } from "../model/types.ts";
 import {
@@ -47,7 +47,7 @@ import {
   type Value,
 } from "../model/values.ts";
 
-const typeA = param("A");
+const typeA = typeParam("A");
 const optionalType = optional(typeA);
 
 /** The cost of traversing a whole value. */
@@ -61,7 +61,10 @@ function traversalCost(v: Value): number {
 
 const listTraversalCost: Cost = cost(
   (s) => ({
-    cost: multiply(s.of(0), s.type(0).params.some(isText) ? add(exactly(1), scale(s.elements(0), STRING_COST_FACTOR)) : exactly(1)),
+    cost: multiply(
+      s.sizeOf(0),
+      s.type(0).params.some(isText) ? add(exactRange(1), scale(s.elementSizeOf(0), STRING_COST_FACTOR)) : exactRange(1),
+    ),
   }),
   ([all]) => traversalCost(all!),
 );
@@ -69,7 +72,7 @@ const listTraversalCost: Cost = cost(
 /** The function includes(), which new expressions can call from 1.38 on. On a value that is not a list, it tests equality. */
 export const includes: Functions = {
   includes: [
-    method(
+    memberOverload(
       "list_includes_dyn_dyn",
       [dynType, dynType],
       boolType,
@@ -101,14 +104,14 @@ function sum(zero: Value) {
 }
 
 /** The estimate for a call that allocates a list. */
-const allocationCost = (size: Range, factor = 1): Estimate => ({ cost: add(scale(size, factor), exactly(1 + LIST_COST)), size });
+const allocationCost = (size: Range, factor = 1): Estimate => ({ cost: add(scale(size, factor), exactRange(1 + LIST_COST)), size });
 const actualAllocationCost = (size: number, factor = 1) => Math.trunc(size * factor) + 1 + LIST_COST;
 const nonNegativeOr = (v: Value | undefined, fallback: number): number => (typeof v === "bigint" && v >= 0n ? Number(v) : fallback);
 
 /** The quadratic cost of a function that may compare every pair of elements of argument `index`, such as sort() or distinct(). */
 const pairwiseCost = (index: number, text: boolean): Cost =>
   cost(
-    (s) => allocationCost(multiply(s.of(index), s.of(index)), text ? 2 + STRING_COST_FACTOR : 2),
+    (s) => allocationCost(multiply(s.sizeOf(index), s.sizeOf(index)), text ? 2 + STRING_COST_FACTOR : 2),
     (args) => {
       const { items } = args[index] as List;
       const first = items[0];
@@ -150,9 +153,10 @@ function distinct({ items }: List): List {
 }
 
 const containsAll = (all: List, some: List) => some.items.every((v) => all.items.some((w) => equal(v, w)));
-const product = (factor: number): Cost => cost((s: Sizes) => ({ cost: add(scale(multiply(s.of(0), s.of(1)), factor), exactly(1)) }));
-const sets = (id: string, holds: (a: List, b: List) => boolean, factor = 1) => [
-  global(id, [list(typeA), list(typeA)], boolType, holds, product(factor)),
+const productCost = (factor: number): Cost =>
+  cost((s: CallArguments) => ({ cost: add(scale(multiply(s.sizeOf(0), s.sizeOf(1)), factor), exactRange(1)) }));
+const setOverloads = (id: string, predicate: (a: List, b: List) => boolean, factor = 1) => [
+  globalOverload(id, [list(typeA), list(typeA)], boolType, predicate, productCost(factor)),
 ];
 
 function join({ items }: List, separator = ""): string {
@@ -166,10 +170,10 @@ function join({ items }: List, separator = ""): string {
 
 const joinCost = cost(
   (s) => {
-    const length = s.of(0);
-    let size = multiply(length, s.elements(0));
+    const length = s.sizeOf(0);
+    let size = multiply(length, s.elementSizeOf(0));
     const between = { min: Math.max(0, length.min - 1), max: Math.max(0, length.max - 1) };
-    if (s.count > 1) size = add(size, multiply(s.of(1), between));
+    if (s.count > 1) size = add(size, multiply(s.sizeOf(1), between));
     return { cost: scale(size, STRING_COST_FACTOR), size };
   },
   (_, result) => Math.ceil(sizeOf(result) * 2 * STRING_COST_FACTOR),
@@ -195,7 +199,7 @@ const unwrap = ({ items }: List) => new List(items.flatMap((o) => (o instanceof 
 
 export const collections: Functions = {
   isSorted: comparable.map((t) =>
-    method(
+    memberOverload(
       `list_${t.kind}_is_sorted_bool`,
       [list(t)],
       boolType,
@@ -204,10 +208,10 @@ export const collections: Functions = {
     ),
   ),
   sum: [[intType, 0n] as const, [uintType, new Uint(0n)] as const, [doubleType, 0] as const, [durationType, new Duration(0n)] as const].map(
-    ([t, zero]) => method(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), listTraversalCost),
+    ([t, zero]) => memberOverload(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), listTraversalCost),
   ),
   max: comparable.map((t) =>
-    method(
+    memberOverload(
       `list_${t.kind}_max_${t.kind}`,
       [list(t)],
       t,
@@ -216,7 +220,7 @@ export const collections: Functions = {
     ),
   ),
   min: comparable.map((t) =>
-    method(
+    memberOverload(
       `list_${t.kind}_min_${t.kind}`,
       [list(t)],
       t,
@@ -225,7 +229,7 @@ export const collections: Functions = {
     ),
   ),
   indexOf: [
-    method(
+    memberOverload(
       "list_a_index_of_int",
       [list(typeA), typeA],
       intType,
@@ -234,7 +238,7 @@ export const collections: Functions = {
     ),
   ],
   lastIndexOf: [
-    method(
+    memberOverload(
       "list_a_last_index_of_int",
       [list(typeA), typeA],
       intType,
@@ -243,88 +247,90 @@ export const collections: Functions = {
     ),
   ],
   join: [
-    method("list_join", [list(stringType)], stringType, join, joinCost),
-    method("list_join_string", [list(stringType), stringType], stringType, join, joinCost),
+    memberOverload("list_join", [list(stringType)], stringType, join, joinCost),
+    memberOverload("list_join_string", [list(stringType), stringType], stringType, join, joinCost),
   ],
   slice: [
-    method(
+    memberOverload(
       "list_slice",
       [list(typeA), intType, intType],
       list(typeA),
       slice,
       cost(
-        (s) => allocationCost(exactly(Math.max(0, nonNegativeOr(s.constant(2), s.of(0).max) - nonNegativeOr(s.constant(1), 0)))),
+        (s) => allocationCost(exactRange(Math.max(0, nonNegativeOr(s.constant(2), s.sizeOf(0).max) - nonNegativeOr(s.constant(1), 0)))),
         (_, result) => actualAllocationCost(sizeOf(result)),
       ),
     ),
   ],
   flatten: [
-    method(
+    memberOverload(
       "list_flatten",
       [list(list(typeA))],
       list(typeA),
       ({ items }: List) => new List(flatten(items, 1n)),
-      cost((s) => allocationCost(s.of(0))),
+      cost((s) => allocationCost(s.sizeOf(0))),
     ),
-    method(
+    memberOverload(
       "list_flatten_int",
       [list(typeA), intType],
-      list(param("B")),
+      list(typeParam("B")),
       ({ items }: List, depth: bigint) => new List(flatten(items, depth)),
       cost(
-        (s) => allocationCost(s.of(0), nonNegativeOr(s.constant(1), Number.POSITIVE_INFINITY)),
+        (s) => allocationCost(s.sizeOf(0), nonNegativeOr(s.constant(1), Number.POSITIVE_INFINITY)),
         ([all, depth]) => actualAllocationCost(sizeOf(all!), Number(depth)),
       ),
     ),
   ],
-  sort: comparable.map((t) => method(`list_${t.kind}_sort`, [list(t)], list(t), (l: List) => sortBy(l, l), pairwiseCost(0, isText(t)))),
+  sort: comparable.map((t) =>
+    memberOverload(`list_${t.kind}_sort`, [list(t)], list(t), (l: List) => sortBy(l, l), pairwiseCost(0, isText(t))),
+  ),
   "@sortByAssociatedKeys": comparable.map((t) =>
-    method(`list_${t.kind}_sortByAssociatedKeys`, [list(typeA), list(t)], list(typeA), sortBy, pairwiseCost(1, isText(t))),
+    memberOverload(`list_${t.kind}_sortByAssociatedKeys`, [list(typeA), list(t)], list(typeA), sortBy, pairwiseCost(1, isText(t))),
   ),
   "lists.range": [
-    global(
+    globalOverload(
       "lists_range",
       [intType],
       list(intType),
       range,
       cost(
-        (s) => allocationCost(exactly(nonNegativeOr(s.constant(0), Number.POSITIVE_INFINITY))),
+        (s) => allocationCost(exactRange(nonNegativeOr(s.constant(0), Number.POSITIVE_INFINITY))),
         (_, result) => actualAllocationCost(sizeOf(result)),
       ),
     ),
   ],
   reverse: [
-    method(
+    memberOverload(
       "list_reverse",
       [list(typeA)],
       list(typeA),
       ({ items }: List) => new List(items.toReversed()),
-      cost((s) => allocationCost(s.of(0))),
+      cost((s) => allocationCost(s.sizeOf(0))),
     ),
   ],
-  distinct: [method("list_distinct", [list(typeA)], list(typeA), distinct, pairwiseCost(0, false))],
-  "sets.contains": sets("list_sets_contains_list", containsAll),
-  "sets.intersects": sets("list_sets_intersects_list", (a, b) => a.items.some((v) => b.items.some((w) => equal(v, w)))),
-  "sets.equivalent": sets("list_sets_equivalent_list", (a, b) => containsAll(a, b) && containsAll(b, a), 2),
-  "optional.of": [global("optional_of", [typeA], optionalType, (v: Value) => new Optional(v))],
+  distinct: [memberOverload("list_distinct", [list(typeA)], list(typeA), distinct, pairwiseCost(0, false))],
+  "sets.contains": setOverloads("list_sets_contains_list", containsAll),
+  "sets.intersects": setOverloads("list_sets_intersects_list", (a, b) => a.items.some((v) => b.items.some((w) => equal(v, w)))),
+  "sets.equivalent": setOverloads("list_sets_equivalent_list", (a, b) => containsAll(a, b) && containsAll(b, a), 2),
+  "optional.of": [globalOverload("optional_of", [typeA], optionalType, (v: Value) => new Optional(v))],
   "optional.ofNonZeroValue": [
-    global("optional_ofNonZeroValue", [typeA], optionalType, (v: Value) => new Optional(isZero(v) ? undefined : v)),
+    globalOverload("optional_ofNonZeroValue", [typeA], optionalType, (v: Value) => new Optional(isZero(v) ? undefined : v)),
   ],
-  "optional.none": [global("optional_none", [], optionalType, () => new Optional())],
-  "optional.unwrap": [global("optional_unwrap", [list(optionalType)], list(typeA), unwrap)],
-  unwrapOpt: [method("optional_unwrapOpt", [list(optionalType)], list(typeA), unwrap)],
-  value: [method("optional_value", [optionalType], typeA, dereference)],
-  hasValue: [method("optional_hasValue", [optionalType], boolType, (o: Optional) => o.value !== undefined)],
+  "optional.none": [globalOverload("optional_none", [], optionalType, () => new Optional())],
+  "optional.unwrap": [globalOverload("optional_unwrap", [list(optionalType)], list(typeA), unwrap)],
+  unwrapOpt: [memberOverload("optional_unwrapOpt", [list(optionalType)], list(typeA), unwrap)],
+  value: [memberOverload("optional_value", [optionalType], typeA, dereference)],
+  hasValue: [memberOverload("optional_hasValue", [optionalType], boolType, (o: Optional) => o.value !== undefined)],
   or: [
-    method("optional_or_optional", [optionalType, optionalType], optionalType, (a: Optional, b: Optional) =>
+    memberOverload("optional_or_optional", [optionalType, optionalType], optionalType, (a: Optional, b: Optional) =>
       a.value === undefined ? b : a,
     ),
   ],
   orValue: [
-    method("optional_orValue_value", [optionalType, typeA], typeA, (o: Optional, other: Value) =>
+    memberOverload("optional_orValue_value", [optionalType, typeA], typeA, (o: Optional, other: Value) =>
       o.value === undefined ? other : o.value,
     ),
   ],
-  first: [method("list_first", [list(typeA)], optionalType, ({ items }: List) => new Optional(items[0]))],
-  last: [method("list_last", [list(typeA)], optionalType, ({ items }: List) => new Optional(items.at(-1)))],
+  first: [memberOverload("list_first", [list(typeA)], optionalType, ({ items }: List) => new Optional(items[0]))],
+  last: [memberOverload("list_last", [list(typeA)], optionalType, ({ items }: List) => new Optional(items.at(-1)))],
 };

@@ -43,9 +43,9 @@ const verbs: Readonly<Record<string, readonly [error: string, kinds: string]>> =
   X: hexadecimal,
 };
 
-export const takesArgument = (verb: string, { kind }: Type): boolean => kind === "dyn" || verbs[verb]![1].split(" ").includes(kind);
+export const verbAcceptsType = (verb: string, { kind }: Type): boolean => kind === "dyn" || verbs[verb]![1].split(" ").includes(kind);
 
-export const wrongArgument = (verb: string, { name }: Type): CelError =>
+export const argumentTypeError = (verb: string, { name }: Type): CelError =>
   new CelError(`error during formatting: ${verbs[verb]![0]}, was given ${name}`);
 
 const FIXED_DIGITS = 6;
@@ -74,7 +74,7 @@ export function formatString(v: Value): string {
     case "duration":
       return formatDuration(v as Duration);
     case "type":
-      return (v as TypeValue).of.name;
+      return (v as TypeValue).type.name;
     case "list":
       return `[${(v as List).items.map(formatPart).join(", ")}]`;
     case "map": {
@@ -84,7 +84,7 @@ export function formatString(v: Value): string {
       return `{${entries.map(([key, value]) => `${key}:${value}`).join(", ")}}`;
     }
   }
-  throw wrongArgument("s", runtimeType(v));
+  throw argumentTypeError("s", runtimeType(v));
 }
 
 /** A value inside a list or a map is formatted as a literal. */
@@ -104,7 +104,7 @@ function doubleOf(v: Value, verb: string): number {
   const named = { NaN: Number.NaN, Infinity: Number.POSITIVE_INFINITY, "-Infinity": Number.NEGATIVE_INFINITY };
   if (typeof v === "number") return v;
   if (typeof v === "string" && v in named) return named[v as keyof typeof named];
-  throw wrongArgument(verb, runtimeType(v));
+  throw argumentTypeError(verb, runtimeType(v));
 }
 
 const fixed = (value: number, digits: number): string =>
@@ -130,7 +130,7 @@ const nonFiniteText = (value: number): string | undefined =>
   Number.isFinite(value) ? undefined : Number.isNaN(value) ? "NaN" : value > 0 ? "∞" : "-∞";
 
 function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
-  if (!takesArgument(verb, runtimeType(v))) throw wrongArgument(verb, runtimeType(v));
+  if (!verbAcceptsType(verb, runtimeType(v))) throw argumentTypeError(verb, runtimeType(v));
   const whole = integerOf(v);
   switch (verb) {
     case "s":

@@ -4,11 +4,11 @@ import { parseQuantity, type Quantity } from "../../quantity.ts";
 import { parseRequestUri } from "../../rules/url.ts";
 import {
   cost,
-  exactly,
+  exactRange,
   type Functions,
-  global,
+  globalOverload,
+  memberOverload,
   merge,
-  method,
   multiply,
   REGEX_COST_FACTOR,
   STRING_COST_FACTOR,
@@ -169,22 +169,22 @@ function validate({ name }: Format, text: string): Optional {
 
 const MAX_FORMAT_REGEX_LENGTH = 128;
 const validationCost = cost(
-  (s) => ({ cost: scale(scale(s.of(1), STRING_COST_FACTOR), MAX_FORMAT_REGEX_LENGTH * REGEX_COST_FACTOR) }),
+  (s) => ({ cost: scale(scale(s.sizeOf(1), STRING_COST_FACTOR), MAX_FORMAT_REGEX_LENGTH * REGEX_COST_FACTOR) }),
   ([format, text]) =>
     multiply(
-      exactly(Math.ceil((1 + (text as string).length) * STRING_COST_FACTOR)),
-      exactly(Math.ceil(formats[(format as Format).name]![1] * REGEX_COST_FACTOR)),
+      exactRange(Math.ceil((1 + (text as string).length) * STRING_COST_FACTOR)),
+      exactRange(Math.ceil(formats[(format as Format).name]![1] * REGEX_COST_FACTOR)),
     ).max,
 );
 
 export const kubernetes: Functions = merge(
   net,
   {
-    quantity: [global("string_to_quantity", [stringType], quantityType, toQuantity, stringScanCost())],
-    isQuantity: [global("is_quantity_string", [stringType], boolType, succeeds(toQuantity), stringScanCost())],
-    sign: [global("quantity_sign", [quantityType], intType, (q: QuantityValue) => order(q.quantity.nano, 0n))],
+    quantity: [globalOverload("string_to_quantity", [stringType], quantityType, toQuantity, stringScanCost())],
+    isQuantity: [globalOverload("is_quantity_string", [stringType], boolType, succeeds(toQuantity), stringScanCost())],
+    sign: [globalOverload("quantity_sign", [quantityType], intType, (q: QuantityValue) => order(q.quantity.nano, 0n))],
     isGreaterThan: [
-      method(
+      memberOverload(
         "quantity_is_greater_than",
         [quantityType, quantityType],
         boolType,
@@ -192,54 +192,62 @@ export const kubernetes: Functions = merge(
       ),
     ],
     isLessThan: [
-      method(
+      memberOverload(
         "quantity_is_less_than",
         [quantityType, quantityType],
         boolType,
         (a: QuantityValue, b: QuantityValue) => comparison(a, b) < 0n,
       ),
     ],
-    compareTo: [method("quantity_compare_to", [quantityType, quantityType], intType, comparison)],
-    asApproximateFloat: [method("quantity_get_float", [quantityType], doubleType, (q: QuantityValue) => Number(q.quantity.nano) / 1e9)],
-    asInteger: [method("quantity_get_int", [quantityType], intType, integerOf)],
-    isInteger: [method("quantity_is_integer", [quantityType], boolType, succeeds(integerOf))],
+    compareTo: [memberOverload("quantity_compare_to", [quantityType, quantityType], intType, comparison)],
+    asApproximateFloat: [
+      memberOverload("quantity_get_float", [quantityType], doubleType, (q: QuantityValue) => Number(q.quantity.nano) / 1e9),
+    ],
+    asInteger: [memberOverload("quantity_get_int", [quantityType], intType, integerOf)],
+    isInteger: [memberOverload("quantity_is_integer", [quantityType], boolType, succeeds(integerOf))],
     add: [
-      method("quantity_add", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) => plus(a, b.quantity.nano)),
-      method("quantity_add_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plus(a, b * NANO)),
+      memberOverload("quantity_add", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) =>
+        plus(a, b.quantity.nano),
+      ),
+      memberOverload("quantity_add_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plus(a, b * NANO)),
     ],
     sub: [
-      method("quantity_sub", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) => plus(a, -b.quantity.nano)),
-      method("quantity_sub_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plus(a, -b * NANO)),
+      memberOverload("quantity_sub", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) =>
+        plus(a, -b.quantity.nano),
+      ),
+      memberOverload("quantity_sub_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plus(a, -b * NANO)),
     ],
   },
   {
     semver: [
-      global("string_to_semver", [stringType], semverType, toSemver, stringScanCost()),
-      global("string_bool_to_semver", [stringType, boolType], semverType, toSemver, stringScanCost()),
+      globalOverload("string_to_semver", [stringType], semverType, toSemver, stringScanCost()),
+      globalOverload("string_bool_to_semver", [stringType, boolType], semverType, toSemver, stringScanCost()),
     ],
     isSemver: [
-      global("is_semver_string", [stringType], boolType, succeeds(toSemver), stringScanCost()),
-      global("is_semver_string_bool", [stringType, boolType], boolType, succeeds(toSemver), stringScanCost()),
+      globalOverload("is_semver_string", [stringType], boolType, succeeds(toSemver), stringScanCost()),
+      globalOverload("is_semver_string_bool", [stringType, boolType], boolType, succeeds(toSemver), stringScanCost()),
     ],
-    isGreaterThan: [method("semver_is_greater_than", [semverType, semverType], boolType, (a: Semver, b: Semver) => a.compare(b) > 0n)],
-    isLessThan: [method("semver_is_less_than", [semverType, semverType], boolType, (a: Semver, b: Semver) => a.compare(b) < 0n)],
-    compareTo: [method("semver_compare_to", [semverType, semverType], intType, (a: Semver, b: Semver) => a.compare(b))],
-    major: [method("semver_major", [semverType], intType, (v: Semver) => v.numbers[0]!)],
-    minor: [method("semver_minor", [semverType], intType, (v: Semver) => v.numbers[1]!)],
-    patch: [method("semver_patch", [semverType], intType, (v: Semver) => v.numbers[2]!)],
+    isGreaterThan: [
+      memberOverload("semver_is_greater_than", [semverType, semverType], boolType, (a: Semver, b: Semver) => a.compare(b) > 0n),
+    ],
+    isLessThan: [memberOverload("semver_is_less_than", [semverType, semverType], boolType, (a: Semver, b: Semver) => a.compare(b) < 0n)],
+    compareTo: [memberOverload("semver_compare_to", [semverType, semverType], intType, (a: Semver, b: Semver) => a.compare(b))],
+    major: [memberOverload("semver_major", [semverType], intType, (v: Semver) => v.numbers[0]!)],
+    minor: [memberOverload("semver_minor", [semverType], intType, (v: Semver) => v.numbers[1]!)],
+    patch: [memberOverload("semver_patch", [semverType], intType, (v: Semver) => v.numbers[2]!)],
   },
   Object.fromEntries(
-    Object.keys(formats).map((name) => [`format.${name}`, [global(`format.${name}`, [], formatType, () => new Format(name))]]),
+    Object.keys(formats).map((name) => [`format.${name}`, [globalOverload(`format.${name}`, [], formatType, () => new Format(name))]]),
   ),
   {
     "format.named": [
-      global(
+      globalOverload(
         "format-named",
         [stringType],
         optional(formatType),
         (name: string) => new Optional(Object.hasOwn(formats, name) ? new Format(name) : undefined),
       ),
     ],
-    validate: [method("format-validate", [formatType, stringType], optional(list(stringType)), validate, validationCost)],
+    validate: [memberOverload("format-validate", [formatType, stringType], optional(list(stringType)), validate, validationCost)],
   },
 );

@@ -1,21 +1,21 @@
 // CEL's libraries for IP addresses, CIDRs and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"), url("https://…").
-import { type Address, contains, formatAddress, networkOf, parseAddress, widthOf } from "../../rules/ip.ts";
+import { type Address, addressBits, contains, formatAddress, networkOf, parseAddress } from "../../rules/ip.ts";
 import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "../../rules/url.ts";
 import {
   add,
   cost,
-  exactly,
+  exactRange,
   type Functions,
-  global,
-  method,
-  one,
+  globalOverload,
+  memberOverload,
   type Range,
   STRING_COST_FACTOR,
   scale,
   stringScanCost,
+  unitCost,
 } from "../model/functions.ts";
 import { boolType, intType, list, map, opaque, stringType } from "../model/types.ts";
-import { CelError, Entries, List, Opaque } from "../model/values.ts";
+import { CelError, List, MutableMap, Opaque } from "../model/values.ts";
 
 export const ipType = opaque("net.IP");
 export const cidrType = opaque("net.CIDR");
@@ -70,7 +70,7 @@ function toCidr(text: string): Cidr {
   const [, ip = "", bits = ""] = /^([^/]+)\/(0|[1-9]\d{0,2})$/.exec(text) ?? [];
   const address = parseAddress(ip);
   const why = "network address parse error during conversion from string";
-  if (!address || bits === "" || Number(bits) > widthOf(address.family))
+  if (!address || bits === "" || Number(bits) > addressBits(address.family))
     throw new CelError(`${why}: ${why}: netip.ParsePrefix(${JSON.stringify(text)}): no valid prefix`);
   if (isMapped(address)) throw new CelError(`${why}: IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
   return new Cidr(address, Number(bits));
@@ -113,12 +113,13 @@ const isGlobal = (ip: Ip) =>
 /** The size range of an IP address in bytes. */
 const addressLength: Range = { min: 4, max: 16 };
 const addressComparisonCost = scale(add(addressLength, addressLength), STRING_COST_FACTOR);
-const containsCost = (more: Range, text: boolean) =>
+const containsCost = (extraCost: Range, text: boolean) =>
   cost(
-    (s) => ({ cost: add(add(addressComparisonCost, more), text ? scale(s.of(1), STRING_COST_FACTOR) : exactly(0)) }),
-    ([, other]) => Math.ceil(2 * STRING_COST_FACTOR) + more.min + (text ? Math.ceil((other as string).length * STRING_COST_FACTOR) : 0),
+    (s) => ({ cost: add(add(addressComparisonCost, extraCost), text ? scale(s.sizeOf(1), STRING_COST_FACTOR) : exactRange(0)) }),
+    ([, other]) =>
+      Math.ceil(2 * STRING_COST_FACTOR) + extraCost.min + (text ? Math.ceil((other as string).length * STRING_COST_FACTOR) : 0),
   );
-const maskingCost = add(scale(addressLength, STRING_COST_FACTOR), exactly(1));
+const maskingCost = add(scale(addressLength, STRING_COST_FACTOR), exactRange(1));
 
 class Url extends Opaque {
   readonly type = urlType;
@@ -145,66 +146,66 @@ class Url extends Opaque {
 
 const toUrl = (text: string) => new Url(text);
 
-function queryOf({ parts }: Url): Entries {
-  const entries = new Entries();
+function queryOf({ parts }: Url): MutableMap {
+  const entries = new MutableMap();
   for (const [key, all] of queryValues(parts)) entries.add(key, new List(all));
   return entries;
 }
 
 export const net: Functions = {
   ip: [
-    global("string_to_ip", [stringType], ipType, toIp, stringScanCost()),
-    method("cidr_ip", [cidrType], ipType, ({ address }: Cidr) => new Ip(address)),
+    globalOverload("string_to_ip", [stringType], ipType, toIp, stringScanCost()),
+    memberOverload("cidr_ip", [cidrType], ipType, ({ address }: Cidr) => new Ip(address)),
   ],
-  isIP: [global("is_ip", [stringType], boolType, succeeds(toIp), stringScanCost())],
+  isIP: [globalOverload("is_ip", [stringType], boolType, succeeds(toIp), stringScanCost())],
   "ip.isCanonical": [
-    global("ip_is_canonical", [stringType], boolType, (text: string) => toIp(text).toString() === text, stringScanCost(0, 2)),
+    globalOverload("ip_is_canonical", [stringType], boolType, (text: string) => toIp(text).toString() === text, stringScanCost(0, 2)),
   ],
-  family: [method("ip_family", [ipType], intType, ({ address }: Ip) => (address.family === "IPv4" ? 4n : 6n))],
-  isUnspecified: [method("ip_is_unspecified", [ipType], boolType, isUnspecified)],
-  isLoopback: [method("ip_is_loopback", [ipType], boolType, isLoopback)],
-  isLinkLocalMulticast: [method("ip_is_link_local_multicast", [ipType], boolType, isLocalMulticast)],
-  isLinkLocalUnicast: [method("ip_is_link_local_unicast", [ipType], boolType, isLocalUnicast)],
-  isGlobalUnicast: [method("ip_is_global_unicast", [ipType], boolType, isGlobal)],
-  cidr: [global("string_to_cidr", [stringType], cidrType, toCidr, stringScanCost())],
-  isCIDR: [global("is_cidr", [stringType], boolType, succeeds(toCidr), stringScanCost())],
+  family: [memberOverload("ip_family", [ipType], intType, ({ address }: Ip) => (address.family === "IPv4" ? 4n : 6n))],
+  isUnspecified: [memberOverload("ip_is_unspecified", [ipType], boolType, isUnspecified)],
+  isLoopback: [memberOverload("ip_is_loopback", [ipType], boolType, isLoopback)],
+  isLinkLocalMulticast: [memberOverload("ip_is_link_local_multicast", [ipType], boolType, isLocalMulticast)],
+  isLinkLocalUnicast: [memberOverload("ip_is_link_local_unicast", [ipType], boolType, isLocalUnicast)],
+  isGlobalUnicast: [memberOverload("ip_is_global_unicast", [ipType], boolType, isGlobal)],
+  cidr: [globalOverload("string_to_cidr", [stringType], cidrType, toCidr, stringScanCost())],
+  isCIDR: [globalOverload("is_cidr", [stringType], boolType, succeeds(toCidr), stringScanCost())],
   containsIP: [
-    method(
+    memberOverload(
       "cidr_contains_ip_string",
       [cidrType, stringType],
       boolType,
       (c: Cidr, ip: string) => containsIp(c, toIp(ip)),
-      containsCost(exactly(0), true),
+      containsCost(exactRange(0), true),
     ),
-    method("cidr_contains_ip_ip", [cidrType, ipType], boolType, containsIp, containsCost(exactly(0), false)),
+    memberOverload("cidr_contains_ip_ip", [cidrType, ipType], boolType, containsIp, containsCost(exactRange(0), false)),
   ],
   containsCIDR: [
-    method(
+    memberOverload(
       "cidr_contains_cidr_string",
       [cidrType, stringType],
       boolType,
       (c: Cidr, other: string) => containsCidr(c, toCidr(other)),
       containsCost(maskingCost, true),
     ),
-    method("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, containsCost(maskingCost, false)),
+    memberOverload("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, containsCost(maskingCost, false)),
   ],
-  prefixLength: [method("cidr_prefix_length", [cidrType], intType, ({ prefix }: Cidr) => BigInt(prefix))],
+  prefixLength: [memberOverload("cidr_prefix_length", [cidrType], intType, ({ prefix }: Cidr) => BigInt(prefix))],
   masked: [
-    method("cidr_masked", [cidrType], cidrType, ({ address, prefix }: Cidr) => {
+    memberOverload("cidr_masked", [cidrType], cidrType, ({ address, prefix }: Cidr) => {
       const { family, base } = networkOf(address, prefix);
       return new Cidr({ family, value: base }, prefix);
     }),
   ],
   string: [
-    global("ip_to_string", [ipType], stringType, (ip: Ip) => ip.toString(), one),
-    global("cidr_to_string", [cidrType], stringType, (c: Cidr) => c.toString(), one),
+    globalOverload("ip_to_string", [ipType], stringType, (ip: Ip) => ip.toString(), unitCost),
+    globalOverload("cidr_to_string", [cidrType], stringType, (c: Cidr) => c.toString(), unitCost),
   ],
-  url: [global("string_to_url", [stringType], urlType, toUrl, stringScanCost())],
-  isURL: [global("is_url_string", [stringType], boolType, isRequestUri)],
-  getScheme: [method("url_get_scheme", [urlType], stringType, (u: Url) => u.parts.scheme)],
-  getHost: [method("url_get_host", [urlType], stringType, (u: Url) => u.parts.host)],
-  getHostname: [method("url_get_hostname", [urlType], stringType, (u: Url) => u.hostname)],
-  getPort: [method("url_get_port", [urlType], stringType, (u: Url) => u.port)],
-  getEscapedPath: [method("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts))],
-  getQuery: [method("url_get_query", [urlType], map(stringType, list(stringType)), queryOf)],
+  url: [globalOverload("string_to_url", [stringType], urlType, toUrl, stringScanCost())],
+  isURL: [globalOverload("is_url_string", [stringType], boolType, isRequestUri)],
+  getScheme: [memberOverload("url_get_scheme", [urlType], stringType, (u: Url) => u.parts.scheme)],
+  getHost: [memberOverload("url_get_host", [urlType], stringType, (u: Url) => u.parts.host)],
+  getHostname: [memberOverload("url_get_hostname", [urlType], stringType, (u: Url) => u.hostname)],
+  getPort: [memberOverload("url_get_port", [urlType], stringType, (u: Url) => u.port)],
+  getEscapedPath: [memberOverload("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts))],
+  getQuery: [memberOverload("url_get_query", [urlType], map(stringType, list(stringType)), queryOf)],
 };

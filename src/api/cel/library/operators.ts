@@ -1,16 +1,16 @@
 // CEL's operators, and the internal functions that macros expand to.
 import {
   add,
+  type CallArguments,
   cost,
   type Estimate,
-  exactly,
+  exactRange,
   type Functions,
-  global,
+  globalOverload,
   type Overload,
-  one,
-  type Sizes,
   STRING_COST_FACTOR,
   scale,
+  unitCost,
 } from "../model/functions.ts";
 import {
   boolType,
@@ -21,10 +21,10 @@ import {
   list,
   map,
   optional,
-  param,
   stringType,
   type Type,
   timestampType,
+  typeParam,
   uintType,
 } from "../model/types.ts";
 import {
@@ -32,14 +32,14 @@ import {
   compare,
   concat,
   Duration,
-  type Entries,
   equal,
+  formatValue,
   int,
   isMap,
   List,
   type MapValue,
+  type MutableMap,
   Optional,
-  show,
   sizeOf,
   type Timestamp,
   Uint,
@@ -48,43 +48,43 @@ import {
 } from "../model/values.ts";
 import { addTime } from "./time.ts";
 
-const typeA = param("A");
-const typeB = param("B");
+const typeA = typeParam("A");
+const typeB = typeParam("B");
 
 /** Estimates a comparison, which reads both operands up to the end of the shorter one. */
-function estimateComparison(s: Sizes): Estimate {
-  const max = Math.min(s.of(0).max, s.of(1).max);
+function estimateComparison(s: CallArguments): Estimate {
+  const max = Math.min(s.sizeOf(0).max, s.sizeOf(1).max);
   return { cost: scale({ min: max > 0 ? 1 : 0, max }, STRING_COST_FACTOR) };
 }
 const comparisonCost = cost(estimateComparison, (args) => Math.ceil(Math.min(sizeOf(args[0]!), sizeOf(args[1]!)) * STRING_COST_FACTOR));
-const joinedCost = cost((s) => {
-  const size = add(s.of(0), s.of(1));
+const concatCost = cost((s) => {
+  const size = add(s.sizeOf(0), s.sizeOf(1));
   return { cost: scale(size, STRING_COST_FACTOR), size };
 });
 
 const ordered: readonly Type[] = [boolType, intType, uintType, doubleType, stringType, bytesType, timestampType, durationType];
 const numbers: readonly Type[] = [intType, uintType, doubleType];
 
-function order(name: string, holds: (result: number) => boolean): readonly Overload[] {
+function orderingOverloads(name: string, predicate: (result: number) => boolean): readonly Overload[] {
   const call = (a: Value, b: Value) => {
     const result = compare(a, b);
     if (result === undefined) throw new CelError("NaN values cannot be ordered");
-    return holds(result);
+    return predicate(result);
   };
   const same = ordered.map((t) =>
-    global(`${name}_${t.kind}`, [t, t], boolType, call, t === stringType || t === bytesType ? comparisonCost : one),
+    globalOverload(`${name}_${t.kind}`, [t, t], boolType, call, t === stringType || t === bytesType ? comparisonCost : unitCost),
   );
   const mixed = numbers.flatMap((a) =>
-    numbers.filter((b) => b !== a).map((b) => global(`${name}_${a.kind}_${b.kind}`, [a, b], boolType, call)),
+    numbers.filter((b) => b !== a).map((b) => globalOverload(`${name}_${a.kind}_${b.kind}`, [a, b], boolType, call)),
   );
   return [...same, ...mixed];
 }
 
 function arithmetic(name: string, ints: (a: bigint, b: bigint) => bigint, doubles?: (a: number, b: number) => number): readonly Overload[] {
   return [
-    global(`${name}_int64`, [intType, intType], intType, (a: bigint, b: bigint) => int(ints(a, b))),
-    global(`${name}_uint64`, [uintType, uintType], uintType, (a: Uint, b: Uint) => uint(ints(a.value, b.value))),
-    ...(doubles ? [global(`${name}_double`, [doubleType, doubleType], doubleType, doubles)] : []),
+    globalOverload(`${name}_int64`, [intType, intType], intType, (a: bigint, b: bigint) => int(ints(a, b))),
+    globalOverload(`${name}_uint64`, [uintType, uintType], uintType, (a: Uint, b: Uint) => uint(ints(a.value, b.value))),
+    ...(doubles ? [globalOverload(`${name}_double`, [doubleType, doubleType], doubleType, doubles)] : []),
   ];
 }
 
@@ -98,7 +98,7 @@ export function elementOf(container: Value, index: Value): Value | undefined {
   if (container instanceof List) {
     const at =
       index instanceof Uint ? Number(index.value) : typeof index === "bigint" || typeof index === "number" ? Number(index) : undefined;
-    if (at === undefined || !Number.isInteger(at)) throw new CelError(`unsupported index value ${show(index)} in list`);
+    if (at === undefined || !Number.isInteger(at)) throw new CelError(`unsupported index value ${formatValue(index)} in list`);
     return container.items[at];
   }
   return isMap(container) ? container.get(index) : undefined;
@@ -108,7 +108,7 @@ export function index(container: Value, at: Value): Value {
   if (container instanceof Optional) return container.value === undefined ? container : optionalIndex(container.value, at);
   const found = elementOf(container, at);
   if (found !== undefined) return found;
-  throw new CelError(container instanceof List ? `index out of bounds: ${show(at)}` : `no such key: ${show(at)}`);
+  throw new CelError(container instanceof List ? `index out of bounds: ${formatValue(at)}` : `no such key: ${formatValue(at)}`);
 }
 
 export function optionalIndex(container: Value, at: Value): Optional {
@@ -116,7 +116,7 @@ export function optionalIndex(container: Value, at: Value): Optional {
   return new Optional(elementOf(container, at));
 }
 
-function insert(into: Entries, entry: MapValue): Value {
+function insert(into: MutableMap, entry: MapValue): Value {
   for (const key of entry.keys()) into.add(key, entry.get(key)!);
   return into;
 }
@@ -124,41 +124,45 @@ function insert(into: Entries, entry: MapValue): Value {
 const includes = (value: Value, within: List) => within.items.some((item) => equal(item, value));
 
 export const operators: Functions = {
-  "_==_": [global("equals", [typeA, typeA], boolType, equal, comparisonCost)],
-  "_!=_": [global("not_equals", [typeA, typeA], boolType, (a: Value, b: Value) => !equal(a, b), comparisonCost)],
-  "_<_": order("less", (r) => r < 0),
-  "_<=_": order("less_equals", (r) => r <= 0),
-  "_>_": order("greater", (r) => r > 0),
-  "_>=_": order("greater_equals", (r) => r >= 0),
+  "_==_": [globalOverload("equals", [typeA, typeA], boolType, equal, comparisonCost)],
+  "_!=_": [globalOverload("not_equals", [typeA, typeA], boolType, (a: Value, b: Value) => !equal(a, b), comparisonCost)],
+  "_<_": orderingOverloads("less", (r) => r < 0),
+  "_<=_": orderingOverloads("less_equals", (r) => r <= 0),
+  "_>_": orderingOverloads("greater", (r) => r > 0),
+  "_>=_": orderingOverloads("greater_equals", (r) => r >= 0),
   "_+_": [
     ...arithmetic(
       "add",
       (a, b) => a + b,
       (a, b) => a + b,
     ),
-    global("add_string", [stringType, stringType], stringType, (a: string, b: string) => a + b, joinedCost),
-    global(
+    globalOverload("add_string", [stringType, stringType], stringType, (a: string, b: string) => a + b, concatCost),
+    globalOverload(
       "add_bytes",
       [bytesType, bytesType],
       bytesType,
       (a: Uint8Array, b: Uint8Array) => new Uint8Array(Buffer.concat([a, b])),
-      joinedCost,
+      concatCost,
     ),
-    global(
+    globalOverload(
       "add_list",
       [list(typeA), list(typeA)],
       list(typeA),
       concat,
-      cost((s) => ({ cost: exactly(1), size: add(s.of(0), s.of(1)) })),
+      cost((s) => ({ cost: exactRange(1), size: add(s.sizeOf(0), s.sizeOf(1)) })),
     ),
-    global(
+    globalOverload(
       "add_duration_duration",
       [durationType, durationType],
       durationType,
       (a: Duration, b: Duration) => new Duration(int(a.nanos + b.nanos)),
     ),
-    global("add_duration_timestamp", [durationType, timestampType], timestampType, (a: Duration, b: Timestamp) => addTime(b, a.nanos)),
-    global("add_timestamp_duration", [timestampType, durationType], timestampType, (a: Timestamp, b: Duration) => addTime(a, b.nanos)),
+    globalOverload("add_duration_timestamp", [durationType, timestampType], timestampType, (a: Duration, b: Timestamp) =>
+      addTime(b, a.nanos),
+    ),
+    globalOverload("add_timestamp_duration", [timestampType, durationType], timestampType, (a: Timestamp, b: Duration) =>
+      addTime(a, b.nanos),
+    ),
   ],
   "_-_": [
     ...arithmetic(
@@ -166,16 +170,16 @@ export const operators: Functions = {
       (a, b) => a - b,
       (a, b) => a - b,
     ),
-    global(
+    globalOverload(
       "subtract_duration_duration",
       [durationType, durationType],
       durationType,
       (a: Duration, b: Duration) => new Duration(int(a.nanos - b.nanos)),
     ),
-    global("subtract_timestamp_duration", [timestampType, durationType], timestampType, (a: Timestamp, b: Duration) =>
+    globalOverload("subtract_timestamp_duration", [timestampType, durationType], timestampType, (a: Timestamp, b: Duration) =>
       addTime(a, -b.nanos),
     ),
-    global(
+    globalOverload(
       "subtract_timestamp_timestamp",
       [timestampType, timestampType],
       durationType,
@@ -197,39 +201,42 @@ export const operators: Functions = {
     nonZero("modulus", (a, b) => a % b),
   ),
   "-_": [
-    global("negate_int64", [intType], intType, (a: bigint) => int(-a)),
-    global("negate_double", [doubleType], doubleType, (a: number) => -a),
+    globalOverload("negate_int64", [intType], intType, (a: bigint) => int(-a)),
+    globalOverload("negate_double", [doubleType], doubleType, (a: number) => -a),
   ],
-  "!_": [global("logical_not", [boolType], boolType, (a: boolean) => !a)],
+  "!_": [globalOverload("logical_not", [boolType], boolType, (a: boolean) => !a)],
   "@in": [
-    global(
+    globalOverload(
       "in_list",
       [typeA, list(typeA)],
       boolType,
       includes,
-      cost((s) => ({ cost: s.of(1) })),
+      cost((s) => ({ cost: s.sizeOf(1) })),
     ),
-    global("in_map", [typeA, map(typeA, typeB)], boolType, (key: Value, within: MapValue) =>
+    globalOverload("in_map", [typeA, map(typeA, typeB)], boolType, (key: Value, within: MapValue) =>
       within.has ? within.has(key) : within.get(key) !== undefined,
     ),
   ],
   "_[_]": [
-    global("index_list", [list(typeA), intType], typeA, index),
-    global("index_map", [map(typeA, typeB), typeA], typeB, index),
-    global("optional_list_index_int", [optional(list(typeA)), intType], optional(typeA), index),
-    global("optional_map_index_value", [optional(map(typeA, typeB)), typeA], optional(typeB), index),
+    globalOverload("index_list", [list(typeA), intType], typeA, index),
+    globalOverload("index_map", [map(typeA, typeB), typeA], typeB, index),
+    globalOverload("optional_list_index_int", [optional(list(typeA)), intType], optional(typeA), index),
+    globalOverload("optional_map_index_value", [optional(map(typeA, typeB)), typeA], optional(typeB), index),
   ],
   "_[?_]": [
-    global("list_optindex_optional_int", [list(typeA), intType], optional(typeA), optionalIndex),
-    global("optional_list_optindex_optional_int", [optional(list(typeA)), intType], optional(typeA), optionalIndex),
-    global("map_optindex_optional_value", [map(typeA, typeB), typeA], optional(typeB), optionalIndex),
-    global("optional_map_optindex_optional_value", [optional(map(typeA, typeB)), typeA], optional(typeB), optionalIndex),
+    globalOverload("list_optindex_optional_int", [list(typeA), intType], optional(typeA), optionalIndex),
+    globalOverload("optional_list_optindex_optional_int", [optional(list(typeA)), intType], optional(typeA), optionalIndex),
+    globalOverload("map_optindex_optional_value", [map(typeA, typeB), typeA], optional(typeB), optionalIndex),
+    globalOverload("optional_map_optindex_optional_value", [optional(map(typeA, typeB)), typeA], optional(typeB), optionalIndex),
   ],
-  "@not_strictly_false": [global("not_strictly_false", [boolType], boolType, (a: Value) => a !== false)],
+  "@not_strictly_false": [globalOverload("not_strictly_false", [boolType], boolType, (a: Value) => a !== false)],
   "cel.@mapInsert": [
-    global("@mapInsert_map_map", [map(typeA, typeB), map(typeA, typeB)], map(typeA, typeB), insert),
-    global("@mapInsert_map_key_value", [map(typeA, typeB), typeA, typeB], map(typeA, typeB), (into: Entries, key: Value, value: Value) =>
-      into.add(key, value),
+    globalOverload("@mapInsert_map_map", [map(typeA, typeB), map(typeA, typeB)], map(typeA, typeB), insert),
+    globalOverload(
+      "@mapInsert_map_key_value",
+      [map(typeA, typeB), typeA, typeB],
+      map(typeA, typeB),
+      (into: MutableMap, key: Value, value: Value) => into.add(key, value),
     ),
   ],
 };

@@ -7,7 +7,7 @@ import { CelError } from "../model/values.ts";
 const compiled = new LruCache<RE2JS>(1000);
 
 /** Throws a CelError for an invalid pattern. */
-export function regex(pattern: string): RE2JS {
+export function compileRegex(pattern: string): RE2JS {
   try {
     return compiled.get(pattern) ?? compiled.set(pattern, RE2JS.compile(pattern));
   } catch (e) {

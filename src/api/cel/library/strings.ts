@@ -1,11 +1,11 @@
 // Version 2 of cel-go's strings extension. Positions count code points, not UTF-16 units.
 import {
+  type CallArguments,
   cost,
   type Functions,
-  global,
-  method,
+  globalOverload,
+  memberOverload,
   type Range,
-  type Sizes,
   STRING_COST_FACTOR,
   scale,
   stringScanCost,
@@ -83,25 +83,25 @@ const quote = (text: string) => `"${text.toWellFormed().replace(/[\x07\b\f\n\r\t
 
 /** The cost of indexOf() and lastIndexOf(). The runtime cost is based on the string's length in bytes. */
 const searchCost = cost(
-  (s) => ({ cost: scale(s.of(0), STRING_COST_FACTOR) }),
+  (s) => ({ cost: scale(s.sizeOf(0), STRING_COST_FACTOR) }),
   ([text]) => Math.trunc(Buffer.byteLength(text as string) * STRING_COST_FACTOR),
 );
-const sameSizeCost = cost((s) => ({ cost: scale(s.of(0), STRING_COST_FACTOR), size: s.of(0) }));
+const sameSizeCost = cost((s) => ({ cost: scale(s.sizeOf(0), STRING_COST_FACTOR), size: s.sizeOf(0) }));
 
 /** The maximum length of a string after replacements. */
-function sizeAfterReplace(s: Sizes): Range {
-  const [text, from, to] = [s.of(0), s.of(1), s.of(2)];
-  const bound = (length: number, part: number, by: number, keeps: boolean) =>
+function sizeAfterReplace(s: CallArguments): Range {
+  const [text, from, to] = [s.sizeOf(0), s.sizeOf(1), s.sizeOf(2)];
+  const bound = (length: number, part: number, replacementLength: number, keepsLength: boolean) =>
     // An empty pattern matches between any two characters. A non-empty pattern matches at most length / part times.
-    part === 0 ? (length + 1) * by + length : keeps ? length : Math.ceil(length / part) * by;
+    part === 0 ? (length + 1) * replacementLength + length : keepsLength ? length : Math.ceil(length / part) * replacementLength;
   return { min: bound(text.min, from.max, to.min, from.max <= to.min), max: bound(text.max, from.min, to.max, to.max <= from.min) || 0 };
 }
-const replaceCost = cost((s) => ({ cost: scale(s.of(0), 2 * STRING_COST_FACTOR), size: sizeAfterReplace(s) }));
+const replaceCost = cost((s) => ({ cost: scale(s.sizeOf(0), 2 * STRING_COST_FACTOR), size: sizeAfterReplace(s) }));
 const splitCost = cost((s) => {
   const max = s.constant(2);
   return {
-    cost: scale(s.of(0), 2 * STRING_COST_FACTOR),
-    size: { min: 0, max: typeof max === "bigint" ? Number(BigInt.asUintN(64, max)) : s.of(0).max },
+    cost: scale(s.sizeOf(0), 2 * STRING_COST_FACTOR),
+    size: { min: 0, max: typeof max === "bigint" ? Number(BigInt.asUintN(64, max)) : s.sizeOf(0).max },
   };
 });
 
@@ -109,32 +109,32 @@ const lower = (text: string) => text.replace(/[A-Z]+/g, (t) => t.toLowerCase());
 const upper = (text: string) => text.replace(/[a-z]+/g, (t) => t.toUpperCase());
 
 export const strings: Functions = {
-  charAt: [method("string_char_at_int", [stringType, intType], stringType, charAt)],
+  charAt: [memberOverload("string_char_at_int", [stringType, intType], stringType, charAt)],
   indexOf: [
-    method("string_index_of_string", [stringType, stringType], intType, indexOf, searchCost),
-    method("string_index_of_string_int", [stringType, stringType, intType], intType, indexOf, searchCost),
+    memberOverload("string_index_of_string", [stringType, stringType], intType, indexOf, searchCost),
+    memberOverload("string_index_of_string_int", [stringType, stringType, intType], intType, indexOf, searchCost),
   ],
   lastIndexOf: [
-    method("string_last_index_of_string", [stringType, stringType], intType, lastIndexOf, searchCost),
-    method("string_last_index_of_string_int", [stringType, stringType, intType], intType, lastIndexOf, searchCost),
+    memberOverload("string_last_index_of_string", [stringType, stringType], intType, lastIndexOf, searchCost),
+    memberOverload("string_last_index_of_string_int", [stringType, stringType, intType], intType, lastIndexOf, searchCost),
   ],
-  lowerAscii: [method("string_lower_ascii", [stringType], stringType, lower, sameSizeCost)],
-  upperAscii: [method("string_upper_ascii", [stringType], stringType, upper, sameSizeCost)],
+  lowerAscii: [memberOverload("string_lower_ascii", [stringType], stringType, lower, sameSizeCost)],
+  upperAscii: [memberOverload("string_upper_ascii", [stringType], stringType, upper, sameSizeCost)],
   replace: [
-    method("string_replace_string_string", [stringType, stringType, stringType], stringType, replace, replaceCost),
-    method("string_replace_string_string_int", [stringType, stringType, stringType, intType], stringType, replace, replaceCost),
+    memberOverload("string_replace_string_string", [stringType, stringType, stringType], stringType, replace, replaceCost),
+    memberOverload("string_replace_string_string_int", [stringType, stringType, stringType, intType], stringType, replace, replaceCost),
   ],
   split: [
-    method("string_split_string", [stringType, stringType], list(stringType), split, splitCost),
-    method("string_split_string_int", [stringType, stringType, intType], list(stringType), split, splitCost),
+    memberOverload("string_split_string", [stringType, stringType], list(stringType), split, splitCost),
+    memberOverload("string_split_string_int", [stringType, stringType, intType], list(stringType), split, splitCost),
   ],
   substring: [
-    method("string_substring_int", [stringType, intType], stringType, substring, sameSizeCost),
-    method("string_substring_int_int", [stringType, intType, intType], stringType, substring, sameSizeCost),
+    memberOverload("string_substring_int", [stringType, intType], stringType, substring, sameSizeCost),
+    memberOverload("string_substring_int_int", [stringType, intType, intType], stringType, substring, sameSizeCost),
   ],
-  trim: [method("string_trim", [stringType], stringType, trim, sameSizeCost)],
+  trim: [memberOverload("string_trim", [stringType], stringType, trim, sameSizeCost)],
   format: [
-    method(
+    memberOverload(
       "string_format",
       [stringType, list(dynType)],
       stringType,
@@ -143,14 +143,14 @@ export const strings: Functions = {
     ),
   ],
   "strings.quote": [
-    global(
+    globalOverload(
       "strings_quote",
       [stringType],
       stringType,
       quote,
       cost((s) => ({
-        cost: scale(s.of(0), STRING_COST_FACTOR),
-        size: { min: s.of(0).min + 2, max: s.of(0).max * 2 + 2 },
+        cost: scale(s.sizeOf(0), STRING_COST_FACTOR),
+        size: { min: s.sizeOf(0).min + 2, max: s.sizeOf(0).max * 2 + 2 },
       })),
     ),
   ],
@@ -161,5 +161,5 @@ const escapeKey = (key: string): string => key.replaceAll("~", "~0").replaceAll(
 
 /** Available only in mutating policies. */
 export const jsonPatch: Functions = {
-  "jsonpatch.escapeKey": [global("string_jsonpatch_escapeKey_string", [stringType], stringType, escapeKey, stringScanCost())],
+  "jsonpatch.escapeKey": [globalOverload("string_jsonpatch_escapeKey_string", [stringType], stringType, escapeKey, stringScanCost())],
 };

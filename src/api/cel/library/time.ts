@@ -1,7 +1,7 @@
 // Timestamps and durations, in the forms that Go reads and writes.
 
 import { parseExactDuration } from "../../codec/time.ts";
-import { type Functions, method, type Overload } from "../model/functions.ts";
+import { type Functions, memberOverload, type Overload } from "../model/functions.ts";
 import { durationType, intType, stringType, timestampType } from "../model/types.ts";
 import { CelError, Duration, Timestamp } from "../model/values.ts";
 
@@ -36,18 +36,18 @@ export function parseTimestamp(text: string): Timestamp {
   const m = RFC3339.exec(text);
   const millis = m ? Date.parse(`${m[1]}T${m[2]}${m[4]!.toUpperCase()}`) : Number.NaN;
   // JavaScript would parse 30 February as 2 March.
-  const real = m && !Number.isNaN(millis) && new Date(`${m[1]}T00:00:00Z`).toISOString().startsWith(m[1]!);
-  if (!real) throw new CelError(`parsing time ${JSON.stringify(text)} as "2006-01-02T15:04:05Z07:00": cannot parse`);
-  return inRange(BigInt(millis) * 1_000_000n + BigInt((m[3] ?? "").slice(0, 9).padEnd(9, "0")), fixedOffset(m[4]!));
+  const isValid = m && !Number.isNaN(millis) && new Date(`${m[1]}T00:00:00Z`).toISOString().startsWith(m[1]!);
+  if (!isValid) throw new CelError(`parsing time ${JSON.stringify(text)} as "2006-01-02T15:04:05Z07:00": cannot parse`);
+  return checkedTimestamp(BigInt(millis) * 1_000_000n + BigInt((m[3] ?? "").slice(0, 9).padEnd(9, "0")), fixedOffset(m[4]!));
 }
 
-function inRange(nanos: bigint, offset = 0): Timestamp {
+function checkedTimestamp(nanos: bigint, offset = 0): Timestamp {
   if (nanos < minTimestamp || nanos > maxTimestamp) throw new CelError("timestamp overflow");
   return new Timestamp(nanos, offset);
 }
 
-export const addTime = (t: Timestamp, nanos: bigint): Timestamp => inRange(t.nanos + nanos, t.offset);
-export const fromSeconds = (seconds: bigint): Timestamp => inRange(seconds * SECOND);
+export const addTime = (t: Timestamp, nanos: bigint): Timestamp => checkedTimestamp(t.nanos + nanos, t.offset);
+export const fromSeconds = (seconds: bigint): Timestamp => checkedTimestamp(seconds * SECOND);
 export const toSeconds = ({ nanos }: Timestamp): bigint => (nanos - (((nanos % SECOND) + SECOND) % SECOND)) / SECOND;
 
 export function formatTimestamp(t: Timestamp): string {
@@ -97,13 +97,13 @@ const dayOfYear = (d: Date) =>
   Math.floor((Date.UTC(d.getUTCFullYear(), d.getUTCMonth(), d.getUTCDate()) - Date.UTC(d.getUTCFullYear(), 0)) / 86_400_000);
 
 const getter = (name: string, get: (date: Date) => number): readonly Overload[] => [
-  method(`timestamp_to_${name}`, [timestampType], intType, (t: Timestamp) => BigInt(get(inZone(t, "UTC")))),
-  method(`timestamp_to_${name}_with_tz`, [timestampType, stringType], intType, (t: Timestamp, zone: string) =>
+  memberOverload(`timestamp_to_${name}`, [timestampType], intType, (t: Timestamp) => BigInt(get(inZone(t, "UTC")))),
+  memberOverload(`timestamp_to_${name}_with_tz`, [timestampType, stringType], intType, (t: Timestamp, zone: string) =>
     BigInt(get(inZone(t, zone))),
   ),
 ];
 const durationGetter = (name: string, unit: bigint) =>
-  method(`duration_to_${name}`, [durationType], intType, (d: Duration) => d.nanos / unit);
+  memberOverload(`duration_to_${name}`, [durationType], intType, (d: Duration) => d.nanos / unit);
 
 export const time: Functions = {
   getFullYear: getter("year", (d) => d.getUTCFullYear()),

@@ -9,8 +9,8 @@ export interface Range {
   readonly max: number;
 }
 
-export const exactly = (n: number): Range => ({ min: n, max: n });
-export const unknown: Range = { min: 0, max: Number.POSITIVE_INFINITY };
+export const exactRange = (n: number): Range => ({ min: n, max: n });
+export const unboundedRange: Range = { min: 0, max: Number.POSITIVE_INFINITY };
 const times = (a: number, b: number): number => (a === 0 || b === 0 ? 0 : a * b);
 export const add = (a: Range, b: Range): Range => ({ min: a.min + b.min, max: a.max + b.max });
 export const multiply = (a: Range, b: Range): Range => ({ min: times(a.min, b.min), max: times(a.max, b.max) });
@@ -24,11 +24,11 @@ export interface Estimate {
 }
 
 /** Information about a call's arguments for an estimate. The target comes first. */
-export interface Sizes {
+export interface CallArguments {
   /** size() of an argument. */
-  of(index: number): Range;
+  sizeOf(index: number): Range;
   /** size() of an argument's elements. */
-  elements(index: number): Range;
+  elementSizeOf(index: number): Range;
   type(index: number): Type;
   /** Returns an argument's value if the argument is a constant, and otherwise undefined. */
   constant(index: number): Value | undefined;
@@ -43,20 +43,20 @@ export const MAP_COST = 30;
 export const STRUCT_COST = 40;
 
 export interface Cost {
-  estimate(sizes: Sizes): Estimate;
-  spent(args: readonly Value[], result: Value): number;
+  estimate(sizes: CallArguments): Estimate;
+  actual(args: readonly Value[], result: Value): number;
 }
 
-/** Defines a function's cost. If `spent` is omitted, the runtime cost is `estimate` applied to the actual argument sizes. */
-export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]): Cost {
+/** Defines a function's cost. If `actual` is omitted, the runtime cost is `estimate` applied to the actual argument sizes. */
+export function cost(estimate: (sizes: CallArguments) => Estimate, actual?: Cost["actual"]): Cost {
   return {
     estimate,
-    spent:
-      spent ??
+    actual:
+      actual ??
       ((args) =>
         estimate({
-          of: (i) => exactly(sizeOf(args[i]!)),
-          elements: () => unknown,
+          sizeOf: (i) => exactRange(sizeOf(args[i]!)),
+          elementSizeOf: () => unboundedRange,
           type: (i) => runtimeType(args[i]!),
           constant: (i) => args[i],
           count: args.length,
@@ -64,10 +64,10 @@ export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]
   };
 }
 
-export const fixed = (n: number): Cost => ({ estimate: () => ({ cost: exactly(n) }), spent: () => n });
-export const one: Cost = fixed(1);
+export const fixedCost = (n: number): Cost => ({ estimate: () => ({ cost: exactRange(n) }), actual: () => n });
+export const unitCost: Cost = fixedCost(1);
 /** The cost of one or more passes over a string argument. */
-export const stringScanCost = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.of(index), passes * STRING_COST_FACTOR) }));
+export const stringScanCost = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.sizeOf(index), passes * STRING_COST_FACTOR) }));
 
 export interface Overload {
   readonly id: string;
@@ -86,7 +86,7 @@ type Implementation = (...args: never[]) => Value;
 
 const overload =
   (member: boolean) =>
-  (id: string, args: readonly Type[], result: Type, call: Implementation, costs: Cost = one): Overload => ({
+  (id: string, args: readonly Type[], result: Type, call: Implementation, costs: Cost = unitCost): Overload => ({
     id,
     member,
     args,
@@ -97,9 +97,9 @@ const overload =
   });
 
 /** Declares a global function: f(a, b). */
-export const global = overload(false);
+export const globalOverload = overload(false);
 /** Declares a member function: a.f(b). */
-export const method = overload(true);
+export const memberOverload = overload(true);
 
 export function merge(...all: readonly Functions[]): Functions {
   const merged: Record<string, Overload[]> = {};

@@ -51,7 +51,7 @@ export const opaque = (name: string, ...params: Type[]): Type => ({ kind: "opaqu
 export const optional = (of: Type): Type => opaque("optional_type", of);
 export const typeOf = (of: Type): Type => ({ kind: "type", name: "type", params: [of] });
 /** A type parameter, which is bound for each call. */
-export const param = (name: string): Type => ({ kind: "param", name, params: [] });
+export const typeParam = (name: string): Type => ({ kind: "param", name, params: [] });
 
 export const isOptional = (t: Type): boolean => t.kind === "opaque" && t.name === "optional_type";
 export const unwrapOptional = (t: Type): Type => (isOptional(t) ? t.params[0]! : t);
@@ -107,11 +107,11 @@ const nullable = (t: Type): boolean =>
   t.kind === "null" || t.kind === "opaque" || t.kind === "object" || t.kind === "timestamp" || t.kind === "duration";
 
 /** The bindings of type parameters that have been inferred so far. */
-export class Bindings {
+export class TypeBindings {
   #bound = new Map<string, Type>();
 
   /** Whether each `from` is assignable to the corresponding `to`. Keeps new bindings only on success. */
-  accept(from: readonly Type[], to: readonly Type[]): boolean {
+  unify(from: readonly Type[], to: readonly Type[]): boolean {
     if (from.length !== to.length) return false;
     const before = new Map(this.#bound);
     if (from.every((t, i) => this.#isAssignable(t, to[i]!))) return true;

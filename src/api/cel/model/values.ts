@@ -57,21 +57,21 @@ export class Optional {
 
 /** A type as a value: type(1) == int. */
 export class TypeValue {
-  readonly of: Type;
+  readonly type: Type;
   constructor(of: Type) {
-    this.of = of;
+    this.type = of;
   }
 }
 
 /** The key of an element in a list of type set or map. For such lists, equality ignores order and "+" merges. */
-export type Identity = (element: Value) => string;
+export type ListKeyFunction = (element: Value) => string;
 
 export class List {
-  readonly identity: Identity | undefined;
+  readonly keyOf: ListKeyFunction | undefined;
   #items: Value[] | (() => Value[]);
-  constructor(items: Value[] | (() => Value[]), identity?: Identity) {
+  constructor(items: Value[] | (() => Value[]), keyOf?: ListKeyFunction) {
     this.#items = items;
-    this.identity = identity;
+    this.keyOf = keyOf;
   }
   /** Converted on first access. */
   get items(): Value[] {
@@ -88,7 +88,7 @@ export interface MapValue {
   has?(key: Value): boolean;
   keys(): Value[];
   /** Whether the fields that expressions cannot access are equal too. */
-  restEquals?(other: MapValue): boolean;
+  hiddenFieldsEqual?(other: MapValue): boolean;
 }
 
 export type Value =
@@ -138,7 +138,7 @@ function mapKey(key: Value): string {
 }
 
 /** A map or an object that an expression constructed. */
-export class Entries implements MapValue {
+export class MutableMap implements MapValue {
   readonly isMap = true;
   readonly #entries = new Map<string, readonly [Value, Value]>();
   /** The type of an object literal, as in Object.spec{…}. */
@@ -161,7 +161,7 @@ export class Entries implements MapValue {
   }
   /** Throws on a duplicate key. */
   add(key: Value, value: Value): this {
-    if (this.has(key)) throw new CelError(`insert failed: key ${show(key)} already exists`);
+    if (this.has(key)) throw new CelError(`insert failed: key ${formatValue(key)} already exists`);
     return this.set(key, value);
   }
   set(key: Value, value: Value): this {
@@ -234,7 +234,7 @@ export function equal(a: Value, b: Value): boolean {
   if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0;
   if (a instanceof Duration) return b instanceof Duration && a.nanos === b.nanos;
   if (a instanceof Timestamp) return b instanceof Timestamp && a.nanos === b.nanos;
-  if (a instanceof TypeValue) return b instanceof TypeValue && a.of.name === b.of.name;
+  if (a instanceof TypeValue) return b instanceof TypeValue && a.type.name === b.type.name;
   if (a instanceof Optional)
     return b instanceof Optional && (a.value === undefined || b.value === undefined ? a.value === b.value : equal(a.value, b.value));
   if (a instanceof Opaque) return b instanceof Opaque && a.type.name === b.type.name && a.equals(b);
@@ -243,26 +243,26 @@ export function equal(a: Value, b: Value): boolean {
     const [left, right] = [a.get(key), b.get(key)];
     return left === undefined || right === undefined ? left === right : equal(left, right);
   });
-  return same && (a.restEquals?.(b) ?? true);
+  return same && (a.hiddenFieldsEqual?.(b) ?? true);
 }
 
 function equalLists(a: List, b: List): boolean {
   if (a.items.length !== b.items.length) return false;
-  const identity = a.identity ?? b.identity;
-  if (!identity) return a.items.every((v, i) => equal(v, b.items[i]!));
-  const others = new Map(b.items.map((v) => [identity(v), v]));
+  const keyOf = a.keyOf ?? b.keyOf;
+  if (!keyOf) return a.items.every((v, i) => equal(v, b.items[i]!));
+  const others = new Map(b.items.map((v) => [keyOf(v), v]));
   return a.items.every((v) => {
-    const other = others.get(identity(v));
+    const other = others.get(keyOf(v));
     return other !== undefined && equal(v, other);
   });
 }
 
 /** Concatenates two lists. In a list of type set or map, elements of `b` replace those with the same key. */
 export function concat(a: List, b: List): List {
-  if (!a.identity) return new List([...a.items, ...b.items]);
-  const merged = new Map(a.items.map((v) => [a.identity!(v), v]));
-  for (const v of b.items) merged.set(a.identity(v), v);
-  return new List([...merged.values()], a.identity);
+  if (!a.keyOf) return new List([...a.items, ...b.items]);
+  const merged = new Map(a.items.map((v) => [a.keyOf!(v), v]));
+  for (const v of b.items) merged.set(a.keyOf(v), v);
+  return new List([...merged.values()], a.keyOf);
 }
 
 /** Negative, 0 or positive; undefined if either value is NaN. */
@@ -278,7 +278,7 @@ export function compare(a: Value, b: Value): number | undefined {
 }
 
 /** Formats a value for error messages. */
-export function show(v: Value): string {
+export function formatValue(v: Value): string {
   if (v instanceof Uint) return String(v.value);
   if (typeof v === "object" && v !== null) return runtimeType(v).name;
   return String(v);

@@ -8,7 +8,7 @@ export const mutatingAdmissionPolicyBinding: Rules<admissionregistration.Mutatin
   storageVersion: "v1beta1",
   storageVersionUntil: "1.37",
   unconditionalUpdate: false,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: ["spec"],
   defaults: ({ spec }) => matchDefaults(spec.matchResources),
   table: bindingTable,

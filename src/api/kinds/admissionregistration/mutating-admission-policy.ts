@@ -9,7 +9,7 @@ export const mutatingAdmissionPolicy: Rules<admissionregistration.MutatingAdmiss
   storageVersion: "v1beta1",
   storageVersionUntil: "1.37",
   unconditionalUpdate: false,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: ["spec"],
   defaults({ spec }) {
     spec.failurePolicy ??= "Fail";

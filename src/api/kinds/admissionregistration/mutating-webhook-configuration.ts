@@ -4,8 +4,8 @@ import { webhookDefaults, webhookTable } from "./webhook.ts";
 
 export const mutatingWebhookConfiguration: Rules<admission.MutatingWebhookConfiguration> = {
   unconditionalUpdate: false,
-  anyFinalizer: true,
-  generationCountsEmpty: true,
+  allowUnqualifiedFinalizers: true,
+  bumpGenerationOnEmptyValue: true,
   generation: ["webhooks"],
   defaults(c) {
     for (const w of c.webhooks ?? []) {

@@ -5,7 +5,7 @@ import { matchDefaults } from "./webhook.ts";
 
 export const validatingAdmissionPolicyBinding: Rules<admissionregistration.ValidatingAdmissionPolicyBinding> = {
   unconditionalUpdate: false,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: ["spec"],
   defaults: ({ spec }) => matchDefaults(spec.matchResources),
   table: bindingTable,

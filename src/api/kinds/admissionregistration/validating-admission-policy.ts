@@ -7,7 +7,7 @@ import { matchDefaults } from "./webhook.ts";
 
 export const validatingAdmissionPolicy: Rules<admissionregistration.ValidatingAdmissionPolicy> = {
   unconditionalUpdate: false,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: ["spec"],
   defaults({ spec }) {
     spec.failurePolicy ??= "Fail";
@@ -18,5 +18,5 @@ export const validatingAdmissionPolicy: Rules<admissionregistration.ValidatingAd
     columns: [nameColumn, number("Validations"), text("ParamKind"), ageColumn],
     cells: (p) => [name(p), p.spec.validations?.length ?? 0, paramKindCell(p.spec.paramKind), age(p)],
   },
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
 };

@@ -4,8 +4,8 @@ import { webhookDefaults, webhookTable } from "./webhook.ts";
 
 export const validatingWebhookConfiguration: Rules<admission.ValidatingWebhookConfiguration> = {
   unconditionalUpdate: false,
-  anyFinalizer: true,
-  generationCountsEmpty: true,
+  allowUnqualifiedFinalizers: true,
+  bumpGenerationOnEmptyValue: true,
   generation: ["webhooks"],
   defaults: (c) => c.webhooks?.forEach(webhookDefaults),
   table: webhookTable,

@@ -33,9 +33,9 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
   storedAsJson: true,
   storageVersion: "v1beta1",
   unconditionalUpdate: false,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: ["spec"],
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
   table: {
     columns: [nameColumn, text("Created At")],
     cells: (d) => [name(d), d.metadata.creationTimestamp ?? ""],

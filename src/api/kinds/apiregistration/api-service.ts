@@ -7,8 +7,8 @@ export const apiService: Rules<apiregistration.APIService> = {
   collection: "apiregistration.k8s.io/apiservices",
   storedAsJson: true,
   unconditionalUpdate: false,
-  anyFinalizer: true,
-  statusKeeps: "metadata",
+  allowUnqualifiedFinalizers: true,
+  statusUpdatePreserves: "metadata",
   nameErrors: pathSegment,
   defaults({ spec }) {
     if (spec?.service) spec.service.port ??= 443;

@@ -1,10 +1,10 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import { age, ageColumn, containers, name, nameColumn, number, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, containerCells, name, nameColumn, number, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { validateCollisionCount, validateCounts } from "../../validation/counts.ts";
-import { internal } from "../../validation/errors.ts";
-import { numberOf, validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { asGoStruct } from "../../validation/errors.ts";
+import { intOrPercentValue, validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -43,7 +43,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     if (type !== undefined && type !== "RollingUpdate" && type !== "OnDelete")
       errors.notSupported(
         "spec.updateStrategy",
-        internal(d.spec.updateStrategy, ["type", "rollingUpdate"]),
+        asGoStruct(d.spec.updateStrategy, ["type", "rollingUpdate"]),
         ["RollingUpdate", "OnDelete"],
         true,
       );
@@ -52,7 +52,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     const { maxUnavailable, maxSurge } = rollingUpdate;
     validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
     validateIntOrPercentUpTo100(maxSurge, `${at}.maxSurge`, errors);
-    const [unavailable, surge] = [numberOf(maxUnavailable), numberOf(maxSurge)];
+    const [unavailable, surge] = [intOrPercentValue(maxUnavailable), intOrPercentValue(maxSurge)];
     if (unavailable !== 0 && surge !== 0) errors.invalid(`${at}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero");
     else if (unavailable === 0 && surge === 0) errors.required(`${at}.maxUnavailable`, "cannot be 0 when maxSurge is 0");
   },
@@ -79,7 +79,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
       d.status?.numberAvailable ?? 0,
       formatLabelSelector({ matchLabels: d.spec.template?.spec?.nodeSelector }),
       age(d),
-      ...containers(d.spec.template?.spec),
+      ...containerCells(d.spec.template?.spec),
       formatLabelSelector(d.spec.selector),
     ],
   },

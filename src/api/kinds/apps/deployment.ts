@@ -1,10 +1,10 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, containerCells, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { validateCollisionCount, validateCounts, validateReplicas } from "../../validation/counts.ts";
-import { internal } from "../../validation/errors.ts";
-import { numberOf, validateIntOrPercentUpTo100, validatePositiveIntOrPercent } from "../../validation/int-or-percent.ts";
+import { asGoStruct } from "../../validation/errors.ts";
+import { intOrPercentValue, validateIntOrPercentUpTo100, validatePositiveIntOrPercent } from "../../validation/int-or-percent.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
@@ -12,7 +12,7 @@ import type { Rules } from "../model/kind.ts";
 export const deployment: Rules<apps.Deployment> = {
   // Changing annotations also increments the generation, because they are copied to ReplicaSets for the rollout history.
   generation: ["spec", "metadata.annotations"],
-  statusKeeps: "labels",
+  statusUpdatePreserves: "labels",
   podTemplate: (d) => d.spec?.template,
   defaults(d) {
     const spec = d.spec;
@@ -38,7 +38,7 @@ export const deployment: Rules<apps.Deployment> = {
     validateSelectorAndTemplate("Deployment", d, old, errors);
     const strategy = d.spec.strategy;
     if (strategy && !["Recreate", "RollingUpdate"].includes(strategy.type ?? ""))
-      errors.notSupported("spec.strategy", internal(strategy, ["type", "rollingUpdate"]), ["Recreate", "RollingUpdate"]);
+      errors.notSupported("spec.strategy", asGoStruct(strategy, ["type", "rollingUpdate"]), ["Recreate", "RollingUpdate"]);
     if (strategy?.type === "Recreate" && strategy.rollingUpdate) {
       errors.forbidden("spec.strategy.rollingUpdate", "may not be specified when strategy `type` is 'Recreate'");
     }
@@ -47,7 +47,7 @@ export const deployment: Rules<apps.Deployment> = {
       const { maxUnavailable, maxSurge } = strategy.rollingUpdate ?? {};
       validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
       validatePositiveIntOrPercent(maxSurge, `${at}.maxSurge`, errors);
-      if (numberOf(maxUnavailable) === 0 && numberOf(maxSurge) === 0)
+      if (intOrPercentValue(maxUnavailable) === 0 && intOrPercentValue(maxSurge) === 0)
         errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "may not be 0 when `maxSurge` is 0");
     }
     const deadline = d.spec.progressDeadlineSeconds;
@@ -74,7 +74,7 @@ export const deployment: Rules<apps.Deployment> = {
       d.status?.updatedReplicas ?? 0,
       d.status?.availableReplicas ?? 0,
       age(d),
-      ...containers(d.spec.template?.spec),
+      ...containerCells(d.spec.template?.spec),
       formatLabelSelector(d.spec.selector),
     ],
   },

@@ -1,6 +1,6 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import { age, ageColumn, containers, name, nameColumn, number, wide } from "../../printers/column.ts";
+import { age, ageColumn, containerCells, name, nameColumn, number, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";
@@ -43,7 +43,7 @@ export const replicaSet: Rules<apps.ReplicaSet> = {
       r.status?.replicas ?? 0,
       r.status?.readyReplicas ?? 0,
       age(r),
-      ...containers(r.spec.template?.spec),
+      ...containerCells(r.spec.template?.spec),
       formatLabelSelector(r.spec.selector),
     ],
   },

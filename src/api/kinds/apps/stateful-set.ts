@@ -3,11 +3,11 @@ import { deepEqual } from "../../equal.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label } from "../../names.ts";
-import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, containerCells, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { validatePersistentVolumeClaimSpec } from "../../validation/claim.ts";
 import { validateCollisionCount, validateCounts, validateReplicas } from "../../validation/counts.ts";
-import { type Errors, IMMUTABLE, internal } from "../../validation/errors.ts";
-import { numberOf, validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { asGoStruct, type Errors, IMMUTABLE } from "../../validation/errors.ts";
+import { intOrPercentValue, validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import { claimDefaults } from "../core/persistent-volume-claim.ts";
@@ -51,7 +51,7 @@ function validateSpec(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | un
   const mayRecreate = errors.gates.enabled("StatefulSetRecreateStrategy") || old?.updateStrategy?.type === "Recreate";
   if (updateStrategy && !["RollingUpdate", "OnDelete", ...(mayRecreate ? ["Recreate"] : [])].includes(updateStrategy.type ?? "")) {
     const allowed = mayRecreate ? "'RollingUpdate', 'OnDelete', or 'Recreate'" : "'RollingUpdate' or 'OnDelete'";
-    errors.invalid("spec.updateStrategy", internal(updateStrategy, ["type", "rollingUpdate"]), `must be ${allowed}`);
+    errors.invalid("spec.updateStrategy", asGoStruct(updateStrategy, ["type", "rollingUpdate"]), `must be ${allowed}`);
   } else if (updateStrategy?.rollingUpdate && updateStrategy.type !== "RollingUpdate")
     errors.invalid("spec.updateStrategy.rollingUpdate", updateStrategy.rollingUpdate, "only allowed for updateStrategy 'RollingUpdate'");
   errors.nonNegative("spec.ordinals.start", ordinals?.start);
@@ -64,7 +64,7 @@ function validateSpec(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | un
 
 /** Not checked on update: earlier versions accepted invalid values for these fields, and users cannot correct an immutable field. */
 function validateOnCreate({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec, errors: Errors): void {
-  if (serviceName) errors.names("spec.serviceName", serviceName, dns1123Label(serviceName));
+  if (serviceName) errors.invalidEach("spec.serviceName", serviceName, dns1123Label(serviceName));
   volumeClaimTemplates.forEach((claim, i) =>
     validatePersistentVolumeClaimSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${i}].spec`, errors),
   );
@@ -97,7 +97,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
       Object.assign(claim, claimKind);
     }
   },
-  validatedAs: (s) => ({ ...s, spec: { ...s.spec, template: withClaims(s.spec)! } }),
+  transformForValidation: (s) => ({ ...s, spec: { ...s.spec, template: withClaims(s.spec)! } }),
   validate(s, errors, old, subresource) {
     if (subresource === "status") {
       validateCounts(s, ["observedGeneration"], errors);
@@ -114,7 +114,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     const at = "spec.updateStrategy.rollingUpdate";
     errors.nonNegative(`${at}.partition`, partition);
     validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
-    if (maxUnavailable !== undefined && numberOf(maxUnavailable) === 0)
+    if (maxUnavailable !== undefined && intOrPercentValue(maxUnavailable) === 0)
       errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "cannot be 0");
     validateSpec(s.spec, old?.spec, errors);
     if (!old) return validateOnCreate(s.spec, errors);
@@ -138,6 +138,6 @@ export const statefulSet: Rules<apps.StatefulSet> = {
   ],
   table: {
     columns: [nameColumn, text("Ready"), ageColumn, wide("Containers"), wide("Images")],
-    cells: (s) => [name(s), `${s.status?.readyReplicas ?? 0}/${s.spec.replicas ?? 0}`, age(s), ...containers(s.spec.template?.spec)],
+    cells: (s) => [name(s), `${s.status?.readyReplicas ?? 0}/${s.spec.replicas ?? 0}`, age(s), ...containerCells(s.spec.template?.spec)],
   },
 };

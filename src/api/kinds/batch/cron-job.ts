@@ -1,6 +1,6 @@
 import { deepEqual } from "../../equal.ts";
 import type * as batch from "../../gen/batch/v1.ts";
-import { age, ageColumn, containers, flag, name, nameColumn, number, since, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, booleanColumn, containerCells, name, nameColumn, number, text, timeSince, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { parseSchedule } from "../../validation/cron.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -12,32 +12,32 @@ import { defaultJobTemplate } from "./job.ts";
 
 function validateSchedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, errors: Errors): void {
   const text = spec.schedule;
-  const refuse = (why: string) => errors.invalid("spec.schedule", text, why);
+  const reportInvalid = (why: string) => errors.invalid("spec.schedule", text, why);
   // A stored schedule may predate this check, and must not block other updates.
   if (text !== old?.schedule) {
     try {
       parseSchedule(text);
     } catch (error) {
-      refuse((error as Error).message);
+      reportInvalid((error as Error).message);
     }
   }
   if (!text.includes("TZ")) return;
-  if (!old?.schedule.includes("TZ")) refuse("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
-  else if (spec.timeZone !== undefined) refuse("cannot use both timeZone field and TZ or CRON_TZ in schedule");
+  if (!old?.schedule.includes("TZ")) reportInvalid("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
+  else if (spec.timeZone !== undefined) reportInvalid("cannot use both timeZone field and TZ or CRON_TZ in schedule");
 }
 
 function validateTimeZone(name: string | undefined, errors: Errors): void {
   if (name === undefined) return;
-  const refuse = (why: string) => errors.invalid("spec.timeZone", name, why);
+  const reportInvalid = (why: string) => errors.invalid("spec.timeZone", name, why);
   if (name === "") {
-    refuse("timeZone must be nil or non-empty string");
+    reportInvalid("timeZone must be nil or non-empty string");
     return;
   }
-  if (name.toLowerCase() === "local") refuse("timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones");
+  if (name.toLowerCase() === "local") reportInvalid("timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones");
   try {
     loadZone(name);
   } catch (error) {
-    refuse((error as Error).message);
+    reportInvalid((error as Error).message);
   }
 }
 
@@ -85,7 +85,7 @@ export const cronJob: Rules<batch.CronJob> = {
       nameColumn,
       text("Schedule"),
       text("Timezone"),
-      flag("Suspend"),
+      booleanColumn("Suspend"),
       number("Active"),
       text("Last Schedule"),
       ageColumn,
@@ -99,9 +99,9 @@ export const cronJob: Rules<batch.CronJob> = {
       c.spec.timeZone ?? "<none>",
       c.spec.suspend ? "True" : "False",
       c.status?.active?.length ?? 0,
-      c.status?.lastScheduleTime ? since(c.status.lastScheduleTime) : "<none>",
+      c.status?.lastScheduleTime ? timeSince(c.status.lastScheduleTime) : "<none>",
       age(c),
-      ...containers(c.spec.jobTemplate?.spec?.template?.spec),
+      ...containerCells(c.spec.jobTemplate?.spec?.template?.spec),
       formatLabelSelector(c.spec.jobTemplate?.spec?.selector),
     ],
   },

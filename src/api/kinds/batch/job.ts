@@ -3,7 +3,7 @@ import { deepEqual } from "../../equal.ts";
 import type * as batch from "../../gen/batch/v1.ts";
 import type { PodSpec } from "../../gen/core/v1.ts";
 import { dns1123Label } from "../../names.ts";
-import { age, ageColumn, containers, humanDuration, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, containerCells, humanDuration, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { condition } from "../../rules/conditions.ts";
 import { formatLabelSelector, labelSelectorAsSelector } from "../../rules/selectors.ts";
 import { withoutEmptyFields } from "../../validation/empty-fields.ts";
@@ -33,7 +33,7 @@ export function defaultJobTemplate(spec: batch.JobSpec | undefined): void {
 }
 
 /** Validates and returns the generated controller-uid and job-name pod labels of a Job that does not set manualSelector. */
-function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefined, errors: Errors): Record<string, string> {
+function validateGeneratedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefined, errors: Errors): Record<string, string> {
   const { uid = "", name = "" } = metadata;
   const prefixed = { "batch.kubernetes.io/controller-uid": uid, "batch.kubernetes.io/job-name": name };
   // Jobs from before 1.27 have only the labels without a prefix.
@@ -53,7 +53,7 @@ function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefin
 function validateSelector(job: batch.Job, old: batch.Job | undefined, errors: Errors): void {
   const { selector: given, manualSelector, template } = job.spec;
   const generated =
-    given && !manualSelector && !(old && errors.gates.has("JobLabelsCheckedOnCreateOnly")) && generatedLabels(job, old, errors);
+    given && !manualSelector && !(old && errors.gates.has("JobLabelsCheckedOnCreateOnly")) && validateGeneratedLabels(job, old, errors);
   if (!given) errors.required("spec.selector");
   const before = errors.list.length;
   validateLabelSelector(given, "spec.selector", errors);
@@ -104,7 +104,7 @@ function jobDuration(j: batch.Job): string {
 }
 
 export const job: Rules<batch.Job> = {
-  dependents: "Orphan",
+  defaultPropagationPolicy: "Orphan",
   orphansWarning:
     "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning",
   generation: ["spec"],
@@ -162,7 +162,7 @@ export const job: Rules<batch.Job> = {
         completions,
         jobDuration(j),
         age(j),
-        ...containers(j.spec.template?.spec),
+        ...containerCells(j.spec.template?.spec),
         formatLabelSelector(j.spec.selector),
       ];
     },

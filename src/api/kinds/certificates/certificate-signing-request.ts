@@ -1,4 +1,4 @@
-import { keyOfRequest } from "../../../platform/crypto/certificate-request.ts";
+import { publicKeyOfCsr } from "../../../platform/crypto/certificate-request.ts";
 import { pemBlocks } from "../../../platform/crypto/x509/pem.ts";
 import { readCertificate } from "../../../platform/crypto/x509/read.ts";
 import { deepEqual } from "../../equal.ts";
@@ -17,7 +17,7 @@ function requestProblem(base64: string | undefined): string | undefined {
   const [block] = blocksOf(base64);
   if (block?.type !== "CERTIFICATE REQUEST") return "PEM block type must be CERTIFICATE REQUEST";
   try {
-    return keyOfRequest(block.bytes).isSelfSigned() ? undefined : "the signature does not match the public key";
+    return publicKeyOfCsr(block.bytes).isSelfSigned() ? undefined : "the signature does not match the public key";
   } catch {
     return "must be a valid PKCS#10 CSR";
   }

@@ -3,7 +3,7 @@ import { readCertificate } from "../../../platform/crypto/x509/read.ts";
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { trustBundleName, validateSignerName } from "../../validation/signers.ts";
+import { trustBundleNameErrors, validateSignerName } from "../../validation/signers.ts";
 import type { Rules } from "../model/kind.ts";
 
 const MAX_BUNDLE_BYTES = 1024 * 1024;
@@ -43,8 +43,12 @@ export const clusterTrustBundle: Rules<certificates.ClusterTrustBundle> = {
   validate({ metadata, spec }, errors, old) {
     const signer = spec?.signerName ?? "";
     if (metadata.generateName)
-      errors.names("metadata.generateName", metadata.generateName, trustBundleName(metadata.generateName.replace(/-$/, "a"), signer));
-    if (metadata.name) errors.names("metadata.name", metadata.name, trustBundleName(metadata.name, signer));
+      errors.invalidEach(
+        "metadata.generateName",
+        metadata.generateName,
+        trustBundleNameErrors(metadata.generateName.replace(/-$/, "a"), signer),
+      );
+    if (metadata.name) errors.invalidEach("metadata.name", metadata.name, trustBundleNameErrors(metadata.name, signer));
     if (signer) validateSignerName(signer, "spec.signerName", errors);
     if (!old || old.spec?.trustBundle !== spec?.trustBundle) validateTrustBundle(spec?.trustBundle ?? "", errors);
   },

@@ -1,6 +1,6 @@
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
-import { outcomeOf, validateRequestSpec, validateRequestStatus } from "../../validation/pod-certificate-request.ts";
+import { terminalConditionOf, validateRequestSpec, validateRequestStatus } from "../../validation/pod-certificate-request.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = {
@@ -9,7 +9,7 @@ export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = 
   gate: "PodCertificateRequest",
   storageVersion: "v1beta1",
   unconditionalUpdate: false,
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
   immutable: ["spec"],
   fields: {
     "spec.signerName": (r) => r.spec?.signerName,
@@ -35,7 +35,7 @@ export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = 
       r.spec.serviceAccountName,
       r.spec.nodeName,
       r.spec.signerName,
-      outcomeOf(r.status)?.type ?? "Pending",
+      terminalConditionOf(r.status)?.type ?? "Pending",
       Object.entries(r.spec.unverifiedUserAnnotations ?? {})
         .map((pair) => pair.join("="))
         .sort()

@@ -3,7 +3,7 @@ import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts
 import type { Rules } from "../model/kind.ts";
 
 export const lease: Rules<coordination.Lease> = {
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   createOnUpdate: true,
   unconditionalUpdate: false,
   validate(l, errors) {

@@ -1,6 +1,6 @@
 import type * as core from "../../gen/core/v1.ts";
-import { age, ageColumn, count, name, nameColumn, text } from "../../printers/column.ts";
-import { decodedSize, MAX_DATA, validateDataKey, validateImmutableData } from "../../validation/data.ts";
+import { age, ageColumn, keyCount, name, nameColumn, text } from "../../printers/column.ts";
+import { decodedSize, MAX_DATA_BYTES, validateDataKey, validateImmutableData } from "../../validation/data.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const configMap: Rules<core.ConfigMap> = {
@@ -15,12 +15,12 @@ export const configMap: Rules<core.ConfigMap> = {
       validateDataKey(key, `binaryData[${key}]`, errors);
       size += decodedSize(value);
     }
-    if (size > MAX_DATA) errors.tooLong("[]", MAX_DATA);
+    if (size > MAX_DATA_BYTES) errors.tooLong("[]", MAX_DATA_BYTES);
     // Upstream defaults `data` to an empty map, but not `binaryData`.
     validateImmutableData({ data: {}, ...c }, old && { data: {}, ...old }, ["data", "binaryData"], errors);
   },
   table: {
     columns: [nameColumn, text("Data"), ageColumn],
-    cells: (c) => [name(c), count(c.data) + count(c.binaryData), age(c)],
+    cells: (c) => [name(c), keyCount(c.data) + keyCount(c.binaryData), age(c)],
   },
 };

@@ -27,20 +27,21 @@ export const endpoints: Rules<core.Endpoints> = {
     (e.subsets ?? []).forEach((s, i) => {
       (s.ports ?? []).forEach((p, j) => {
         if (!p.name && s.ports!.length > 1) errors.required(`subsets[${i}].ports[${j}].name`);
-        else if (p.name) errors.names(`subsets[${i}].ports[${j}].name`, p.name, dns1123Label(p.name));
-        if (p.appProtocol !== undefined) errors.names(`subsets[${i}].ports[${j}].appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
+        else if (p.name) errors.invalidEach(`subsets[${i}].ports[${j}].name`, p.name, dns1123Label(p.name));
+        if (p.appProtocol !== undefined)
+          errors.invalidEach(`subsets[${i}].ports[${j}].appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
       });
       const at = `subsets[${i}]`;
       if (!s.addresses?.length && !s.notReadyAddresses?.length) errors.required(at, "must specify `addresses` or `notReadyAddresses`");
       for (const key of ["addresses", "notReadyAddresses"] as const)
         (s[key] ?? []).forEach((a, j) => {
           const addressField = `${at}.${key}[${j}]`;
-          if (a.hostname) errors.names(`${addressField}.hostname`, a.hostname, dns1123Label(a.hostname));
-          if (a.nodeName !== undefined) errors.names(`${addressField}.nodeName`, a.nodeName, dns1123Subdomain(a.nodeName));
+          if (a.hostname) errors.invalidEach(`${addressField}.hostname`, a.hostname, dns1123Label(a.hostname));
+          if (a.nodeName !== undefined) errors.invalidEach(`${addressField}.nodeName`, a.nodeName, dns1123Subdomain(a.nodeName));
           validateEndpointIP(a.ip, `${addressField}.ip`, errors);
           if (!isAddress(withoutLeadingZeros(a.ip))) errors.invalid(`${addressField}.ip`, a.ip, "must be a valid IP address");
         });
-      (s.ports ?? []).forEach((p, j) => errors.port(`${at}.ports[${j}].port`, p.port));
+      (s.ports ?? []).forEach((p, j) => errors.checkPort(`${at}.ports[${j}].port`, p.port));
     });
   },
   warnings({ metadata, subsets = [] }) {

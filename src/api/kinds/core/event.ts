@@ -1,6 +1,6 @@
 import type * as core from "../../gen/core/v1.ts";
 import { pathSegment, qualifiedName } from "../../names.ts";
-import { name, nameColumn, since, text, wide } from "../../printers/column.ts";
+import { name, nameColumn, text, timeSince, wide } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 
 const involvedObjectCell = ({ kind = "", name }: core.ObjectReference = {}) => `${kind.toLowerCase()}${name ? `/${name}` : ""}`;
@@ -35,10 +35,10 @@ const eventFields: Record<string, Field> = {
 
 export const event: Rules<core.Event> = {
   nameErrors: pathSegment,
-  anyFinalizer: true,
-  expires: true,
+  allowUnqualifiedFinalizers: true,
+  usesEventTtl: true,
   createOnUpdate: true,
-  dependents: "None",
+  defaultPropagationPolicy: "None",
   fields: eventFields,
   /** An event must be in its involved object's namespace. With eventTime, it also needs a reporter and a reason. */
   validate(e, errors) {
@@ -50,7 +50,7 @@ export const event: Rules<core.Event> = {
     if (!e.eventTime) return;
     const { reportingComponent: reporter = "" } = e;
     if (!reporter) errors.required("reportingComponent");
-    errors.names("reportingComponent", reporter, qualifiedName(reporter));
+    errors.invalidEach("reportingComponent", reporter, qualifiedName(reporter));
     for (const [key, max] of [
       ["reportingInstance", 128],
       ["action", 128],
@@ -79,14 +79,14 @@ export const event: Rules<core.Event> = {
       const first = e.firstTimestamp || e.eventTime || undefined;
       const last = e.series ? e.series.lastObservedTime : e.lastTimestamp || first;
       return [
-        since(last),
+        timeSince(last),
         e.type ?? "",
         e.reason ?? "",
         involvedObjectCell(e.involvedObject),
         e.involvedObject?.fieldPath ?? "",
         source(e),
         (e.message ?? "").trim(),
-        since(first),
+        timeSince(first),
         e.series ? (e.series.count ?? 0) : e.count || 1,
         name(e),
       ];

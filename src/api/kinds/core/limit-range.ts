@@ -1,6 +1,6 @@
 import type * as core from "../../gen/core/v1.ts";
 import { qualifiedName } from "../../names.ts";
-import { created } from "../../printers/column.ts";
+import { createdAtTable } from "../../printers/column.ts";
 import { compareQuantity, toMilli } from "../../quantity.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { mayOvercommit, validateContainerResourceName, validateResourceName } from "../../validation/resource-names.ts";
@@ -10,7 +10,7 @@ type Amount = string | undefined;
 
 function checkType(type: string, at: string, errors: Errors): void {
   const messages = qualifiedName(type);
-  errors.names(at, type, messages);
+  errors.invalidEach(at, type, messages);
   if (messages.length === 0 && !type.includes("/") && !["Pod", "Container", "PersistentVolumeClaim"].includes(type))
     errors.invalid(at, type, "must be a standard limit type or fully qualified");
 }
@@ -34,18 +34,18 @@ function checkItem(item: core.LimitRangeItem, at: string, errors: Errors): void 
   if (type === "PersistentVolumeClaim" && min?.storage === undefined && max?.storage === undefined)
     errors.required(`${at}.limits`, "either minimum or maximum storage value is required, but neither was provided");
   for (const name of names) {
-    const inOrder = (low: Amount, lowName: string, high: Amount, highName: string, field: string, value = low) => {
+    const checkNotGreater = (low: Amount, lowName: string, high: Amount, highName: string, field: string, value = low) => {
       if (low !== undefined && high !== undefined && compareQuantity(low, high) > 0)
         errors.invalid(`${at}.${field}[${name}]`, value, `${lowName} value ${low} is greater than ${highName} value ${high}`);
     };
     const [minimum, maximum] = [min?.[name], max?.[name]];
     const [defaultRequest, defaultLimit] = isPod ? [] : [request?.[name], limit?.[name]];
-    inOrder(minimum, "min", maximum, "max", "min");
-    inOrder(minimum, "min", defaultRequest, "default request", "defaultRequest", defaultRequest);
-    inOrder(defaultRequest, "default request", maximum, "max", "defaultRequest");
-    inOrder(defaultRequest, "default request", defaultLimit, "default limit", "defaultRequest");
-    inOrder(minimum, "min", defaultLimit, "default", "default");
-    inOrder(defaultLimit, "default", maximum, "max", "default");
+    checkNotGreater(minimum, "min", maximum, "max", "min");
+    checkNotGreater(minimum, "min", defaultRequest, "default request", "defaultRequest", defaultRequest);
+    checkNotGreater(defaultRequest, "default request", maximum, "max", "defaultRequest");
+    checkNotGreater(defaultRequest, "default request", defaultLimit, "default limit", "defaultRequest");
+    checkNotGreater(minimum, "min", defaultLimit, "default", "default");
+    checkNotGreater(defaultLimit, "default", maximum, "max", "default");
     checkRatio(ratio?.[name], minimum, maximum, `${at}.maxLimitRequestRatio[${name}]`, errors);
     if (
       !mayOvercommit(name) &&
@@ -89,5 +89,5 @@ export const limitRange: Rules<core.LimitRange> = {
       checkItem(limit, at, errors);
     });
   },
-  table: created,
+  table: createdAtTable,
 };

@@ -1,7 +1,7 @@
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, qualifiedName } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { isQualified } from "../../validation/meta.ts";
+import { isQualifiedFinalizer } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const namespace: Rules<core.Namespace> = {
@@ -23,8 +23,8 @@ export const namespace: Rules<core.Namespace> = {
       errors.invalid("status.Phase", n.status?.phase, `may only be '${phase}' if \`deletionTimestamp\` is ${when}`);
     (n.spec?.finalizers ?? []).forEach((f, i) => {
       const at = subresource === "finalize" ? `spec.finalizers[${i}]` : "spec.finalizers";
-      errors.names(at, f, qualifiedName(f));
-      if (!isQualified(f)) errors.invalid(at, f, "name is neither a standard finalizer name nor is it fully qualified");
+      errors.invalidEach(at, f, qualifiedName(f));
+      if (!isQualifiedFinalizer(f)) errors.invalid(at, f, "name is neither a standard finalizer name nor is it fully qualified");
     });
   },
   table: {

@@ -1,8 +1,8 @@
-import { deepEqual, repeatedIndexes } from "../../equal.ts";
+import { deepEqual, duplicateIndexes } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { labelValue, qualifiedName } from "../../names.ts";
-import { age, ageColumn, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
-import { isDualStack, isRange, validateCIDR } from "../../validation/addresses.ts";
+import { age, ageColumn, joinOrNone, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { isCIDR, isDualStack, validateCIDR } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { validateResourceQuantity } from "../../validation/quantities.ts";
 import { cidrWarnings } from "../../warnings/addresses.ts";
@@ -21,7 +21,7 @@ function nodeRoles(n: core.Node): string {
   const roles = Object.entries(n.metadata.labels ?? {}).flatMap(([k, v]) =>
     k.startsWith(ROLE) ? [k.slice(ROLE.length)] : k === "kubernetes.io/role" && v ? [v] : [],
   );
-  return joined(roles.filter(Boolean).sort());
+  return joinOrNone(roles.filter(Boolean).sort());
 }
 
 const address = (n: core.Node, type: string) => n.status?.addresses?.find((a) => a.type === type)?.address ?? "<none>";
@@ -36,7 +36,7 @@ function validateTaints(list: readonly core.Taint[] | undefined, errors: Errors)
   (list ?? []).forEach((t, i) => {
     const at = `metadata.taints[${i}]`;
     const { key = "", effect, value = "" } = t;
-    errors.names(`${at}.key`, key, qualifiedName(key));
+    errors.invalidEach(`${at}.key`, key, qualifiedName(key));
     const problems = labelValue(value);
     if (problems.length > 0) errors.invalid(`${at}.value`, value, problems.join(";"));
     if (!effect) errors.required(`${at}.effect`);
@@ -80,14 +80,14 @@ function validatePreemptionPolicy({ spec }: core.Node, errors: Errors): void {
   const field = "spec.podPreemptionPolicy.disableResizePreemption";
   const owners = spec.podPreemptionPolicy?.disableResizePreemption ?? [];
   if (owners.length > MAX_POLICY_OWNERS) return errors.tooMany(field, owners.length, MAX_POLICY_OWNERS);
-  for (const [i, owner] of owners.entries()) errors.names(`${field}[${i}]`, owner, qualifiedName(owner));
-  for (const i of repeatedIndexes(owners)) errors.duplicate(`${field}[${i}]`, owners[i]);
+  for (const [i, owner] of owners.entries()) errors.invalidEach(`${field}[${i}]`, owner, qualifiedName(owner));
+  for (const i of duplicateIndexes(owners)) errors.duplicate(`${field}[${i}]`, owners[i]);
 }
 
 export const node: Rules<core.Node> = {
-  bodies: { proxy: { group: "", version: "v1", kind: "NodeProxyOptions" } },
+  subresourceKinds: { proxy: { group: "", version: "v1", kind: "NodeProxyOptions" } },
   collection: "minions",
-  statusWithSpec: true,
+  allowStatusOnMainResource: true,
   fields: {
     "spec.unschedulable": (n) => String(n.spec?.unschedulable ?? false),
   },
@@ -101,7 +101,7 @@ export const node: Rules<core.Node> = {
   validate(n, errors, old, subresource) {
     (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => validateCIDR(cidr, `spec.podCIDRs[${i}]`, errors));
     const { podCIDRs = [] } = n.spec;
-    if (podCIDRs.length > 1 && !(podCIDRs.every(isRange) && isDualStack(podCIDRs)))
+    if (podCIDRs.length > 1 && !(podCIDRs.every(isCIDR) && isDualStack(podCIDRs)))
       errors.invalid("spec.podCIDRs", n.spec.podCIDRs, "may specify no more than one CIDR for each IP family");
     validateTaints(n.spec.taints, errors);
     for (const key of ["capacity", "allocatable"] as const)
@@ -119,7 +119,7 @@ export const node: Rules<core.Node> = {
       validatePreemptionPolicy(n, errors);
     if (!old) return;
     const addresses = n.status?.addresses ?? [];
-    for (const i of repeatedIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))
+    for (const i of duplicateIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))
       errors.duplicate(`status.addresses[${i}]`, addresses[i]);
     if (n.spec.externalID !== old.spec.externalID) errors.forbidden("spec.externalID", "may not be updated");
     if (old.spec.podCIDR && !n.spec.podCIDRs?.length && errors.gates.has("PodCIDRsClearedError"))

@@ -3,7 +3,7 @@ import type * as core from "../../gen/core/v1.ts";
 import { qualifiedName } from "../../names.ts";
 import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { compareQuantity, toValue } from "../../quantity.ts";
-import { isNative } from "../../rules/resources.ts";
+import { isNativeResource } from "../../rules/resources.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
 import { validatePersistentVolumeClaimSpec } from "../../validation/claim.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
@@ -23,16 +23,16 @@ export function claimDefaults(c: core.PersistentVolumeClaim): void {
 /** Binding may set volumeName and the default StorageClass. A bound PVC may change its size and its VolumeAttributesClass. */
 function validateUpdate({ metadata, spec }: core.PersistentVolumeClaim, old: core.PersistentVolumeClaim, errors: Errors): void {
   const [annotation, oldAnnotation] = [metadata, old.metadata].map(({ annotations }) => annotations?.[STORAGE_CLASS_ANNOTATION]);
-  const getsClass =
+  const setsStorageClass =
     old.spec.storageClassName === undefined &&
     spec.storageClassName !== undefined &&
     (oldAnnotation ?? spec.storageClassName) === spec.storageClassName;
-  if ((annotation ?? "") !== (oldAnnotation ?? "") && !(getsClass && annotation === undefined))
+  if ((annotation ?? "") !== (oldAnnotation ?? "") && !(setsStorageClass && annotation === undefined))
     errors.invalid(`metadata.annotations.${STORAGE_CLASS_ANNOTATION}`, annotation ?? "", IMMUTABLE);
   const immutablePart = (spec: core.PersistentVolumeClaimSpec): object => ({
     ...spec,
     ...(!old.spec.volumeName && { volumeName: undefined }),
-    ...(getsClass && { storageClassName: undefined }),
+    ...(setsStorageClass && { storageClassName: undefined }),
     ...(old.status?.phase === "Bound" && {
       volumeAttributesClassName: undefined,
       resources: { ...spec.resources, requests: { ...spec.resources?.requests, storage: undefined } },
@@ -64,24 +64,25 @@ const resizeStatuses = [
   "NodeResizeInfeasible",
 ];
 
-const isVolumeResource = (name: string): boolean => name === "storage" || (qualifiedName(name).length === 0 && !isNative(name));
+const isVolumeResource = (name: string): boolean => name === "storage" || (qualifiedName(name).length === 0 && !isNativeResource(name));
 
-function validateStatus(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
+function validateStatus(status: core.PersistentVolumeClaimStatus, errors: Errors): void {
   for (const key of ["allocatedResources", "allocatedResourceStatuses"] as const)
-    for (const name in given[key]) {
-      errors.names(`status.${key}`, name, qualifiedName(name));
-      if (qualifiedName(name).length === 0 && isNative(name) && name !== "storage") errors.notSupported(`status.${key}`, name, ["storage"]);
+    for (const name in status[key]) {
+      errors.invalidEach(`status.${key}`, name, qualifiedName(name));
+      if (qualifiedName(name).length === 0 && isNativeResource(name) && name !== "storage")
+        errors.notSupported(`status.${key}`, name, ["storage"]);
     }
-  for (const [name, value] of Object.entries(given.allocatedResourceStatuses ?? {}))
+  for (const [name, value] of Object.entries(status.allocatedResourceStatuses ?? {}))
     if (!resizeStatuses.includes(value)) errors.notSupported("status.allocatedResourceStatuses", name, resizeStatuses);
   for (const key of ["capacity", "allocatedResources"] as const)
-    for (const [name, quantity] of Object.entries(given[key] ?? {}))
+    for (const [name, quantity] of Object.entries(status[key] ?? {}))
       if (toValue(quantity) < 0 && (key === "capacity" || isVolumeResource(name)))
         errors.invalid(`status.${key}[${name}]`, toValue(quantity), "must be a valid resource quantity");
 }
 
 export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   defaults: claimDefaults,
   validate(claim, errors, old, subresource) {
     if (subresource === "status") return validateStatus(claim.status ?? {}, errors);

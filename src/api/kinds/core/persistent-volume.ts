@@ -6,7 +6,7 @@ import { storageClassOf } from "../../rules/volumes.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { validatePersistentVolumeSpec } from "../../validation/persistent-volume.ts";
 import { persistentTypes, persistentVolumeType } from "../../validation/volume-sources.ts";
-import { nodeSelectorTerm, stableLabel } from "../../warnings/node-labels.ts";
+import { nodeSelectorTermWarnings, stableLabel } from "../../warnings/node-labels.ts";
 import { pluginWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 import { STORAGE_CLASS_ANNOTATION } from "./persistent-volume-claim.ts";
@@ -39,13 +39,13 @@ const MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options";
 /** The volume types that do not support the mount options annotation. */
 const withoutMountOptions = ["hostPath", "flocker", "fc", "flexVolume", "portworxVolume", "scaleIO", "local", "storageos", "csi"];
 
-const annotations: Readonly<Record<string, string>> = {
+const deprecatedAnnotations: Readonly<Record<string, string>> = {
   [STORAGE_CLASS_ANNOTATION]: 'deprecated since v1.8; use "storageClassName" attribute instead',
   [MOUNT_OPTIONS]: 'deprecated since v1.31; use "mountOptions" attribute instead',
 };
 
 export const persistentVolume: Rules<core.PersistentVolume> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   fields: {
     "spec.claimRef.name": (v) => v.spec?.claimRef?.name,
   },
@@ -63,7 +63,7 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
     if (old) validateUpdate(volume, old, errors);
   },
   warnings: ({ metadata, spec }) => [
-    ...Object.entries(annotations).flatMap(([key, why]) =>
+    ...Object.entries(deprecatedAnnotations).flatMap(([key, why]) =>
       metadata.annotations?.[key] === undefined ? [] : [`metadata.annotations[${key}]: ${why}`],
     ),
     ...(spec.persistentVolumeReclaimPolicy === "Recycle"
@@ -72,7 +72,7 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
         ]
       : []),
     ...(spec.nodeAffinity?.required?.nodeSelectorTerms ?? []).flatMap((term, i) =>
-      nodeSelectorTerm(term, `spec.nodeAffinity.required.nodeSelectorTerms[${i}]`),
+      nodeSelectorTermWarnings(term, `spec.nodeAffinity.required.nodeSelectorTerms[${i}]`),
     ),
     ...pluginWarnings(spec, "spec", ["cephfs", "photonPersistentDisk", "scaleIO", "storageos", "glusterfs", "rbd"]),
   ],

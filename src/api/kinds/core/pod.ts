@@ -1,4 +1,4 @@
-import { pod as podDefaults } from "../../defaults/pod.ts";
+import { setPodDefaults } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
 import { pod as podTable } from "../../printers/pod.ts";
@@ -50,8 +50,8 @@ function validateEphemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod,
 }
 
 export const pod: Rules<core.Pod> = {
-  bodies: { proxy: { group: "", version: "v1", kind: "PodProxyOptions" } },
-  returnsDeleted: true,
+  subresourceKinds: { proxy: { group: "", version: "v1", kind: "PodProxyOptions" } },
+  returnDeletedObject: true,
   generation: ["spec"],
   fields: {
     "spec.nodeName": (p) => p.spec?.nodeName,
@@ -67,7 +67,7 @@ export const pod: Rules<core.Pod> = {
   indexes: ["spec.nodeName"],
   resetFields: { status: ["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"] },
 
-  defaults: podDefaults,
+  defaults: setPodDefaults,
   validate(p, errors, old, subresource) {
     // A binding changes only the status and fields that the registry writes.
     if (subresource === "binding") return;

@@ -1,6 +1,6 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { age, ageColumn, containers, name, nameColumn, number, wide } from "../../printers/column.ts";
+import { age, ageColumn, containerCells, name, nameColumn, number, wide } from "../../printers/column.ts";
 import { formatLabelSelector, selectorFromSet } from "../../rules/selectors.ts";
 import { validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { validatePodTemplate } from "../../validation/pod.ts";
@@ -10,7 +10,7 @@ import type { Rules } from "../model/kind.ts";
 
 export const replicationController: Rules<core.ReplicationController> = {
   collection: "controllers",
-  dependents: "Orphan",
+  defaultPropagationPolicy: "Orphan",
   generation: ["spec"],
   fields: {
     "status.replicas": (r) => String(r.status?.replicas ?? 0),
@@ -63,7 +63,7 @@ export const replicationController: Rules<core.ReplicationController> = {
       r.status?.replicas ?? 0,
       r.status?.readyReplicas ?? 0,
       age(r),
-      ...containers(r.spec.template?.spec),
+      ...containerCells(r.spec.template?.spec),
       formatLabelSelector({ matchLabels: r.spec.selector }),
     ],
   },

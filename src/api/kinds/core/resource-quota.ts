@@ -77,7 +77,7 @@ function requestsAboveLimits(hard: Record<string, string>): string[] {
 }
 
 export const resourceQuota: Rules<core.ResourceQuota> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   validate({ spec, status }, errors, old, subresource) {
     if (old && new Set(spec?.scopes).symmetricDifference(new Set(old.spec?.scopes)).size > 0)
       errors.invalid("spec.scopes", spec?.scopes, IMMUTABLE);

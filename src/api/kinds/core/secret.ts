@@ -1,6 +1,6 @@
 import type * as core from "../../gen/core/v1.ts";
-import { age, ageColumn, count, name, nameColumn, text } from "../../printers/column.ts";
-import { decodedSize, MAX_DATA, validateDataKey, validateImmutableData } from "../../validation/data.ts";
+import { age, ageColumn, keyCount, name, nameColumn, text } from "../../printers/column.ts";
+import { decodedSize, MAX_DATA_BYTES, validateDataKey, validateImmutableData } from "../../validation/data.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { keyPairWarnings } from "../../warnings/key-pair.ts";
 import type { Rules } from "../model/kind.ts";
@@ -50,7 +50,7 @@ export const secret: Rules<core.Secret> = {
       validateDataKey(key, `data[${key}]`, errors);
       size += decodedSize(value);
     }
-    if (size > MAX_DATA) errors.tooLong("data", MAX_DATA);
+    if (size > MAX_DATA_BYTES) errors.tooLong("data", MAX_DATA_BYTES);
     for (const key of secretKeys.get(s.type) ?? []) if (s.data?.[key] === undefined) errors.required(`data[${key}]`);
     validateSecretType(s, errors);
     if (old && s.type !== old.type) errors.invalid("type", s.type, IMMUTABLE);
@@ -60,6 +60,6 @@ export const secret: Rules<core.Secret> = {
     type === "kubernetes.io/tls" ? keyPairWarnings(atob(data?.["tls.crt"] ?? ""), atob(data?.["tls.key"] ?? "")) : [],
   table: {
     columns: [nameColumn, text("Type"), text("Data"), ageColumn],
-    cells: (s) => [name(s), s.type ?? "", count(s.data), age(s)],
+    cells: (s) => [name(s), s.type ?? "", keyCount(s.data), age(s)],
   },
 };

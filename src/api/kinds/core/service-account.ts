@@ -6,7 +6,7 @@ import type { Rules } from "../model/kind.ts";
 const MOUNTABLE = "kubernetes.io/enforce-mountable-secrets";
 
 export const serviceAccount: Rules<core.ServiceAccount> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   warnings: ({ metadata }, old) =>
     metadata.annotations?.[MOUNTABLE] !== undefined && old?.metadata.annotations?.[MOUNTABLE] === undefined
       ? [`metadata.annotations[${MOUNTABLE}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets`]

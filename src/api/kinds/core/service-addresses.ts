@@ -1,7 +1,7 @@
 // Validates a Service's cluster IPs, independently of the cluster's CIDRs (pkg/apis/core/validation,
 // ValidateServiceClusterIPsRelatedFields).
 import type * as core from "../../gen/core/v1.ts";
-import { parseAddress, unmapped } from "../../rules/ip.ts";
+import { parseAddress, unmapIPv4 } from "../../rules/ip.ts";
 import { clusterIPsOf } from "../../rules/services.ts";
 import { validateIP } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -29,7 +29,7 @@ export function validateServiceAddresses(spec: core.ServiceSpec, errors: Errors)
   const invalidIps = ips.filter((ip, i) => !validateIP(ip, `${field}[${i}]`, errors));
   if (ips.length > 2) errors.invalid(field, ips, "may only hold up to 2 values");
   if (invalidIps.length > 0) return;
-  const families = ips.map((ip) => unmapped(parseAddress(ip)!).family);
+  const families = ips.map((ip) => unmapIPv4(parseAddress(ip)!).family);
   if (new Set(families).size < families.length) errors.invalid(field, ips, "may specify no more than one IP for each IP family");
   ips.forEach((ip, i) => {
     const expectedFamily = ipFamilies[i];

@@ -1,14 +1,14 @@
 import type { FeatureGates } from "../../features/gates.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
-import { age, ageColumn, balancerAddresses, count, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, joinOrNone, keyCount, loadBalancerAddresses, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { selectorFromSet } from "../../rules/selectors.ts";
 import { validateCIDR, validateEndpointIP } from "../../validation/addresses.ts";
 import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { INGRESS_FIELD, validateLoadBalancerStatus } from "../../validation/load-balancer.ts";
 import { validateLabels } from "../../validation/meta.ts";
-import { serviceName } from "../../validation/service-name.ts";
+import { serviceNameErrors } from "../../validation/service-name.ts";
 import { cidrWarnings, ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 import { validateServiceAddresses, validateServiceAddressesUpdate } from "./service-addresses.ts";
@@ -24,12 +24,12 @@ function validatePorts(s: core.Service, errors: Errors): void {
     const at = `spec.ports[${i}]`;
     if (!p.name && list.length > 1) errors.required(`${at}.name`);
     if (p.name) {
-      errors.names(`${at}.name`, p.name, dns1123Label(p.name));
+      errors.invalidEach(`${at}.name`, p.name, dns1123Label(p.name));
       if (names.has(p.name)) errors.duplicate(`${at}.name`, p.name);
       names.add(p.name);
     }
-    errors.port(`${at}.port`, p.port);
-    if (p.appProtocol !== undefined) errors.names(`${at}.appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
+    errors.checkPort(`${at}.port`, p.port);
+    if (p.appProtocol !== undefined) errors.invalidEach(`${at}.appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
     if (p.targetPort !== undefined) validatePortNumOrName(p.targetPort, `${at}.targetPort`, errors);
     const key = `${p.protocol}/${p.port}`;
     if (seenPorts.has(key)) errors.duplicate(at, { protocol: p.protocol, port: p.port });
@@ -46,10 +46,10 @@ const TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints";
 const TOPOLOGY_MODE = "service.kubernetes.io/topology-mode";
 
 /** Whether the Service accepts traffic from outside the cluster. */
-export const isExternal = ({ type, externalIPs }: core.ServiceSpec): boolean =>
+export const isExternallyAccessible = ({ type, externalIPs }: core.ServiceSpec): boolean =>
   type === "NodePort" || type === "LoadBalancer" || (type === "ClusterIP" && !!externalIPs?.length);
 
-export const hasHealthCheck = ({ type, externalTrafficPolicy }: core.ServiceSpec): boolean =>
+export const needsHealthCheck = ({ type, externalTrafficPolicy }: core.ServiceSpec): boolean =>
   type === "LoadBalancer" && externalTrafficPolicy === "Local";
 
 /** Validates loadBalancerSourceRanges, or its annotation if the field is not set. */
@@ -69,8 +69,8 @@ const distributions = ["PreferClose", "PreferSameZone", "PreferSameNode"];
 function externalIp(s: core.Service): string {
   const ips = s.spec.externalIPs ?? [];
   if (s.spec.type === "ExternalName") return s.spec.externalName ?? "<none>";
-  if (s.spec.type !== "LoadBalancer") return joined(ips);
-  const all = [...balancerAddresses(s.status?.loadBalancer?.ingress), ...ips];
+  if (s.spec.type !== "LoadBalancer") return joinOrNone(ips);
+  const all = [...loadBalancerAddresses(s.status?.loadBalancer?.ingress), ...ips];
   return all.length > 0 ? all.join(",") : "<pending>";
 }
 
@@ -78,7 +78,7 @@ const servicePort = (p: core.ServicePort) => (p.nodePort ? `${p.port}:${p.nodePo
 
 function warnings({ metadata, spec }: core.Service, _old: unknown, gates: FeatureGates): string[] {
   const { externalIPs = [], loadBalancerIP = "", clusterIPs = [], type } = spec;
-  const ignored: [isSet: boolean, text: string][] = [
+  const conditionalWarnings: [isSet: boolean, text: string][] = [
     [
       gates.has("ExternalIPsDeprecated") && externalIPs.length > 0 && spec.clusterIP !== "None" && type !== "ExternalName",
       "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
@@ -98,7 +98,7 @@ function warnings({ metadata, spec }: core.Service, _old: unknown, gates: Featur
     ],
   ];
   return [
-    ...ignored.flatMap(([isSet, text]) => (isSet ? [text] : [])),
+    ...conditionalWarnings.flatMap(([isSet, text]) => (isSet ? [text] : [])),
     ...clusterIPs.flatMap((ip, i) => ipWarnings(`spec.clusterIPs[${i}]`, ip)),
     ...externalIPs.flatMap((ip, i) => ipWarnings(`spec.externalIPs[${i}]`, ip)),
     ...ipWarnings("spec.loadBalancerIP", loadBalancerIP),
@@ -107,12 +107,12 @@ function warnings({ metadata, spec }: core.Service, _old: unknown, gates: Featur
 }
 
 export const service: Rules<core.Service> = {
-  bodies: { proxy: { group: "", version: "v1", kind: "ServiceProxyOptions" } },
+  subresourceKinds: { proxy: { group: "", version: "v1", kind: "ServiceProxyOptions" } },
   collection: "services/specs",
   createOnUpdate: true,
-  returnsDeleted: true,
+  returnDeletedObject: true,
   statusDefaultsReadSpec: true,
-  nameErrors: serviceName,
+  nameErrors: serviceNameErrors,
   fields: {
     "spec.clusterIP": (s) => s.spec?.clusterIP,
     "spec.type": (s) => s.spec?.type,
@@ -130,7 +130,7 @@ export const service: Rules<core.Service> = {
       p.protocol ||= "TCP";
       if (p.targetPort === undefined || p.targetPort === 0 || p.targetPort === "") p.targetPort = p.port;
     }
-    if (isExternal(spec)) spec.externalTrafficPolicy ||= "Cluster";
+    if (isExternallyAccessible(spec)) spec.externalTrafficPolicy ||= "Cluster";
     if (spec.type !== "ExternalName") spec.internalTrafficPolicy ??= "Cluster";
     if (spec.type === "LoadBalancer") spec.allocateLoadBalancerNodePorts ??= true;
     for (const ingress of status?.loadBalancer?.ingress ?? []) if (ingress.ip && spec.type === "LoadBalancer") ingress.ipMode ??= "VIP";
@@ -150,7 +150,7 @@ export const service: Rules<core.Service> = {
     }
     if (spec.type === "ExternalName") {
       if (!spec.externalName?.replace(/\.$/, "")) errors.required("spec.externalName");
-      else errors.names("spec.externalName", spec.externalName, dns1123Subdomain(spec.externalName.replace(/\.$/, "")));
+      else errors.invalidEach("spec.externalName", spec.externalName, dns1123Subdomain(spec.externalName.replace(/\.$/, "")));
       const given = { clusterIPs: spec.clusterIP || spec.clusterIPs, ipFamilies: spec.ipFamilies, ipFamilyPolicy: spec.ipFamilyPolicy };
       for (const [key, value] of Object.entries(given))
         if (value !== undefined) errors.forbidden(`spec.${key}`, "may not be set for ExternalName services");
@@ -167,11 +167,11 @@ export const service: Rules<core.Service> = {
     const { [TOPOLOGY_MODE]: mode, [TOPOLOGY_HINTS]: hints } = s.metadata.annotations ?? {};
     if (mode !== undefined && hints !== undefined && mode !== hints)
       errors.invalid(`metadata.annotations[${TOPOLOGY_MODE}]`, mode, `must match annotations[${TOPOLOGY_HINTS}] when both are specified`);
-    if (old && hasHealthCheck(spec) && hasHealthCheck(old.spec) && spec.healthCheckNodePort !== old.spec.healthCheckNodePort)
+    if (old && needsHealthCheck(spec) && needsHealthCheck(old.spec) && spec.healthCheckNodePort !== old.spec.healthCheckNodePort)
       errors.forbidden("spec.healthCheckNodePort", "field is immutable");
     if (!isLoadBalancer && spec.allocateLoadBalancerNodePorts !== undefined)
       errors.forbidden("spec.allocateLoadBalancerNodePorts", "may only be used when `type` is 'LoadBalancer'");
-    if (spec.healthCheckNodePort && !hasHealthCheck(spec))
+    if (spec.healthCheckNodePort && !needsHealthCheck(spec))
       errors.invalid(
         "spec.healthCheckNodePort",
         spec.healthCheckNodePort,
@@ -180,14 +180,14 @@ export const service: Rules<core.Service> = {
     else if (spec.healthCheckNodePort && (spec.healthCheckNodePort < 1 || spec.healthCheckNodePort > 65_535))
       errors.invalid("spec.healthCheckNodePort", spec.healthCheckNodePort, "must be between 1 and 65535, inclusive");
     if (isLoadBalancer && spec.loadBalancerClass !== undefined)
-      errors.names("spec.loadBalancerClass", spec.loadBalancerClass, qualifiedName(spec.loadBalancerClass));
+      errors.invalidEach("spec.loadBalancerClass", spec.loadBalancerClass, qualifiedName(spec.loadBalancerClass));
     if (isLoadBalancer && old?.spec.type === "LoadBalancer" && spec.loadBalancerClass !== old.spec.loadBalancerClass)
       errors.invalid("spec.loadBalancerClass", spec.loadBalancerClass, "may not change once set");
     const timeout = spec.sessionAffinityConfig?.clientIP?.timeoutSeconds;
     if (spec.sessionAffinity === "ClientIP" && (timeout === undefined || timeout <= 0 || timeout > 86_400)) {
       errors.invalid("spec.sessionAffinityConfig.clientIP.timeoutSeconds", timeout, "must be greater than 0 and less than 86400");
     }
-    if (spec.externalTrafficPolicy && !isExternal(spec)) {
+    if (spec.externalTrafficPolicy && !isExternallyAccessible(spec)) {
       errors.invalid("spec.externalTrafficPolicy", spec.externalTrafficPolicy, "may only be set for externally-accessible services");
       errors.skip("spec.externalTrafficPolicy");
     }
@@ -203,9 +203,9 @@ export const service: Rules<core.Service> = {
       s.spec.type ?? "",
       s.spec.clusterIP || "<none>",
       externalIp(s),
-      joined(s.spec.ports?.map(servicePort)),
+      joinOrNone(s.spec.ports?.map(servicePort)),
       age(s),
-      s.spec.selector && count(s.spec.selector) ? selectorFromSet(s.spec.selector).toString() : "<none>",
+      s.spec.selector && keyCount(s.spec.selector) ? selectorFromSet(s.spec.selector).toString() : "<none>",
     ],
   },
 };

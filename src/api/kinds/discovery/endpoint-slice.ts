@@ -2,23 +2,23 @@ import { deepEqual } from "../../equal.ts";
 import type * as discovery from "../../gen/discovery/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
 import { age, ageColumn, listWithMore, name, nameColumn, text } from "../../printers/column.ts";
-import { parseAddress, unmapped } from "../../rules/ip.ts";
+import { parseAddress, unmapIPv4 } from "../../rules/ip.ts";
 import { canonicalAddressProblem, isAddress, validateEndpointIP } from "../../validation/addresses.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** Validates topology hints: zones must be label values, and nodes must be node names. */
-function validateHints(given: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
+function validateHints(hints: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
   for (const [key, nameErrors] of [
     ["forZones", labelValue],
     ["forNodes", dns1123Subdomain],
   ] as const) {
-    const names = (given?.[key] ?? []).map(({ name }) => name);
+    const names = (hints?.[key] ?? []).map(({ name }) => name);
     if (names.length > MAX_HINTS) return errors.tooMany(`${field}.${key}`, names.length, MAX_HINTS);
     names.forEach((name, i) => {
       if (names.indexOf(name) < i) errors.duplicate(`${field}.${key}[${i}].name`, name);
-      errors.names(`${field}.${key}[${i}].name`, name, nameErrors(name));
+      errors.invalidEach(`${field}.${key}[${i}].name`, name, nameErrors(name));
     });
   }
 }
@@ -44,7 +44,7 @@ function validateAddressOfType(type: string, text: string, list: string, index: 
   if (type !== "IPv4" && type !== "IPv6") return;
   const problem = type === "IPv6" && canonicalAddressProblem(text);
   if (problem) return errors.invalid(field, text, problem);
-  if (isAddress(text) && unmapped(parseAddress(text)!).family !== type) errors.invalid(list, text, `must be an ${type} address`);
+  if (isAddress(text) && unmapIPv4(parseAddress(text)!).family !== type) errors.invalid(list, text, `must be an ${type} address`);
   validateEndpointIP(text, field, errors);
 }
 
@@ -68,18 +68,18 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       const at = `endpoints[${i}]`;
       if (!e.addresses?.length) errors.required(`${at}.addresses`, "must contain at least 1 address");
       if ((e.addresses?.length ?? 0) > 100) errors.tooMany(`${at}.addresses`, e.addresses!.length, 100);
-      if (e.nodeName !== undefined) errors.names(`${at}.nodeName`, e.nodeName, dns1123Subdomain(e.nodeName));
+      if (e.nodeName !== undefined) errors.invalidEach(`${at}.nodeName`, e.nodeName, dns1123Subdomain(e.nodeName));
       validateHints(e.hints, `${at}.hints`, errors);
-      if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
+      if (e.hostname !== undefined) errors.invalidEach(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
       if (checksAddresses) e.addresses?.forEach((text, j) => validateAddressOfType(s.addressType, text, `${at}.addresses`, j, errors));
     });
     if ((s.ports?.length ?? 0) > MAX_PORTS) return errors.tooMany("ports", s.ports!.length, MAX_PORTS);
     const names = new Set<string>();
     (s.ports ?? []).forEach((p, i) => {
-      if (p.name) errors.names(`ports[${i}].name`, p.name, dns1123Label(p.name));
+      if (p.name) errors.invalidEach(`ports[${i}].name`, p.name, dns1123Label(p.name));
       if (names.has(p.name ?? "")) errors.duplicate(`ports[${i}].name`, p.name ?? "");
       names.add(p.name ?? "");
-      if (p.appProtocol !== undefined) errors.names(`ports[${i}].appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
+      if (p.appProtocol !== undefined) errors.invalidEach(`ports[${i}].appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
     });
   },
   warnings: ({ metadata, addressType, endpoints }, old) => [

@@ -28,11 +28,11 @@ const immutableFields = {
 
 export const event: Rules<events.Event> = {
   nameErrors: pathSegment,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   storedAs: "v1/Event",
-  expires: true,
+  usesEventTtl: true,
   createOnUpdate: true,
-  dependents: "None",
+  defaultPropagationPolicy: "None",
   /** In addition to the core group's rules, these events are immutable except for their series. */
   validate(e, errors, old) {
     validateQualifiedFinalizers(e.metadata.finalizers, errors);
@@ -47,7 +47,7 @@ export const event: Rules<events.Event> = {
           errors.invalid(field, e[key as keyof typeof immutableFields], IMMUTABLE);
       return;
     }
-    if (e.metadata.name) errors.names("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));
+    if (e.metadata.name) errors.invalidEach("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));
     if (!e.eventTime) errors.required("eventTime");
     if (e.type !== "Normal" && e.type !== "Warning") errors.invalid("type", "", `has invalid value: ${e.type ?? ""}`);
     for (const [key, field] of Object.entries(deprecatedFields)) {

@@ -28,5 +28,5 @@ export const flowSchema: Rules<flowcontrol.FlowSchema> = {
       f.status?.conditions?.find((c) => c.type === "Dangling")?.status ?? "?",
     ],
   },
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
 };

@@ -39,5 +39,5 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
       return [name(p), p.spec.type, limited?.nominalConcurrencyShares ?? "<none>", ...queues, age(p)];
     },
   },
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
 };

@@ -10,7 +10,7 @@ import type { Kinds } from "../../gen/kinds.ts";
 import type * as metaV1 from "../../gen/meta/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
 import type { GroupVersionKind, KubeObject } from "../../object.ts";
-import { generic, type Printer } from "../../printers/column.ts";
+import { defaultTable, type Printer } from "../../printers/column.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../schema.ts";
 import type { Validator } from "../../validation/errors.ts";
 import { existsIn, type KubernetesVersion, minorOf } from "../../version.ts";
@@ -48,27 +48,27 @@ export interface Traits {
   /** PUT may leave the resourceVersion out, and then replaces whatever is there. */
   readonly unconditionalUpdate: boolean;
   /** DELETE answers with the object and not with a Status. */
-  readonly returnsDeleted: boolean;
+  readonly returnDeletedObject: boolean;
   /** The default propagation policy. "None" disables garbage collection, regardless of the request. */
-  readonly dependents: "Background" | "Orphan" | "None";
+  readonly defaultPropagationPolicy: "Background" | "Orphan" | "None";
   /** The warning for a deletion that orphans dependents by default. */
   readonly orphansWarning?: string;
   /** The fields that a status update preserves, besides the spec. */
-  readonly statusKeeps?: "labels" | "metadata";
+  readonly statusUpdatePreserves?: "labels" | "metadata";
   /** A write to the main resource can include the status, although the kind has a status subresource. Set for Node. */
-  readonly statusWithSpec: boolean;
+  readonly allowStatusOnMainResource: boolean;
   /** The defaults of the status depend on the spec that is sent with it. */
   readonly statusDefaultsReadSpec?: true;
   /** The Kubernetes version that added the status subresource. Set for kinds whose definition in proto/ does not list it. */
   readonly statusSince?: KubernetesVersion;
   /** Allows finalizers without a domain, which most built-in kinds reject. */
-  readonly anyFinalizer: boolean;
+  readonly allowUnqualifiedFinalizers: boolean;
   /** metadata.generation starts at 1, if the kind has one. */
-  readonly countsFromCreation: boolean;
+  readonly setGenerationOnCreate: boolean;
   /** metadata.generation is incremented only while this feature gate is on. */
   readonly generationGate?: ComponentGate;
   /** An update that sends an empty list or map increments metadata.generation, although the empty value is not stored. */
-  readonly generationCountsEmpty?: true;
+  readonly bumpGenerationOnEmptyValue?: true;
   /** metadata.generation is counted only from this version on. */
   readonly generationSince?: KubernetesVersion;
   /**
@@ -77,7 +77,7 @@ export interface Traits {
    */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
   /** The kind's objects are deleted after --event-ttl. */
-  readonly expires?: true;
+  readonly usesEventTtl?: true;
   /** Objects are stored as JSON, regardless of the storage media type. */
   readonly storedAsJson: boolean;
   /** The feature gate without which the kind is not served. */
@@ -104,7 +104,7 @@ export interface Rules<T> extends Partial<Traits> {
   /** The resource's verbs, sorted. Defaults to all standard verbs. */
   readonly verbs?: readonly string[];
   /** The body kinds of subresources that do not use the resource's kind. */
-  readonly bodies?: Readonly<Record<string, GroupVersionKind>>;
+  readonly subresourceKinds?: Readonly<Record<string, GroupVersionKind>>;
   /** The kind that objects are converted to for storage, if different: events.k8s.io/v1 Events are stored as "v1/Event". */
   readonly storedAs?: keyof Kinds;
   /** Upstream's storage version, if it is older. Clients see it in storageVersionHash. */
@@ -131,7 +131,7 @@ export interface Rules<T> extends Partial<Traits> {
   /** Validates a defaulted object, in addition to the generic checks. */
   validate?: Validator<T>;
   /** Transforms the object for validation only, for example to add a StatefulSet's PVC volumes. Error paths refer to the result. */
-  validatedAs?(object: T): T;
+  transformForValidation?(object: T): T;
   /** Warnings for a valid object. Those for pod templates are added automatically. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
   /** Warnings for a status update. */
@@ -143,7 +143,7 @@ export interface Rules<T> extends Partial<Traits> {
 /** A kind with its rules and all their defaults. */
 export interface Kind extends KindInfo, Traits {
   readonly verbs: readonly string[];
-  readonly bodies: Readonly<Record<string, GroupVersionKind>>;
+  readonly subresourceKinds: Readonly<Record<string, GroupVersionKind>>;
   /** The kind that objects are converted to for storage, if it differs from this kind. */
   readonly storedAs?: Kind;
   /** The CRD of a custom kind. */
@@ -160,7 +160,7 @@ export interface Kind extends KindInfo, Traits {
   podTemplate?(object: KubeObject): core.PodTemplateSpec | undefined;
   templateGeneration?(object: KubeObject): string | undefined;
   defaults?(object: object, gates: FeatureGates): void;
-  validatedAs?(object: KubeObject): KubeObject;
+  transformForValidation?(object: KubeObject): KubeObject;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
   warnings?(object: KubeObject, old: KubeObject | undefined, gates: FeatureGates): readonly string[];
   statusWarnings?(object: KubeObject): readonly string[];
@@ -175,19 +175,19 @@ const defaultRules = {
   deleteCollection: true,
   createOnUpdate: false,
   unconditionalUpdate: true,
-  anyFinalizer: false,
-  countsFromCreation: true,
-  returnsDeleted: false,
-  dependents: "Background",
-  statusWithSpec: false,
+  allowUnqualifiedFinalizers: false,
+  setGenerationOnCreate: true,
+  returnDeletedObject: false,
+  defaultPropagationPolicy: "Background",
+  allowStatusOnMainResource: false,
   storedAsJson: false,
-  bodies: {},
+  subresourceKinds: {},
   formats: allFormats,
   nameErrors: dns1123Subdomain,
   immutable: [],
   fields: {},
   indexes: [],
-  table: generic,
+  table: defaultTable,
 } as const satisfies Partial<Kind>;
 
 /** Rules with the object type erased. */
@@ -196,7 +196,7 @@ export type AnyRules = Omit<Rules<KubeObject>, "storedAs" | "immutable" | "gener
 
 /** The supported patch media types. Custom kinds have no strategic merge patch. */
 export const patchTypesOf = ({ schema }: Pick<Kind, "schema">): readonly string[] =>
-  schema.own ? patchMediaTypes.filter((type) => !type.includes("strategic")) : patchMediaTypes;
+  schema.customShape ? patchMediaTypes.filter((type) => !type.includes("strategic")) : patchMediaTypes;
 
 /** The API version in which a cluster stores the objects of a kind. */
 export function storageVersionOf(kind: Kind, version: KubernetesVersion): string {
@@ -206,7 +206,7 @@ export function storageVersionOf(kind: Kind, version: KubernetesVersion): string
 }
 
 /** A kind with the subresources that it has in a Kubernetes version. */
-export const kindIn = (version: KubernetesVersion, kind: Kind): Kind =>
+export const kindForVersion = (version: KubernetesVersion, kind: Kind): Kind =>
   kind.statusSince && existsIn(version, { since: kind.statusSince }) ? { ...kind, subresources: [...kind.subresources, "status"] } : kind;
 
 /** Builds a kind from its names and rules. */
@@ -224,7 +224,7 @@ export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {
 /** The traits of custom resources. */
 const customResourceTraits = {
   unconditionalUpdate: false,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: "content",
   formats: ["json", "yaml", "cbor"],
 } as const satisfies AnyRules;

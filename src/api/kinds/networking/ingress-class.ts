@@ -7,15 +7,15 @@ import type { Rules } from "../model/kind.ts";
 
 function validateReference(ref: networking.IngressClassParametersReference, errors: Errors): void {
   const at = "spec.parameters";
-  if (ref.apiGroup !== undefined) errors.names(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
+  if (ref.apiGroup !== undefined) errors.invalidEach(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
   for (const key of ["kind", "name"] as const)
-    if (ref[key]) errors.names(`${at}.${key}`, ref[key], pathSegment(ref[key]));
+    if (ref[key]) errors.invalidEach(`${at}.${key}`, ref[key], pathSegment(ref[key]));
     else errors.required(`${at}.${key}`);
   if (ref.scope === "Cluster") {
     if (ref.namespace !== undefined) errors.forbidden(`${at}.namespace`, "`parameters.scope` is set to 'Cluster'");
   } else if (ref.scope === "Namespace") {
     if (ref.namespace === undefined) errors.required(`${at}.namespace`, "`parameters.scope` is set to 'Namespace'");
-    else errors.names(`${at}.namespace`, ref.namespace, dns1123Label(ref.namespace));
+    else errors.invalidEach(`${at}.namespace`, ref.namespace, dns1123Label(ref.namespace));
   } else errors.notSupported(`${at}.scope`, ref.scope, ["Cluster", "Namespace"]);
 }
 

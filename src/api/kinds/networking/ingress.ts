@@ -1,21 +1,21 @@
 import type * as core from "../../gen/core/v1.ts";
 import type * as networking from "../../gen/networking/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
-import { age, ageColumn, balancerAddresses, listWithMore, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, listWithMore, loadBalancerAddresses, name, nameColumn, text } from "../../printers/column.ts";
 import { isAddress } from "../../validation/addresses.ts";
 import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { INGRESS_FIELD, validateLoadBalancerStatus } from "../../validation/load-balancer.ts";
-import { serviceName } from "../../validation/service-name.ts";
+import { serviceNameErrors } from "../../validation/service-name.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 
 import type { Rules } from "../model/kind.ts";
 
 function validateReference({ apiGroup, ...names }: core.TypedLocalObjectReference, field: string, errors: Errors): void {
   // An omitted apiGroup is null.
-  if (typeof apiGroup === "string") errors.names(`${field}.apiGroup`, apiGroup, dns1123Subdomain(apiGroup));
+  if (typeof apiGroup === "string") errors.invalidEach(`${field}.apiGroup`, apiGroup, dns1123Subdomain(apiGroup));
   for (const key of ["kind", "name"] as const)
-    if (names[key]) errors.names(`${field}.${key}`, names[key], pathSegment(names[key]));
+    if (names[key]) errors.invalidEach(`${field}.${key}`, names[key], pathSegment(names[key]));
     else errors.required(`${field}.${key}`);
 }
 
@@ -28,10 +28,10 @@ function validateBackend(b: networking.IngressBackend, field: string, errors: Er
   }
   const { name, port } = b.service;
   if (!name) errors.required(`${field}.service.name`);
-  else errors.names(`${field}.service.name`, name, serviceName(name, errors.gates));
+  else errors.invalidEach(`${field}.service.name`, name, serviceNameErrors(name, errors.gates));
   if (port?.name && port.number) errors.invalid(field, "", "cannot set both port name & port number");
   else if (port?.name) validatePortNumOrName(port.name, `${field}.service.port.name`, errors);
-  else if (port?.number) errors.port(`${field}.service.port.number`, port.number);
+  else if (port?.number) errors.checkPort(`${field}.service.port.number`, port.number);
   else errors.required(field, "port name or number is required");
 }
 
@@ -58,7 +58,7 @@ const WILDCARD =
 /** A TLS host may be an IP address, but a rule's host may not. */
 function validateHost(name: string, field: string, errors: Errors, allowsIP = false): void {
   if (!allowsIP && isAddress(name)) errors.invalid(field, name, "must be a DNS name, not an IP address");
-  else if (!name.includes("*")) errors.names(field, name, dns1123Subdomain(name));
+  else if (!name.includes("*")) errors.invalidEach(field, name, dns1123Subdomain(name));
   else if (dns1123Subdomain(name.replace(/^\*\./, "")).length > 0) errors.invalid(field, name, WILDCARD);
 }
 
@@ -81,10 +81,10 @@ export const ingress: Rules<networking.Ingress> = {
     });
     (spec.tls ?? []).forEach(({ hosts = [], secretName: secret }, i) => {
       hosts.forEach((name, j) => validateHost(name, `spec.tls[${i}].hosts[${j}]`, errors, true));
-      if (secret) errors.names(`spec.tls[${i}].secretName`, secret, dns1123Subdomain(secret));
+      if (secret) errors.invalidEach(`spec.tls[${i}].secretName`, secret, dns1123Subdomain(secret));
     });
     if (spec.ingressClassName !== undefined)
-      errors.names("spec.ingressClassName", spec.ingressClassName, dns1123Subdomain(spec.ingressClassName));
+      errors.invalidEach("spec.ingressClassName", spec.ingressClassName, dns1123Subdomain(spec.ingressClassName));
   },
   warnings: ({ metadata, spec }, old) =>
     !old && metadata.annotations?.["kubernetes.io/ingress.class"] !== undefined && spec?.ingressClassName === undefined
@@ -101,7 +101,7 @@ export const ingress: Rules<networking.Ingress> = {
         name(i),
         i.spec.ingressClassName ?? "<none>",
         listWithMore(hosts, rules.length) || "*",
-        balancerAddresses(i.status?.loadBalancer?.ingress).join(","),
+        loadBalancerAddresses(i.status?.loadBalancer?.ingress).join(","),
         i.spec.tls?.length ? "80, 443" : "80",
         age(i),
       ];

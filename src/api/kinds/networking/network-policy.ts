@@ -2,7 +2,7 @@ import type * as networking from "../../gen/networking/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { contains, type Network, parseNetwork } from "../../rules/ip.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
-import { isRange, validateCIDR } from "../../validation/addresses.ts";
+import { isCIDR, validateCIDR } from "../../validation/addresses.ts";
 import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { validateLabelSelector } from "../../validation/meta.ts";
@@ -30,11 +30,11 @@ function validateIpBlock({ cidr, except = [] }: networking.IPBlock, field: strin
     if (!storedCidrs.has(text)) validateCIDR(text, at, errors);
   };
   check(cidr, `${field}.cidr`);
-  if (!isRange(cidr)) return;
+  if (!isCIDR(cidr)) return;
   except.forEach((text, i) => {
     const at = `${field}.except[${i}]`;
     check(text, at);
-    if (isRange(text) && !isWithin(parseNetwork(text), parseNetwork(cidr))) errors.invalid(at, text, "must be a strict subset of `cidr`");
+    if (isCIDR(text) && !isWithin(parseNetwork(text), parseNetwork(cidr))) errors.invalid(at, text, "must be a strict subset of `cidr`");
   });
 }
 
@@ -50,11 +50,11 @@ function validatePort({ protocol, port, endPort }: networking.NetworkPolicyPort,
   if (typeof port === "string") return errors.invalid(`${field}.endPort`, endPort, "may not be specified when `port` is non-numeric");
   if (endPort < port)
     errors.invalid(`${field}.endPort`, errors.gates.has("EndPortErrorValue") ? endPort : port, "must be greater than or equal to `port`");
-  errors.port(`${field}.endPort`, endPort);
+  errors.checkPort(`${field}.endPort`, endPort);
 }
 
 export const networkPolicy: Rules<networking.NetworkPolicy> = {
-  generationCountsEmpty: true,
+  bumpGenerationOnEmptyValue: true,
   generation: ["spec"],
   defaults(p) {
     const spec = p.spec;

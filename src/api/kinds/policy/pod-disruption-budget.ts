@@ -7,12 +7,12 @@ import { validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts"
 import { validateLabelSelector } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
-const evictions = ["AlwaysAllow", "IfHealthyBudget"];
+const evictionPolicies = ["AlwaysAllow", "IfHealthyBudget"];
 
 export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
   unconditionalUpdate: false,
   nameErrors: pathSegment,
-  anyFinalizer: true,
+  allowUnqualifiedFinalizers: true,
   generation: ["spec"],
   validate(budget, errors, _, subresource) {
     if (subresource === "status") {
@@ -27,8 +27,8 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
     validateIntOrPercentUpTo100(max, "spec.maxUnavailable", errors);
     validateLabelSelector(selector, "spec.selector", errors);
     const { unhealthyPodEvictionPolicy: eviction } = spec ?? {};
-    if (eviction !== undefined && !evictions.includes(eviction))
-      errors.notSupported("spec.unhealthyPodEvictionPolicy", eviction, evictions);
+    if (eviction !== undefined && !evictionPolicies.includes(eviction))
+      errors.notSupported("spec.unhealthyPodEvictionPolicy", eviction, evictionPolicies);
   },
   table: {
     columns: [nameColumn, text("Min Available"), text("Max Unavailable"), number("Allowed Disruptions"), ageColumn],

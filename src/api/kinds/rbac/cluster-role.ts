@@ -1,6 +1,6 @@
 import type * as rbac from "../../gen/rbac/v1.ts";
 import { pathSegment } from "../../names.ts";
-import { created } from "../../printers/column.ts";
+import { createdAtTable } from "../../printers/column.ts";
 import { validateLabelSelector } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 import { validatePolicyRules } from "./shared.ts";
@@ -19,5 +19,5 @@ export const clusterRole: Rules<rbac.ClusterRole> = {
       if (errors.list.length > before) errors.invalid(`aggregationRule.clusterRoleSelectors[${i}]`, undefined, "invalid label selector.");
     });
   },
-  table: created,
+  table: createdAtTable,
 };

@@ -33,7 +33,7 @@ function validateSubject(s: rbac.Subject, at: string, errors: Errors, namespaced
     case "ServiceAccount":
       if (s.apiGroup) errors.notSupported(`${at}.apiGroup`, s.apiGroup, [""]);
       if (!namespaced && !s.namespace) errors.required(`${at}.namespace`);
-      if (s.name) errors.names(`${at}.name`, s.name, dns1123Subdomain(s.name));
+      if (s.name) errors.invalidEach(`${at}.name`, s.name, dns1123Subdomain(s.name));
       break;
     case "User":
     case "Group":
@@ -45,11 +45,11 @@ function validateSubject(s: rbac.Subject, at: string, errors: Errors, namespaced
 }
 
 /** @param kinds the allowed kinds of roleRef, on which authorization and the escalation check rely */
-export const binding =
+export const bindingValidator =
   (namespaced: boolean, ...kinds: string[]): Validator<rbac.RoleBinding> =>
   (b, errors, old) => {
     if (!b.roleRef?.name) errors.required("roleRef.name");
-    else errors.names("roleRef.name", b.roleRef.name, pathSegment(b.roleRef.name));
+    else errors.invalidEach("roleRef.name", b.roleRef.name, pathSegment(b.roleRef.name));
     if (b.roleRef && b.roleRef.apiGroup !== RBAC) errors.notSupported("roleRef.apiGroup", b.roleRef.apiGroup, [RBAC]);
     if (b.roleRef && !kinds.includes(b.roleRef.kind)) errors.notSupported("roleRef.kind", b.roleRef.kind, kinds, true);
     if (old && !deepEqual(b.roleRef, old.roleRef))

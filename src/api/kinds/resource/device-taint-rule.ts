@@ -11,7 +11,7 @@ const MAX_CONDITIONS = 8;
 export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
   gate: "DRADeviceTaintRules",
   storageVersion: "v1beta2",
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
   generation: ["spec"],
   defaults({ spec }) {
     spec.taint ??= {} as resource.DeviceTaint;
@@ -27,7 +27,7 @@ export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
     const { driver, pool, device, all } = spec.deviceSelector ?? {};
     if (driver !== undefined) validateDriverName(driver, "spec.deviceSelector.driver", errors);
     if (pool !== undefined) validatePoolName(pool, "spec.deviceSelector.pool", errors);
-    if (device !== undefined) errors.names("spec.deviceSelector.device", device, dns1123Label(device));
+    if (device !== undefined) errors.invalidEach("spec.deviceSelector.device", device, dns1123Label(device));
     for (const [key, value] of Object.entries({ driver, pool, device }))
       if (all !== undefined && value !== undefined) errors.forbidden(`spec.deviceSelector.${key}`, "may not be set when all is set");
     if (all === false) errors.invalid("spec.deviceSelector.all", all, "must not be equal to false");

@@ -1,12 +1,12 @@
 import type * as resource from "../../gen/resource/v1.ts";
-import { deviceDefaults, validateDeviceClaim } from "../../validation/devices.ts";
+import { setDeviceClaimDefaults, validateDeviceClaim } from "../../validation/devices.ts";
 import { validateTemplateMeta } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const resourceClaimTemplate: Rules<resource.ResourceClaimTemplate> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   immutable: ["spec"],
-  defaults: (t) => deviceDefaults(t.spec?.spec?.devices),
+  defaults: (t) => setDeviceClaimDefaults(t.spec?.spec?.devices),
   validate(t, errors) {
     validateTemplateMeta(t.spec.metadata, "spec.metadata", errors);
     validateDeviceClaim(t.spec.spec?.devices, "spec.spec.devices", errors);

@@ -1,7 +1,7 @@
 import type * as resource from "../../gen/resource/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { allocationDefaults, validateResourceClaimStatus } from "../../validation/claim-status.ts";
-import { deviceDefaults, validateDeviceClaim } from "../../validation/devices.ts";
+import { setAllocationDefaults, validateResourceClaimStatus } from "../../validation/claim-status.ts";
+import { setDeviceClaimDefaults, validateDeviceClaim } from "../../validation/devices.ts";
 import type { Rules } from "../model/kind.ts";
 
 function state({ metadata, status }: resource.ResourceClaim): string {
@@ -13,12 +13,12 @@ function state({ metadata, status }: resource.ResourceClaim): string {
 }
 
 export const resourceClaim: Rules<resource.ResourceClaim> = {
-  returnsDeleted: true,
-  statusKeeps: "metadata",
+  returnDeletedObject: true,
+  statusUpdatePreserves: "metadata",
   immutable: ["spec"],
   defaults({ spec, status }) {
-    deviceDefaults(spec?.devices);
-    allocationDefaults(status?.allocation);
+    setDeviceClaimDefaults(spec?.devices);
+    setAllocationDefaults(status?.allocation);
   },
   validate(c, errors, old, subresource) {
     if (subresource === "status") validateResourceClaimStatus(c, old, errors);

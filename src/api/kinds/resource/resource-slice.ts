@@ -6,7 +6,7 @@ import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const resourceSlice: Rules<resource.ResourceSlice> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   generation: ["spec"],
   immutable: ["spec.driver", "spec.nodeName"],
   fields: {

@@ -1,5 +1,5 @@
 import type * as scheduling from "../../gen/scheduling/v1.ts";
-import { age, ageColumn, flag, name, nameColumn, number, text } from "../../printers/column.ts";
+import { age, ageColumn, booleanColumn, name, nameColumn, number, text } from "../../printers/column.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -33,7 +33,7 @@ export const priorityClass: Rules<scheduling.PriorityClass> = {
     }
   },
   table: {
-    columns: [nameColumn, number("Value"), flag("Global-Default"), ageColumn, text("PreemptionPolicy")],
+    columns: [nameColumn, number("Value"), booleanColumn("Global-Default"), ageColumn, text("PreemptionPolicy")],
     cells: (p) => [name(p), p.value, p.globalDefault ?? false, age(p), p.preemptionPolicy ?? ""],
   },
 };

@@ -1,6 +1,6 @@
 import { deepEqual } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
-import { age, ageColumn, flag, joined, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, booleanColumn, joinOrNone, name, nameColumn, text } from "../../printers/column.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -9,9 +9,9 @@ const lifecycles = ["Persistent", "Ephemeral"];
 
 export const csiDriver: Rules<storage.CSIDriver> = {
   unconditionalUpdate: false,
-  returnsDeleted: true,
+  returnDeletedObject: true,
   generation: ["spec"],
-  countsFromCreation: false,
+  setGenerationOnCreate: false,
   immutable: ["spec.volumeLifecycleModes"],
   defaults(d, gates) {
     d.spec.attachRequired ??= true;
@@ -63,11 +63,11 @@ export const csiDriver: Rules<storage.CSIDriver> = {
   table: {
     columns: [
       nameColumn,
-      flag("AttachRequired"),
-      flag("PodInfoOnMount"),
-      flag("StorageCapacity"),
+      booleanColumn("AttachRequired"),
+      booleanColumn("PodInfoOnMount"),
+      booleanColumn("StorageCapacity"),
       text("TokenRequests"),
-      flag("RequiresRepublish"),
+      booleanColumn("RequiresRepublish"),
       text("Modes"),
       ageColumn,
     ],
@@ -78,7 +78,7 @@ export const csiDriver: Rules<storage.CSIDriver> = {
       d.spec.storageCapacity ?? false,
       d.spec.tokenRequests?.map((t) => t.audience).join(",") ?? "<unset>",
       d.spec.requiresRepublish ?? false,
-      joined(d.spec.volumeLifecycleModes),
+      joinOrNone(d.spec.volumeLifecycleModes),
       age(d),
     ],
   },

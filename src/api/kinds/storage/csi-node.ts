@@ -1,4 +1,4 @@
-import { deepEqual, repeatedIndexes } from "../../equal.ts";
+import { deepEqual, duplicateIndexes } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { qualifiedName } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, number } from "../../printers/column.ts";
@@ -13,7 +13,7 @@ const MAX_MESSAGE = 1024;
 const healthStatuses = ["StorageDegraded", "StorageUnreachable"];
 
 function validateStorageHealth(drivers: readonly storage.StorageHealth[], errors: Errors): void {
-  const repeated = repeatedIndexes(drivers.map(({ name }) => name));
+  const repeated = duplicateIndexes(drivers.map(({ name }) => name));
   drivers.forEach(({ name, healthConditions: conditions = [] }, i) => {
     const at = `status.storageHealth[${i}]`;
     if (repeated.has(i)) errors.duplicate(at, name);
@@ -33,9 +33,9 @@ export const csiNode: Rules<storage.CSINode> = {
     if (gates.has("CSINodeStatus")) node.status ??= {};
   },
   statusSince: "1.37",
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
   unconditionalUpdate: false,
-  returnsDeleted: true,
+  returnDeletedObject: true,
   validate({ spec, status }, errors, old, subresource) {
     if (subresource === "status") return validateStorageHealth(status?.storageHealth ?? [], errors);
     const names = new Set<string>();
@@ -47,11 +47,11 @@ export const csiNode: Rules<storage.CSINode> = {
       if (!driver.nodeID) errors.required(`${at}.nodeID`);
       else if (Buffer.byteLength(driver.nodeID) > 256) errors.invalid(`${at}.nodeID`, driver.nodeID, "must be 256 characters or less");
       errors.nonNegative(`${at}.allocatable.count`, driver.allocatable?.count);
-      const repeated = repeatedIndexes(driver.topologyKeys ?? []);
+      const repeated = duplicateIndexes(driver.topologyKeys ?? []);
       (driver.topologyKeys ?? []).forEach((key, j) => {
         if (!key) errors.required(at);
         if (repeated.has(j)) errors.duplicate(at, key);
-        errors.names(at, key, qualifiedName(key));
+        errors.invalidEach(at, key, qualifiedName(key));
       });
       const before = old?.spec.drivers?.find((d) => d.name === driver.name);
       // A driver may update its allocatable volume count.

@@ -6,13 +6,13 @@ import type { Errors } from "../../validation/errors.ts";
 export function validateDriverName(name: string | undefined, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   if (name.length > 63) errors.tooLong(field, 63);
-  errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
+  errors.invalidEach(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
 /** A provisioner is a CSI driver, or a plugin such as "kubernetes.io/no-provisioner". */
 export function validateProvisioner(name: string | undefined, field: string, errors: Errors): void {
   if (!name) errors.required(field);
-  else errors.names(field, name, qualifiedName(name.toLowerCase()));
+  else errors.invalidEach(field, name, qualifiedName(name.toLowerCase()));
 }
 
 export function validateParameters(map: Record<string, string> | undefined, errors: Errors, isRequired = false): void {

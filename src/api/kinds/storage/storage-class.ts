@@ -1,10 +1,10 @@
-import { deepEqual, repeatedIndexes } from "../../equal.ts";
+import { deepEqual, duplicateIndexes } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { qualifiedName } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
-import { deprecatedLabel } from "../../warnings/node-labels.ts";
+import { labelDeprecationMessage } from "../../warnings/node-labels.ts";
 import type { Rules } from "../model/kind.ts";
 import { validateParameters, validateProvisioner } from "./shared.ts";
 
@@ -17,9 +17,9 @@ const termKey = ({ matchLabelExpressions = [] }: core.TopologySelectorTerm): str
 function validateTopology(term: core.TopologySelectorTerm, at: string, errors: Errors): void {
   const keys = new Set<string>();
   (term.matchLabelExpressions ?? []).forEach(({ key = "", values }, i) => {
-    errors.names(`${at}[${i}].key`, key, qualifiedName(key));
+    errors.invalidEach(`${at}[${i}].key`, key, qualifiedName(key));
     if (!values?.length) errors.required(`${at}[${i}].values`);
-    for (const j of repeatedIndexes(values ?? [])) errors.duplicate(`${at}[${i}].values[${j}]`, values![j]);
+    for (const j of duplicateIndexes(values ?? [])) errors.duplicate(`${at}[${i}].values[${j}]`, values![j]);
     if (keys.has(key)) errors.duplicate(`${at}[${i}].key`, key);
     keys.add(key);
   });
@@ -31,8 +31,8 @@ const isDefault = (c: storage.StorageClass) => c.metadata.annotations?.["storage
 const effectiveDefault = (classes: readonly storage.StorageClass[]) =>
   classes.filter(isDefault).sort((a, b) => b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!))[0];
 
-const cells = (c: storage.StorageClass, isMarked: boolean) => [
-  `${name(c)}${isMarked ? " (default)" : ""}`,
+const cells = (c: storage.StorageClass, showAsDefault: boolean) => [
+  `${name(c)}${showAsDefault ? " (default)" : ""}`,
   c.provisioner,
   c.reclaimPolicy ?? "Delete",
   c.volumeBindingMode ?? "<unset>",
@@ -41,7 +41,7 @@ const cells = (c: storage.StorageClass, isMarked: boolean) => [
 ];
 
 export const storageClass: Rules<storage.StorageClass> = {
-  returnsDeleted: true,
+  returnDeletedObject: true,
   immutable: ["volumeBindingMode"],
   defaults(c) {
     c.reclaimPolicy ??= "Delete";
@@ -71,7 +71,7 @@ export const storageClass: Rules<storage.StorageClass> = {
   warnings: ({ allowedTopologies = [] }) =>
     allowedTopologies.flatMap(({ matchLabelExpressions = [] }, i) =>
       matchLabelExpressions.flatMap(({ key }, j) => {
-        const why = deprecatedLabel(key);
+        const why = labelDeprecationMessage(key);
         return why ? [`allowedTopologies[${i}].matchLabelExpressions[${j}].key: ${why}`] : [];
       }),
     ),

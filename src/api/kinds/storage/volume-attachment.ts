@@ -1,7 +1,7 @@
 import { defaultVolumeSource } from "../../defaults/volume.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
-import { age, ageColumn, flag, name, nameColumn, named, text } from "../../printers/column.ts";
+import { age, ageColumn, booleanColumn, name, nameColumn, objectNameColumn, text } from "../../printers/column.ts";
 import { validatePersistentVolumeSpec } from "../../validation/persistent-volume.ts";
 import type { Rules } from "../model/kind.ts";
 import { validateDriverName } from "./shared.ts";
@@ -11,8 +11,8 @@ const MAX_METADATA = 256 * 1024;
 
 export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   unconditionalUpdate: false,
-  returnsDeleted: true,
-  statusKeeps: "metadata",
+  returnDeletedObject: true,
+  statusUpdatePreserves: "metadata",
   immutable: ["spec"],
   defaults({ spec }) {
     if (spec.source?.inlineVolumeSpec) defaultVolumeSource(spec.source.inlineVolumeSpec);
@@ -20,7 +20,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   validate({ spec, status }, errors, old) {
     const checksNames = !old || errors.gates.has("AttachmentNamesOnUpdate");
     if (checksNames || !spec.attacher) validateDriverName(spec.attacher, "spec.attacher", errors);
-    errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
+    errors.invalidEach("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
     const exactlyOneMessage = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
     if (!inline && name === undefined) errors.required("spec.source", exactlyOneMessage);
@@ -28,7 +28,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
       errors.forbidden("spec.source", exactlyOneMessage);
       errors.skip("spec.source");
     } else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
-    if (checksNames && name !== undefined) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
+    if (checksNames && name !== undefined) errors.invalidEach("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
     if (inline && name === undefined) validatePersistentVolumeSpec(inline, undefined, "spec.source.inlineVolumeSpec", errors);
     const metadata = Object.entries(status?.attachmentMetadata ?? {}).flat();
     if (Buffer.byteLength(metadata.join("")) > MAX_METADATA) errors.tooLong("status.attachmentMetadata", MAX_METADATA);
@@ -39,7 +39,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
     }
   },
   table: {
-    columns: [nameColumn, named("Attacher"), text("PV"), text("Node"), flag("Attached"), ageColumn],
+    columns: [nameColumn, objectNameColumn("Attacher"), text("PV"), text("Node"), booleanColumn("Attached"), ageColumn],
     cells: (v) => [
       name(v),
       v.spec.attacher,

@@ -15,7 +15,7 @@ export const storageVersionMigration: Rules<Migration> = {
   storageVersion: "v1beta1",
   unconditionalUpdate: false,
   immutable: ["spec"],
-  statusKeeps: "metadata",
+  statusUpdatePreserves: "metadata",
   validate(migration, errors, old) {
     const { group, resource } = migration.spec?.resource ?? {};
     const reportInvalid = (field: string, value: string, messages: readonly string[]) => {
@@ -40,7 +40,7 @@ export const storageVersionMigration: Rules<Migration> = {
       [hasCondition(old, "Succeeded") && !succeeded, "Success condition cannot be set to false once it is true"],
       [hasCondition(old, "Failed") && !failed, "Failed condition cannot be set to false once it is true"],
     ] as const;
-    for (const [holds, why] of contradictions) if (holds) errors.invalid("status.conditions", conditions, why);
+    for (const [isViolated, why] of contradictions) if (isViolated) errors.invalid("status.conditions", conditions, why);
   },
   table: {
     columns: [text("Name"), text("Resource"), text("Status")],

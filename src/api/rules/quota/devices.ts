@@ -1,9 +1,9 @@
 // The quota evaluator for ResourceClaims (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/resource_claims.go).
 import type * as core from "../../gen/core/v1.ts";
 import type * as resource from "../../gen/resource/v1.ts";
-import { classProviding, DEVICE_CLASS_PREFIX, EXTENDED_CLAIM } from "../extended-resources.ts";
+import { DEVICE_CLASS_PREFIX, deviceClassForResource, EXTENDED_RESOURCE_CLAIM_ANNOTATION } from "../extended-resources.ts";
 import type { Quantities } from "../resources.ts";
-import { type Evaluator, one } from "./evaluator.ts";
+import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
 import { pods } from "./pods.ts";
 
 const COUNT = "count/resourceclaims.resource.k8s.io";
@@ -18,9 +18,9 @@ const devices = ({ allocationMode, count: n }: DeviceRequest) =>
   allocationMode === "All" ? MAX_ALLOCATED_DEVICES : allocationMode === "ExactCount" ? (n ?? 0) : 0;
 
 export const resourceClaims: Evaluator<resource.ResourceClaim> = {
-  counts: (name) => name === COUNT || name.endsWith(CLASS_SUFFIX),
+  matchesResourceName: (name) => name === COUNT || name.endsWith(CLASS_SUFFIX),
   usage({ spec }) {
-    const usage = new Map([[COUNT, one]]);
+    const usage = new Map([[COUNT, QUANTITY_ONE]]);
     for (const { exactly, firstAvailable } of spec.devices?.requests ?? []) {
       // The subrequest is chosen later, so each class is charged its worst case.
       const requested = new Map<string, number>();
@@ -29,12 +29,12 @@ export const resourceClaims: Evaluator<resource.ResourceClaim> = {
       for (const [className, n] of requested) {
         if (n === 0 && !exactly) continue;
         const before = usage.get(className + CLASS_SUFFIX)?.nano ?? 0n;
-        usage.set(className + CLASS_SUFFIX, { nano: before + BigInt(n) * one.nano, format: one.format });
+        usage.set(className + CLASS_SUFFIX, { nano: before + BigInt(n) * QUANTITY_ONE.nano, format: QUANTITY_ONE.format });
       }
     }
     return usage;
   },
-  mayGrow: (_next, _old, subresource) => !subresource,
+  mayIncreaseUsage: (_next, _old, subresource) => !subresource,
 };
 
 /** The lookups needed to count a claim's devices as extended resources too (DRAExtendedResource). */
@@ -49,24 +49,24 @@ const ownerOf = ({ metadata }: resource.ResourceClaim): string | undefined => me
 /** The usage already charged to the pod for which the scheduler created this claim. It is deducted from only one claim per pod. */
 function chargedToPod(claim: resource.ResourceClaim, lookup: DeviceLookup, now: number): Quantities | undefined {
   const { namespace, name, annotations } = claim.metadata;
-  if (annotations?.[EXTENDED_CLAIM] !== "true") return undefined;
+  if (annotations?.[EXTENDED_RESOURCE_CLAIM_ANNOTATION] !== "true") return undefined;
   const pod = lookup.pods(namespace).find(({ metadata }) => metadata.uid === ownerOf(claim));
   if (!pod) return undefined;
   // Pick the pod's oldest stored claim. A claim that is being created is picked only if the pod has no stored claim.
   const rank = ({ metadata }: resource.ResourceClaim): string => `${metadata.creationTimestamp} ${metadata.name}`;
   const siblings = lookup
     .claims(namespace)
-    .filter((other) => ownerOf(other) === pod.metadata.uid && other.metadata.annotations?.[EXTENDED_CLAIM]);
+    .filter((other) => ownerOf(other) === pod.metadata.uid && other.metadata.annotations?.[EXTENDED_RESOURCE_CLAIM_ANNOTATION]);
   const first = siblings.sort((a, b) => (rank(a) < rank(b) ? -1 : 1))[0] ?? claim;
   return (pod.status?.extendedResourceClaimStatus?.resourceClaimName ?? first.metadata.name) === name ? pods.usage(pod, now) : undefined;
 }
 
 export const claimsWithExtendedResources = (lookup: DeviceLookup): Evaluator<resource.ResourceClaim> => ({
   ...resourceClaims,
-  dependsOnOthers: true,
-  counts: (name) =>
-    resourceClaims.counts(name) ||
-    (name.startsWith("requests.") && classProviding(name.slice("requests.".length), lookup.classes()) !== undefined),
+  dependsOnOtherObjects: true,
+  matchesResourceName: (name) =>
+    resourceClaims.matchesResourceName(name) ||
+    (name.startsWith("requests.") && deviceClassForResource(name.slice("requests.".length), lookup.classes()) !== undefined),
   usage(claim, now) {
     const usage = resourceClaims.usage(claim, now);
     const charged = chargedToPod(claim, lookup, now);

@@ -10,20 +10,20 @@ export type Scope = core.ScopedResourceSelectorRequirement;
 /** Computes the quota usage of one resource's objects. */
 export interface Evaluator<T = KubeObject> {
   /** Whether this evaluator handles a quota resource name. */
-  counts(name: string): boolean;
+  matchesResourceName(name: string): boolean;
   /**
    * An object's usage by quota resource name.
    * @param now milliseconds since the epoch
    */
   usage(object: T, now: number): Quantities;
   /** Whether an object's usage depends on other objects, and so can change without an update of the object itself. */
-  readonly dependsOnOthers?: boolean;
+  readonly dependsOnOtherObjects?: boolean;
   /** Whether an object matches a scope. If an evaluator omits this method, its objects match no scope. */
   matchesScope?(scope: Scope, object: T): boolean;
   /** Whether an update can increase usage. A create always can. */
-  mayGrow?(next: T, old: T, subresource: string): boolean;
+  mayIncreaseUsage?(next: T, old: T, subresource: string): boolean;
   /** The error if an object omits values that these limits require (upstream's Constraints). */
-  missing?(names: readonly string[], object: T): string | undefined;
+  checkConstraints?(names: readonly string[], object: T): string | undefined;
 }
 
 export interface GroupResource {
@@ -31,4 +31,4 @@ export interface GroupResource {
   readonly resource: string;
 }
 
-export const one: Quantity = { nano: 1_000_000_000n, format: "DecimalSI" };
+export const QUANTITY_ONE: Quantity = { nano: 1_000_000_000n, format: "DecimalSI" };

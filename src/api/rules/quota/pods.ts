@@ -3,8 +3,8 @@ import type * as core from "../../gen/core/v1.ts";
 import { DEVICE_CLASS_PREFIX } from "../extended-resources.ts";
 import { isTerminal } from "../pods.ts";
 import { qosClass } from "../qos.ts";
-import { isNative, isPodLevel, type Quantities, usageDuringResize } from "../resources.ts";
-import { type Evaluator, one } from "./evaluator.ts";
+import { isNativeResource, isPodLevelResource, type Quantities, usageDuringResize } from "../resources.ts";
+import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
 import { matchesScopeSelector } from "./scope.ts";
 
 const computeResources = ["cpu", "memory", "ephemeral-storage"];
@@ -34,23 +34,23 @@ function isCharged(pod: core.Pod, now: number): boolean {
 }
 
 function computeUsage(requests: Quantities, limits: Quantities): Quantities {
-  const usage: Quantities = new Map([["pods", one]]);
+  const usage: Quantities = new Map([["pods", QUANTITY_ONE]]);
   for (const [name, request] of requests) {
     if (computeResources.includes(name) || name.startsWith("hugepages-")) usage.set(name, request).set(`requests.${name}`, request);
-    else if (!isNative(name) || name.startsWith(DEVICE_CLASS_PREFIX)) usage.set(`requests.${name}`, request);
+    else if (!isNativeResource(name) || name.startsWith(DEVICE_CLASS_PREFIX)) usage.set(`requests.${name}`, request);
   }
   for (const name of computeResources) if (limits.has(name)) usage.set(`limits.${name}`, limits.get(name)!);
   return usage;
 }
 
 export const pods: Evaluator<core.Pod> = {
-  counts: (name) =>
+  matchesResourceName: (name) =>
     names.has(name) ||
     /^(requests\.)?hugepages-/.test(name) ||
-    (name.startsWith("requests.") && (!isNative(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
+    (name.startsWith("requests.") && (!isNativeResource(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
   usage(pod, now) {
     const { requests, limits } = usageDuringResize(pod);
-    return new Map([["count/pods", one], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);
+    return new Map([["count/pods", QUANTITY_ONE], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);
   },
   matchesScope(scope, pod) {
     switch (scope.scopeName) {
@@ -70,9 +70,9 @@ export const pods: Evaluator<core.Pod> = {
         return false;
     }
   },
-  mayGrow: (next, old, subresource) => subresource === "resize" || (!subresource && hasDeadline(next) !== hasDeadline(old)),
-  missing(limited, { spec }) {
-    if (Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).some(isPodLevel)) return undefined;
+  mayIncreaseUsage: (next, old, subresource) => subresource === "resize" || (!subresource && hasDeadline(next) !== hasDeadline(old)),
+  checkConstraints(limited, { spec }) {
+    if (Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).some(isPodLevelResource)) return undefined;
     const containers = [...spec.containers, ...(spec.initContainers ?? [])];
     const required = limited
       .filter((name) => mustBeSpecified.has(name))

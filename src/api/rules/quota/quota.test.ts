@@ -1,11 +1,11 @@
 // The expected values are those of upstream's evaluators.
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../object.ts";
-import { evaluatorOf, type GroupResource, inScopes, limitedBy, listOf } from "./mod.ts";
+import { evaluatorOf, type GroupResource, inScopes, resourceForQuotaName, toResourceList } from "./mod.ts";
 
 const pods = { group: "", resource: "pods" };
 const now = Date.parse("2026-01-01T12:00:00Z");
-const usage = (of: GroupResource, object: object) => listOf(evaluatorOf(of)!.usage(object as KubeObject, now));
+const usage = (of: GroupResource, object: object) => toResourceList(evaluatorOf(of)!.usage(object as KubeObject, now));
 const pod = (requests: object, more: object = {}, status: object = {}) => ({
   metadata: {},
   spec: { containers: [{ name: "c", resources: { requests, limits: { cpu: "2", "example.com/gpu": "1" } } }], ...more },
@@ -63,7 +63,7 @@ test("a claim with subrequests is charged its worst case", () => {
 
 test("each quota resource name maps to one API resource", () => {
   const about = (name: string) => {
-    const of = limitedBy(name);
+    const of = resourceForQuotaName(name);
     return of && `${of.group}/${of.resource}`;
   };
   expect(about("requests.example.com/gpu")).toBe("/pods");

@@ -1,10 +1,10 @@
 // The quota evaluator for Services (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/services.go).
 import type * as core from "../../gen/core/v1.ts";
 import type { Quantity } from "../../quantity.ts";
-import { type Evaluator, one } from "./evaluator.ts";
+import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
 
 const names = ["count/services", "services", "services.nodeports", "services.loadbalancers"];
-const times = (n: number): Quantity => ({ nano: BigInt(n) * one.nano, format: one.format });
+const quantityOf = (n: number): Quantity => ({ nano: BigInt(n) * QUANTITY_ONE.nano, format: QUANTITY_ONE.format });
 
 /** Predicts the number of node ports, because they are allocated after quota admission. */
 function nodePorts({ type, ports = [], allocateLoadBalancerNodePorts }: core.ServiceSpec): number {
@@ -14,13 +14,13 @@ function nodePorts({ type, ports = [], allocateLoadBalancerNodePorts }: core.Ser
 }
 
 export const services: Evaluator<core.Service> = {
-  counts: (name) => names.includes(name),
+  matchesResourceName: (name) => names.includes(name),
   usage: ({ spec }) =>
     new Map([
-      ["count/services", one],
-      ["services", one],
-      ["services.nodeports", times(nodePorts(spec ?? {}))],
-      ["services.loadbalancers", times(spec?.type === "LoadBalancer" ? 1 : 0)],
+      ["count/services", QUANTITY_ONE],
+      ["services", QUANTITY_ONE],
+      ["services.nodeports", quantityOf(nodePorts(spec ?? {}))],
+      ["services.loadbalancers", quantityOf(spec?.type === "LoadBalancer" ? 1 : 0)],
     ]),
-  mayGrow: (_next, _old, subresource) => !subresource,
+  mayIncreaseUsage: (_next, _old, subresource) => !subresource,
 };

@@ -1,7 +1,7 @@
 // The quota evaluator for PVCs (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/persistent_volume_claims.go).
 import type * as core from "../../gen/core/v1.ts";
 import { compareQuantity, parseQuantity, type Quantity } from "../../quantity.ts";
-import { type Evaluator, one } from "./evaluator.ts";
+import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
 import { matchesScopeSelector } from "./scope.ts";
 
 const names = ["persistentvolumeclaims", "requests.storage"];
@@ -16,8 +16,8 @@ function storageOf({ spec, status }: core.PersistentVolumeClaim): Quantity | und
   const [requested, allocated] = [spec?.resources?.requests?.storage, status?.allocatedResources?.storage];
   if (requested === undefined) return undefined;
   const { nano, format } = parseQuantity(allocated !== undefined && compareQuantity(allocated, requested) > 0 ? allocated : requested);
-  const rest = nano % one.nano;
-  return { nano: rest > 0n ? nano - rest + one.nano : nano, format };
+  const rest = nano % QUANTITY_ONE.nano;
+  return { nano: rest > 0n ? nano - rest + QUANTITY_ONE.nano : nano, format };
 }
 
 /** The PVC's desired, current and target VolumeAttributesClasses. */
@@ -29,12 +29,13 @@ const attributeClasses = ({ spec, status }: core.PersistentVolumeClaim) =>
   ].filter((name) => !!name);
 
 export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
-  counts: (name) => name === "count/persistentvolumeclaims" || names.some((n) => name === n || name.endsWith(CLASS_SUFFIX + n)),
+  matchesResourceName: (name) =>
+    name === "count/persistentvolumeclaims" || names.some((n) => name === n || name.endsWith(CLASS_SUFFIX + n)),
   usage(claim) {
     const [className, storage] = [classOf(claim), storageOf(claim)];
     const usage = new Map([
-      ["count/persistentvolumeclaims", one],
-      ["persistentvolumeclaims", one],
+      ["count/persistentvolumeclaims", QUANTITY_ONE],
+      ["persistentvolumeclaims", QUANTITY_ONE],
     ]);
     if (storage) usage.set("requests.storage", storage);
     if (className) for (const name of names) if (usage.has(name)) usage.set(className + CLASS_SUFFIX + name, usage.get(name)!);
@@ -45,5 +46,5 @@ export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
     const classes = attributeClasses(claim);
     return classes.length === 0 ? matchesScopeSelector(scope, undefined) : classes.some((name) => matchesScopeSelector(scope, name));
   },
-  mayGrow: (_next, _old, subresource) => !subresource || subresource === "status",
+  mayIncreaseUsage: (_next, _old, subresource) => !subresource || subresource === "status",
 };

@@ -3,10 +3,10 @@
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionMetrics } from "../../model/admission-metrics.ts";
-import type { Allowed } from "../../model/request.ts";
+import type { AuthorizationCheck } from "../../model/request.ts";
 import type { ApiServerSettings } from "../../model/settings.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
-import type { Link } from "../../storage/chain.ts";
+import type { PipelinedUpdate } from "../../storage/chain.ts";
 import type { WebhookAddress } from "../../webhooks/client.ts";
 import type { PluginConfigurations } from "./configuration.ts";
 
@@ -32,13 +32,13 @@ export interface AdmissionSource {
     resource: string,
     objects: readonly KubeObject[],
     change: (current: KubeObject) => KubeObject | undefined,
-  ): Promise<Link[]>;
+  ): Promise<PipelinedUpdate[]>;
   /** Creates a namespace, unless it already exists. */
   ensureNamespace(namespace: string): Promise<void>;
   /** Calls a webhook. Rejects with upstream's message if the call fails. */
   callWebhook(address: WebhookAddress, body: object, seconds: number): Promise<unknown>;
   /** The server's authorizer. */
-  readonly allowed: Allowed;
+  readonly allowed: AuthorizationCheck;
 }
 
 export type AdmitResult = "again" | void;
@@ -52,7 +52,11 @@ export interface AdmissionPlugin {
 }
 
 /** A plugin's factory, called once per server. */
-export type MakePlugin = (source: AdmissionSource, settings: ApiServerSettings, configured: PluginConfigurations) => AdmissionPlugin;
+export type AdmissionPluginFactory = (
+  source: AdmissionSource,
+  settings: ApiServerSettings,
+  configured: PluginConfigurations,
+) => AdmissionPlugin;
 
 const isPod = (r: AdmissionRequest): boolean => r.kind.group === "" && r.kind.kind === "Pod" && !r.subresource;
 

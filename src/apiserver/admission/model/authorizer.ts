@@ -2,7 +2,7 @@
 // service account (k8s.io/apiserver/pkg/cel/library/authz.go).
 
 import { CelError, type Value } from "../../../api/cel/mod.ts";
-import { type Functions, fixed, method } from "../../../api/cel/model/functions.ts";
+import { type Functions, fixedCost, memberOverload } from "../../../api/cel/model/functions.ts";
 import { boolType, opaque, stringType } from "../../../api/cel/model/types.ts";
 import { Opaque } from "../../../api/cel/model/values.ts";
 import type { AdmissionRequest } from "../../../api/gen/admission/v1.ts";
@@ -40,17 +40,17 @@ class Authorizer extends AuthzValue {
 
 class Check extends AuthzValue {
   readonly type;
-  readonly by: Authorizer;
+  readonly authorizer: Authorizer;
   readonly attributes: Omit<Attributes, "user" | "verb">;
-  constructor(kind: typeof pathType, by: Authorizer, attributes: Omit<Attributes, "user" | "verb">) {
+  constructor(kind: typeof pathType, authorizer: Authorizer, attributes: Omit<Attributes, "user" | "verb">) {
     super();
     this.type = kind;
-    this.by = by;
+    this.authorizer = authorizer;
     this.attributes = attributes;
   }
   /** A copy of this check with more attributes. */
-  of(more: Partial<NonNullable<Attributes["resource"]>>): Check {
-    return new Check(resourceType, this.by, { path: "", resource: { ...this.attributes.resource!, ...more } });
+  withAttributes(more: Partial<NonNullable<Attributes["resource"]>>): Check {
+    return new Check(resourceType, this.authorizer, { path: "", resource: { ...this.attributes.resource!, ...more } });
   }
 }
 
@@ -70,23 +70,24 @@ function serviceAccount({ allowed }: Authorizer, namespace: string, name: string
   return new Authorizer({ name: `system:serviceaccount:${namespace}:${name}`, groups }, allowed);
 }
 
-function pathCheck(by: Authorizer, path: string): Check {
+function pathCheck(authorizer: Authorizer, path: string): Check {
   if (path === "") throw new CelError("path must not be empty");
-  return new Check(pathType, by, { path });
+  return new Check(pathType, authorizer, { path });
 }
 
-const decide = ({ by, attributes }: Check, verb: string) => new Decision(by.allowed({ ...attributes, user: by.user, verb }));
+const decide = ({ authorizer, attributes }: Check, verb: string) =>
+  new Decision(authorizer.allowed({ ...attributes, user: authorizer.user, verb }));
 
-const unitCost = fixed(1);
+const unitCost = fixedCost(1);
 /** The cost of check(). The per-expression cost limit of 1,000,000 therefore allows at most two authorization checks. */
-const checkCost = fixed(350_000);
+const checkCost = fixedCost(350_000);
 const attributeSetter = (id: string, field: "subresource" | "namespace" | "name") =>
-  method(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.of({ [field]: value }), unitCost);
+  memberOverload(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.withAttributes({ [field]: value }), unitCost);
 
 export const authorizerFunctions: Functions = {
-  path: [method("authorizer_path", [authorizerType, stringType], pathType, pathCheck, unitCost)],
+  path: [memberOverload("authorizer_path", [authorizerType, stringType], pathType, pathCheck, unitCost)],
   group: [
-    method(
+    memberOverload(
       "authorizer_group",
       [authorizerType, stringType],
       groupType,
@@ -94,33 +95,41 @@ export const authorizerFunctions: Functions = {
       unitCost,
     ),
   ],
-  serviceAccount: [method("authorizer_serviceaccount", [authorizerType, stringType, stringType], authorizerType, serviceAccount, unitCost)],
+  serviceAccount: [
+    memberOverload("authorizer_serviceaccount", [authorizerType, stringType, stringType], authorizerType, serviceAccount, unitCost),
+  ],
   resource: [
-    method("groupcheck_resource", [groupType, stringType], resourceType, (c: Check, resource: string) => c.of({ resource }), unitCost),
+    memberOverload(
+      "groupcheck_resource",
+      [groupType, stringType],
+      resourceType,
+      (c: Check, resource: string) => c.withAttributes({ resource }),
+      unitCost,
+    ),
   ],
   subresource: [attributeSetter("resourcecheck_subresource", "subresource")],
   namespace: [attributeSetter("resourcecheck_namespace", "namespace")],
   name: [attributeSetter("resourcecheck_name", "name")],
   fieldSelector: [
-    method(
+    memberOverload(
       "resourcecheck_fieldselector",
       [resourceType, stringType],
       resourceType,
-      (c: Check, text: string) => c.of({ fieldSelector: fieldRequirements(text) }),
+      (c: Check, text: string) => c.withAttributes({ fieldSelector: fieldRequirements(text) }),
       unitCost,
     ),
   ],
   // No authorizer uses label selectors.
-  labelSelector: [method("resourcecheck_labelselector", [resourceType, stringType], resourceType, (c: Check) => c, unitCost)],
+  labelSelector: [memberOverload("resourcecheck_labelselector", [resourceType, stringType], resourceType, (c: Check) => c, unitCost)],
   check: [
-    method("pathcheck_check", [pathType, stringType], decisionType, decide, checkCost),
-    method("resourcecheck_check", [resourceType, stringType], decisionType, decide, checkCost),
+    memberOverload("pathcheck_check", [pathType, stringType], decisionType, decide, checkCost),
+    memberOverload("resourcecheck_check", [resourceType, stringType], decisionType, decide, checkCost),
   ],
-  allowed: [method("decision_allowed", [decisionType], boolType, (d: Decision) => d.isAllowed, unitCost)],
+  allowed: [memberOverload("decision_allowed", [decisionType], boolType, (d: Decision) => d.isAllowed, unitCost)],
   // Authorizer errors and reasons are not exposed to CEL.
-  errored: [method("decision_errored", [decisionType], boolType, () => false, unitCost)],
-  error: [method("decision_error", [decisionType], stringType, () => "", unitCost)],
-  reason: [method("decision_reason", [decisionType], stringType, () => "", unitCost)],
+  errored: [memberOverload("decision_errored", [decisionType], boolType, () => false, unitCost)],
+  error: [memberOverload("decision_error", [decisionType], stringType, () => "", unitCost)],
+  reason: [memberOverload("decision_reason", [decisionType], stringType, () => "", unitCost)],
 };
 
 export const authorizerValue = (user: UserInfo, allowed: Allowed): Value => new Authorizer(user, allowed);

@@ -47,7 +47,7 @@ export type StaticOrder = (typeof staticOrders)[number];
 /** Webhook configurations, or policies and their bindings, that come from files. */
 export interface Manifests {
   /** The current objects of a kind, sorted by name. The same object instances are returned until the files change. */
-  of(kind: string): readonly KubeObject[];
+  objectsOfKind(kind: string): readonly KubeObject[];
   /** The order of static mutating webhooks relative to webhooks that are registered through the API. Defaults to StaticFirst. */
   readonly order?: StaticOrder | undefined;
 }

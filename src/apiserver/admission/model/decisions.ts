@@ -1,20 +1,20 @@
 // CEL is evaluated synchronously, but authorization webhooks are asynchronous. An
 // expression that needs a webhook's decision is aborted, and evaluated again once the decision is cached.
-import type { Allowed, Attributes } from "../../model/request.ts";
+import type { Attributes, AuthorizationCheck } from "../../model/request.ts";
 
-class Pending extends Error {
-  readonly arrival: Promise<unknown>;
-  constructor(arrival: Promise<unknown>) {
+class DecisionPending extends Error {
+  readonly decision: Promise<unknown>;
+  constructor(decision: Promise<unknown>) {
     super("an authorization decision is pending");
-    this.arrival = arrival;
+    this.decision = decision;
   }
 }
 
-export class Decisions {
-  readonly #authorize: Allowed;
+export class AuthorizationCache {
+  readonly #authorize: AuthorizationCheck;
   readonly #cache = new Map<string, boolean>();
 
-  constructor(authorize: Allowed) {
+  constructor(authorize: AuthorizationCheck) {
     this.#authorize = authorize;
   }
 
@@ -22,7 +22,7 @@ export class Decisions {
   readonly allowed = (attributes: Attributes): boolean => {
     const key = JSON.stringify(attributes);
     const decision = this.#cache.get(key) ?? this.#authorize(attributes);
-    if (decision instanceof Promise) throw new Pending(decision.then((allowed) => this.#cache.set(key, allowed)));
+    if (decision instanceof Promise) throw new DecisionPending(decision.then((allowed) => this.#cache.set(key, allowed)));
     return decision;
   };
 
@@ -32,8 +32,8 @@ export class Decisions {
       try {
         return expressions();
       } catch (error) {
-        if (!(error instanceof Pending)) throw error;
-        await error.arrival;
+        if (!(error instanceof DecisionPending)) throw error;
+        await error.decision;
       }
     }
   }

@@ -2,14 +2,14 @@
 
 import { jsonPatch } from "../../../api/cel/library/strings.ts";
 import {
-  CALL_LIMIT,
   CelError,
-  type Compiled,
+  type CompiledExpression,
   CostExceeded,
+  CostTracker,
   compileExpression,
   fromJson,
-  fromPlain,
-  Meter,
+  fromUntypedJson,
+  PER_CALL_COST_LIMIT,
   type Schema,
   typeOfSchema,
   types,
@@ -19,7 +19,7 @@ import {
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { aggregated } from "../../../api/status.ts";
+import { aggregateMessages } from "../../../api/status.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
 
@@ -72,11 +72,11 @@ const namespace: Schema = {
 };
 
 /** As in upstream's declarations, field names are not escaped, and `options` is dynamic. */
-function declared(type: types.Type): types.Type {
+function toDeclaredType(type: types.Type): types.Type {
   if (!type.fields) return type;
   const fields = [...type.fields].map(([name, field]) => {
     const unescaped = name === "__namespace__" ? "namespace" : name;
-    return [unescaped, unescaped === "options" ? types.dynType : declared(field)] as const;
+    return [unescaped, unescaped === "options" ? types.dynType : toDeclaredType(field)] as const;
   });
   return { ...type, fields: new Map(fields) };
 }
@@ -84,8 +84,8 @@ function declared(type: types.Type): types.Type {
 const commonVariables: Readonly<Record<string, types.Type>> = {
   object: types.dynType,
   oldObject: types.dynType,
-  request: declared(typeOfSchema(request)!),
-  namespaceObject: declared(typeOfSchema(namespace)!),
+  request: toDeclaredType(typeOfSchema(request)!),
+  namespaceObject: toDeclaredType(typeOfSchema(namespace)!),
 };
 const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.requestResource": authorizerTypes.resource };
 
@@ -103,14 +103,14 @@ function patchTypes(name: string): types.Type | undefined {
 const patchEnvironment = { types: patchTypes, functions: { ...authorizerFunctions, ...jsonPatch } };
 
 /** The optional parts of the environment. */
-export interface Scope {
+export interface CompileOptions {
   readonly hasParams?: boolean;
   /** Enables Object and JSONPatch literals. */
   readonly hasPatchTypes?: boolean;
   /** Message expressions have no `authorizer`. */
   readonly withoutAuthorizer?: boolean;
   /** The types of the policy's spec.variables that the expression can use. A variable can use only those declared before it. */
-  readonly composed?: ReadonlyMap<string, types.Type>;
+  readonly variableTypes?: ReadonlyMap<string, types.Type>;
   /** The types of the object and the parameters. Both default to dyn. */
   readonly object?: types.Type;
   readonly params?: types.Type;
@@ -122,21 +122,21 @@ export interface Scope {
 
 export interface Expression {
   readonly source: string;
-  readonly compiled: Compiled | { readonly error: string };
+  readonly compiled: CompiledExpression | { readonly error: string };
 }
 
 /** @param result the required result type, or "" for any */
 export function compile(
   source: string,
   result: "" | "bool" | "string" | "string or null" | "Object" | "list(JSONPatch)",
-  scope: Scope = {},
+  scope: CompileOptions = {},
 ): Expression {
   const variables = {
     ...commonVariables,
     ...(!scope.withoutAuthorizer && authorizer),
     ...(scope.object && { object: scope.object, oldObject: scope.object }),
     ...(scope.hasParams && { params: scope.params ?? types.dynType }),
-    ...(scope.composed && { variables: types.object("kubernetes.variables", scope.composed) }),
+    ...(scope.variableTypes && { variables: types.object("kubernetes.variables", scope.variableTypes) }),
   };
   const compiled = compileExpression(source, {
     variables,
@@ -161,10 +161,10 @@ export function variablesOf(
   more: { readonly params?: KubeObject; readonly namespace?: KubeObject } = {},
 ): Variables {
   const values: Readonly<Record<string, () => Value>> = {
-    object: () => fromPlain(admissionRequest.object),
-    oldObject: () => fromPlain(admissionRequest.oldObject),
+    object: () => fromUntypedJson(admissionRequest.object),
+    oldObject: () => fromUntypedJson(admissionRequest.oldObject),
     request: () => fromJson(admissionRequest, request),
-    params: () => fromPlain(more.params),
+    params: () => fromUntypedJson(more.params),
     namespaceObject: () => fromJson(more.namespace ?? null, namespace),
     authorizer: () => authorizerValue(user, allowed),
     "authorizer.requestResource": () => requestResource(admissionRequest, user, allowed),
@@ -179,22 +179,22 @@ export function variablesOf(
 const EXHAUSTED = "validation failed due to running out of cost budget, no further validation rules will be run";
 
 /** A runtime cost budget that several expressions share. */
-export class Budget {
+export class CostBudget {
   #left: number;
   constructor(units: number) {
     this.#left = units;
   }
 
   /** Throws CelError or CostExceeded if evaluation fails, and OutOfBudget if the budget is exhausted. */
-  run({ program }: Compiled, variables: Variables): Value {
-    const meter = new Meter(CALL_LIMIT);
+  run({ program }: CompiledExpression, variables: Variables): Value {
+    const meter = new CostTracker(PER_CALL_COST_LIMIT);
     let result: { value: Value } | { error: unknown };
     try {
       result = { value: program(variables, meter) };
     } catch (error) {
       result = { error };
     }
-    this.#left -= meter.spent;
+    this.#left -= meter.actualCost;
     if (this.#left < 0) throw new OutOfBudget(EXHAUSTED);
     if ("error" in result) throw result.error;
     return result.value;
@@ -225,7 +225,7 @@ export function evaluateMatchConditions(
   variables: Variables,
   failurePolicy = "Fail",
 ): boolean | { error: string } {
-  const budget = new Budget(CONDITIONS_BUDGET);
+  const budget = new CostBudget(CONDITIONS_BUDGET);
   const errors: string[] = [];
   try {
     for (const condition of conditions) {
@@ -239,5 +239,5 @@ export function evaluateMatchConditions(
   }
   if (errors.length === 0) return true;
   if (failurePolicy === "Ignore") return false;
-  return { error: aggregated(errors) };
+  return { error: aggregateMessages(errors) };
 }

@@ -9,7 +9,7 @@ import type { AdmissionSource } from "./admission.ts";
 
 type Rules = readonly NamedRuleWithOperations[];
 
-export interface Criteria {
+export interface MatchCriteria {
   readonly namespaces: LabelSelector;
   readonly objects: LabelSelector;
   /** If absent, every resource matches. */
@@ -19,10 +19,10 @@ export interface Criteria {
   readonly isExact: boolean;
 }
 
-export const criteriaOf = (
+export const matchCriteriaOf = (
   { namespaceSelector = {}, objectSelector = {}, excludeResourceRules = [], matchPolicy }: MatchResources,
   rules?: Rules,
-): Criteria => ({
+): MatchCriteria => ({
   namespaces: labelSelectorAsSelector(namespaceSelector),
   objects: labelSelectorAsSelector(objectSelector),
   excluded: excludeResourceRules,
@@ -31,7 +31,11 @@ export const criteriaOf = (
 });
 
 /** The API version in which the request matches, or undefined if it does not match. */
-export async function versionFor(criteria: Criteria, request: AdmissionRequest, source: AdmissionSource): Promise<Resource | undefined> {
+export async function matchRequest(
+  criteria: MatchCriteria,
+  request: AdmissionRequest,
+  source: AdmissionSource,
+): Promise<Resource | undefined> {
   const { objects, rules, excluded } = criteria;
   const { object, old, operation, resource } = request;
   const isSelected = ({ metadata: { labels } }: KubeObject) => objects.matches(labels);
@@ -39,7 +43,7 @@ export async function versionFor(criteria: Criteria, request: AdmissionRequest, 
   const others = criteria.isExact ? [] : source.equivalentResources(resource);
   if (matchedVersion(excluded, request, others)) return undefined;
   const found = rules ? matchedVersion(rules, request, others) : resource;
-  return found && (await isInNamespace(criteria, request, source)) ? found : undefined;
+  return found && (await matchesNamespaceSelector(criteria, request, source)) ? found : undefined;
 }
 
 /** Returns the request's own version if a rule matches it, or else the first equivalent version that a rule matches. */
@@ -69,7 +73,11 @@ function isRuleFor(rule: NamedRuleWithOperations, { operation, subresource = "",
   );
 }
 
-async function isInNamespace({ namespaces }: Criteria, request: AdmissionRequest, source: AdmissionSource): Promise<boolean> {
+async function matchesNamespaceSelector(
+  { namespaces }: MatchCriteria,
+  request: AdmissionRequest,
+  source: AdmissionSource,
+): Promise<boolean> {
   if (namespaces.isEverything) return true;
   const { kind, object, subresource } = request;
   const isNamespace = kind.group === "" && kind.kind === "Namespace";

@@ -19,7 +19,7 @@ export class ReinvocationContext<Mutator> {
   #snapshot: MutableObject | undefined;
 
   /** Marks all reinvocable mutators so far for reinvocation. */
-  changed(): void {
+  requireReinvocation(): void {
     for (const mutator of this.#reinvocable) this.#toReinvoke.add(mutator);
     this.#reinvocable = new Set();
   }
@@ -31,13 +31,14 @@ export class ReinvocationContext<Mutator> {
   saveSnapshot(object: MutableObject): void {
     this.#snapshot = copy(object) as MutableObject;
   }
-  resume(object: MutableObject): void {
-    if (!deepEqual(object, this.#snapshot)) this.changed();
+  requireReinvocationIfChanged(object: MutableObject): void {
+    if (!deepEqual(object, this.#snapshot)) this.requireReinvocation();
   }
 }
 
 /** The kind of the request's object in the version that a mutator matched. */
-export const matchedKind = (request: AdmissionRequest, matched: Resource): Kind => (request.body ? kindOf(request.body)! : matched.info);
+export const matchedKind = (request: AdmissionRequest, matched: Resource): Kind =>
+  request.bodyKind ? kindOf(request.bodyKind)! : matched.info;
 
 /** Replaces the request's object with a mutator's result. Resolves with whether it changed. */
 export async function replaceObject(request: AdmissionRequest, matched: Resource, original: unknown, next: unknown): Promise<boolean> {
@@ -45,14 +46,14 @@ export async function replaceObject(request: AdmissionRequest, matched: Resource
   const decode = (value: unknown) => decodeBody({ info: matchedKind(request, matched), gates: request.gates, context }, { value });
   const decoded = decode(next);
   if (deepEqual(decoded, decode(original))) return false;
-  if (request.body) {
+  if (request.bodyKind) {
     request.object = decoded;
     return true;
   }
   const { metadata } = request.object;
   const object = await fromMatchedVersion(decoded, matched, request.resource);
   checkNamespace(request.resource, object, metadata.namespace);
-  if (request.generated) object.metadata.name ??= metadata.name;
+  if (request.hasGeneratedName) object.metadata.name ??= metadata.name;
   // The server owns these fields.
   for (const field of ["uid", "creationTimestamp"] as const) if (metadata[field]) object.metadata[field] = metadata[field];
   if (!decodeManagers(object.metadata.managedFields)) {

@@ -33,7 +33,11 @@ const reviews: ReadonlySet<string> = new Set([
 ]);
 
 /** Warns of rules that name token and access reviews, for which webhooks are not called. */
-export function warnOfReviews(webhooks: readonly ValidatingWebhook[] | undefined, context: RequestContext, gates: FeatureGates): void {
+export function warnOfExcludedResources(
+  webhooks: readonly ValidatingWebhook[] | undefined,
+  context: RequestContext,
+  gates: FeatureGates,
+): void {
   if (!gates.enabled("ExcludeAdmissionWebhookVirtualResources")) return;
   for (const [i, { rules }] of (webhooks ?? []).entries())
     for (const [j, { apiGroups = [], resources = [] }] of (rules ?? []).entries()) {

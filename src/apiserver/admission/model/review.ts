@@ -42,27 +42,27 @@ export async function buildAdmissionRequest(
   matched: Resource,
   isMutating: boolean,
 ): Promise<admission.AdmissionRequest> {
-  const { operation, kind, resource, subresource, body, object, old, context, generated } = request;
+  const { operation, kind, resource, subresource, bodyKind, object, old, context, hasGeneratedName } = request;
   const { name: username, uid, groups, extra } = context.user;
   const { name, namespace } = object.metadata;
   const isNamespace = kind.group === "" && kind.kind === "Namespace";
-  const isNew = isMutating && operation === "create" && !body;
-  const convert = (o: KubeObject) => (body ? o : toMatchedVersion(o, resource, matched));
+  const isNew = isMutating && operation === "create" && !bodyKind;
+  const convert = (o: KubeObject) => (bodyKind ? o : toMatchedVersion(o, resource, matched));
   const newObject = operation === "delete" ? null : await convert(operation === "connect" ? optionsOf(object) : object);
   const action = operation[0]!.toUpperCase() + operation.slice(1);
   return {
     uid: crypto.randomUUID(),
-    kind: kindOf(body ?? matched.info),
+    kind: kindOf(bodyKind ?? matched.info),
     resource: resourceOf(matched.info),
     ...(subresource && { subResource: subresource }),
-    requestKind: kindOf(body ?? kind),
+    requestKind: kindOf(bodyKind ?? kind),
     requestResource: resourceOf(kind),
     ...(subresource && { requestSubResource: subresource }),
-    ...(name && !(isNew && generated) && { name }),
+    ...(name && !(isNew && hasGeneratedName) && { name }),
     ...(isNamespace ? { namespace: name } : namespace && { namespace }),
     operation: operation.toUpperCase(),
     userInfo: { username, ...(uid && { uid }), groups: [...groups], ...(extra && { extra: extra as Record<string, string[]> }) },
-    object: newObject && isNew ? withoutGeneratedIdentity(newObject, generated) : newObject,
+    object: newObject && isNew ? withoutGeneratedIdentity(newObject, hasGeneratedName) : newObject,
     oldObject: old ? await convert(old) : null,
     dryRun: context.dryRun ?? false,
     options:

@@ -4,7 +4,7 @@ import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { removedNodesConfigMap } from "../../../api/rules/node-join.ts";
 import { isReservedNodeLabel } from "../../../api/rules/node-labels.ts";
-import { type NodeRequest, refusal } from "./rule.ts";
+import { forbiddenError, type NodeRequest } from "./rule.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -16,9 +16,9 @@ export const forbiddenLabels = (newLabels: Labels = {}, oldLabels: Labels = {}):
 
 const same = (a: readonly unknown[] = [], b: readonly unknown[] = []) => deepEqual(a, b);
 
-export function ownNode(nodeRequest: NodeRequest): void {
+export function admitNode(nodeRequest: NodeRequest): void {
   const { node, request } = nodeRequest;
-  const refuse = (why: string) => refusal(nodeRequest, why);
+  const refuse = (why: string) => forbiddenError(nodeRequest, why);
   const who = `node ${JSON.stringify(node)}`;
   const next = request.object as core.Node;
   const { name = "" } = next.metadata;
@@ -40,11 +40,11 @@ export function ownNode(nodeRequest: NodeRequest): void {
 }
 
 /** Without this check, a node could shed its taints and labels by leaving the cluster and registering again. */
-export async function notDeparted(nodeRequest: NodeRequest): Promise<void> {
+export async function denyRemovedNode(nodeRequest: NodeRequest): Promise<void> {
   if (nodeRequest.request.operation !== "create") return;
   const departed = (await nodeRequest.source.get("", "configmaps", removedNodesConfigMap.namespace, removedNodesConfigMap.name)) as
     | core.ConfigMap
     | undefined;
   if (Object.hasOwn(departed?.data ?? {}, nodeRequest.node))
-    throw refusal(nodeRequest, `node ${JSON.stringify(nodeRequest.node)} has left the cluster, and needs a token to join again`);
+    throw forbiddenError(nodeRequest, `node ${JSON.stringify(nodeRequest.node)} has left the cluster, and needs a token to join again`);
 }

@@ -2,13 +2,13 @@
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
-import { mustGet, type NodeRequest, refusal } from "./rule.ts";
+import { forbiddenError, mustGet, type NodeRequest } from "./rule.ts";
 
 const quote = JSON.stringify;
 
-export async function ownPodCertificate(nodeRequest: NodeRequest): Promise<void> {
+export async function admitPodCertificateRequest(nodeRequest: NodeRequest): Promise<void> {
   const { node, request, source } = nodeRequest;
-  const refuse = (why: string) => refusal(nodeRequest, why);
+  const refuse = (why: string) => forbiddenError(nodeRequest, why);
   if (request.operation !== "create") throw refuse(`unexpected operation ${request.operation.toUpperCase()}`);
   const { spec, metadata } = request.object as unknown as certificates.PodCertificateRequest;
   const { namespace = "" } = metadata;

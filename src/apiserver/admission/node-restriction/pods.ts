@@ -4,24 +4,24 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { apiReferenceOf } from "../../../api/rules/pod-references.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../../../api/rules/well-known.ts";
-import { mustGet, type NodeRequest, refusal } from "./rule.ts";
+import { forbiddenError, mustGet, type NodeRequest } from "./rule.ts";
 
-export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
+export async function admitPod(nodeRequest: NodeRequest): Promise<void> {
   const { node, request } = nodeRequest;
   const { operation, subresource = "" } = request;
   const who = `node ${JSON.stringify(node)}`;
-  const refuse = (why: string) => refusal(nodeRequest, why);
+  const refuse = (why: string) => forbiddenError(nodeRequest, why);
   const operationName = operation.toUpperCase();
   switch (subresource) {
     case "":
-      if (operation === "create") return mirrorPod(nodeRequest);
+      if (operation === "create") return admitMirrorPod(nodeRequest);
       if (operation !== "delete")
         throw refuse(`unexpected operation ${JSON.stringify(operationName)}, ${who} can only create and delete mirror pods`);
       if ((request.old as core.Pod).spec.nodeName !== node) throw refuse(`${who} can only delete pods with spec.nodeName set to itself`);
       return;
     case "status":
       if (operation !== "update") throw refuse(`unexpected operation ${JSON.stringify(operationName)}`);
-      return podStatus(nodeRequest);
+      return admitPodStatus(nodeRequest);
     case "eviction": {
       if (operation !== "create") throw refuse(`unexpected operation ${operationName}`);
       const { namespace, name = "" } = request.object.metadata;
@@ -34,10 +34,10 @@ export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
   }
 }
 
-async function mirrorPod(nodeRequest: NodeRequest): Promise<void> {
+async function admitMirrorPod(nodeRequest: NodeRequest): Promise<void> {
   const { node, request, source } = nodeRequest;
   const who = `node ${JSON.stringify(node)}`;
-  const refuse = (why: string) => refusal(nodeRequest, why);
+  const refuse = (why: string) => forbiddenError(nodeRequest, why);
   const pod = request.object as core.Pod;
   if (!isMirrorPod(pod))
     throw refuse(`pod does not have ${JSON.stringify(MIRROR_ANNOTATION)} annotation, ${who} can only create mirror pods`);
@@ -54,15 +54,16 @@ async function mirrorPod(nodeRequest: NodeRequest): Promise<void> {
   if (reference) throw refuse(`${who} can not create pods that reference ${reference}`);
 }
 
-function podStatus(nodeRequest: NodeRequest): void {
+function admitPodStatus(nodeRequest: NodeRequest): void {
   const { node, request } = nodeRequest;
   const [next, old] = [request.object as core.Pod, request.old as core.Pod];
   const who = `node ${JSON.stringify(node)}`;
-  if (old.spec.nodeName !== node) throw refusal(nodeRequest, `${who} can only update pod status for pods with spec.nodeName set to itself`);
+  if (old.spec.nodeName !== node)
+    throw forbiddenError(nodeRequest, `${who} can only update pod status for pods with spec.nodeName set to itself`);
   if (!deepEqual(next.metadata.labels ?? {}, old.metadata.labels ?? {}))
-    throw refusal(nodeRequest, `${who} cannot update labels through pod status`);
+    throw forbiddenError(nodeRequest, `${who} cannot update labels through pod status`);
   if (!deepEqual(next.status?.resourceClaimStatuses ?? [], old.status?.resourceClaimStatuses ?? []))
-    throw refusal(nodeRequest, `${who} cannot update resource claim statues`);
+    throw forbiddenError(nodeRequest, `${who} cannot update resource claim statues`);
   if (!deepEqual(next.status?.extendedResourceClaimStatus, old.status?.extendedResourceClaimStatus))
-    throw refusal(nodeRequest, `${who} cannot update extended resource claim status`);
+    throw forbiddenError(nodeRequest, `${who} cannot update extended resource claim status`);
 }

@@ -13,7 +13,7 @@ export interface NodeRequest {
 /** Throws a StatusError to refuse the request. */
 export type Rule = (nodeRequest: NodeRequest) => Promise<void> | void;
 
-export function refusal({ request: { kind, object } }: Pick<NodeRequest, "request">, why: string): StatusError {
+export function forbiddenError({ request: { kind, object } }: Pick<NodeRequest, "request">, why: string): StatusError {
   return forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", why);
 }
 

@@ -2,14 +2,14 @@
 import type * as authentication from "../../../api/gen/authentication/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
-import { claimOf } from "../../../api/rules/pod-references.ts";
+import { pvcNameOf } from "../../../api/rules/pod-references.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { mustGet, type NodeRequest, refusal } from "./rule.ts";
+import { forbiddenError, mustGet, type NodeRequest } from "./rule.ts";
 
-export async function podToken(nodeRequest: NodeRequest): Promise<void> {
+export async function admitTokenRequest(nodeRequest: NodeRequest): Promise<void> {
   const { node, request, source } = nodeRequest;
   if (request.operation !== "create" || request.subresource !== "token") return;
-  const refuse = (why: string) => refusal(nodeRequest, why);
+  const refuse = (why: string) => forbiddenError(nodeRequest, why);
   const { spec, metadata } = request.object as unknown as authentication.TokenRequest;
   const ref = spec?.boundObjectRef;
   if (ref?.apiVersion !== "v1" || ref.kind !== "Pod" || !ref.name) throw refuse("node requested token not bound to a pod");
@@ -64,7 +64,7 @@ function driverIn(volume: core.Volume | core.PersistentVolumeSpec): string | und
 
 /** The CSI driver of a pod's volume, if any. */
 async function driverOf(source: AdmissionSource, pod: core.Pod, volume: core.Volume): Promise<string | undefined> {
-  const name = claimOf(pod, volume);
+  const name = pvcNameOf(pod, volume);
   if (!name) return driverIn(volume);
   const claim = (await source.get("", "persistentvolumeclaims", pod.metadata.namespace, name)) as core.PersistentVolumeClaim | undefined;
   const bound = claim?.spec?.volumeName;

@@ -1,13 +1,13 @@
 // The Baseline Pod Security Standard, which prevents known privilege escalations.
 import { APP_ARMOR_ANNOTATION } from "../../../api/rules/apparmor.ts";
-import { forbiddenSetting, named, namesOf, pluralize, quoted, setters, sorted } from "./messages.ts";
+import { containerNames, findForbiddenValues, forbiddenSetting, nounWithNames, pluralize, quoted, sortedUnique } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
 /** The allowed types of seccomp and AppArmor profiles. */
 const isDefaultOrLocal = (type: string) => type === "RuntimeDefault" || type === "Localhost";
 
 const appArmor: Check = (pod) => {
-  const { who, values } = setters(
+  const { who, values } = findForbiddenValues(
     pod,
     (s) => s.appArmorProfile?.type,
     (type) => !isDefaultOrLocal(type),
@@ -17,7 +17,7 @@ const appArmor: Check = (pod) => {
       ([key, value]) => key.startsWith(APP_ARMOR_ANNOTATION) && value && value !== "runtime/default" && !value.startsWith("localhost/"),
     )
     .map(([key, value]) => `${key}=${JSON.stringify(value)}`);
-  const all = [...sorted(values), ...sorted(annotations)];
+  const all = [...sortedUnique(values), ...sortedUnique(annotations)];
   if (!all.length) return undefined;
   const offenders = [who, annotations.length ? pluralize("annotation", annotations.length) : ""].filter(Boolean);
   return {
@@ -33,12 +33,12 @@ const defaultCapabilities = new Set(
 const capabilities: Check = (pod) => {
   const forbiddenCapabilities = (c: (typeof pod.containers)[number]) =>
     (c.securityContext?.capabilities?.add ?? []).filter((n) => !defaultCapabilities.has(n));
-  const containers = namesOf(pod, (c) => forbiddenCapabilities(c).length > 0);
+  const containers = containerNames(pod, (c) => forbiddenCapabilities(c).length > 0);
   if (!containers.length) return undefined;
-  const added = quoted(sorted(pod.containers.flatMap(forbiddenCapabilities)));
+  const added = quoted(sortedUnique(pod.containers.flatMap(forbiddenCapabilities)));
   return {
     reason: "non-default capabilities",
-    detail: `${named("container", containers)} must not include ${added} in securityContext.capabilities.add`,
+    detail: `${nounWithNames("container", containers)} must not include ${added} in securityContext.capabilities.add`,
   };
 };
 
@@ -49,18 +49,18 @@ const hostNamespaces: Check = ({ spec }) => {
 
 const hostPaths: Check = ({ spec }) => {
   const volumes = (spec.volumes ?? []).filter((v) => v.hostPath).map((v) => v.name);
-  return volumes.length ? { reason: "hostPath volumes", detail: named("volume", volumes) } : undefined;
+  return volumes.length ? { reason: "hostPath volumes", detail: nounWithNames("volume", volumes) } : undefined;
 };
 
 const hostPorts: Check = (pod) => {
   const portsOf = (c: (typeof pod.containers)[number]) => (c.ports ?? []).flatMap((p) => (p.hostPort ? [String(p.hostPort)] : []));
-  const containers = namesOf(pod, (c) => portsOf(c).length > 0);
+  const containers = containerNames(pod, (c) => portsOf(c).length > 0);
   if (!containers.length) return undefined;
-  const ports = sorted(pod.containers.flatMap(portsOf));
+  const ports = sortedUnique(pod.containers.flatMap(portsOf));
   const use = pluralize("uses", containers.length, "use");
   return {
     reason: "hostPort",
-    detail: `${named("container", containers)} ${use} ${pluralize("hostPort", ports.length)} ${ports.join(", ")}`,
+    detail: `${nounWithNames("container", containers)} ${use} ${pluralize("hostPort", ports.length)} ${ports.join(", ")}`,
   };
 };
 
@@ -70,27 +70,27 @@ const probedHosts: Check = (pod) => {
     [c.livenessProbe, c.readinessProbe, c.startupProbe, c.lifecycle?.postStart, c.lifecycle?.preStop].flatMap((h) =>
       [h?.httpGet?.host, h?.tcpSocket?.host].filter((host) => !!host).map(String),
     );
-  const containers = sorted(namesOf(pod, (c) => hostsOf(c).length > 0));
+  const containers = sortedUnique(containerNames(pod, (c) => hostsOf(c).length > 0));
   if (!containers.length) return undefined;
-  const hosts = sorted(pod.containers.flatMap(hostsOf));
+  const hosts = sortedUnique(pod.containers.flatMap(hostsOf));
   const what = pluralize("probe or lifecycle host", hosts.length);
   const use = pluralize("uses", containers.length, "use");
-  return { reason: "probe or lifecycle host", detail: `${named("container", containers)} ${use} ${what} ${quoted(hosts)}` };
+  return { reason: "probe or lifecycle host", detail: `${nounWithNames("container", containers)} ${use} ${what} ${quoted(hosts)}` };
 };
 
 const privileged: Check = (pod) => {
-  const containers = namesOf(pod, (c) => c.securityContext?.privileged === true);
+  const containers = containerNames(pod, (c) => c.securityContext?.privileged === true);
   if (!containers.length) return undefined;
-  return { reason: "privileged", detail: `${named("container", containers)} must not set securityContext.privileged=true` };
+  return { reason: "privileged", detail: `${nounWithNames("container", containers)} must not set securityContext.privileged=true` };
 };
 
 export const procMount: Check = (pod) => {
   const unmasked = (c: (typeof pod.containers)[number]) =>
     c.securityContext?.procMount !== undefined && c.securityContext.procMount !== "Default";
-  const containers = namesOf(pod, unmasked);
+  const containers = containerNames(pod, unmasked);
   if (!containers.length) return undefined;
-  const types = quoted(sorted(pod.containers.filter(unmasked).map((c) => c.securityContext!.procMount!)));
-  return { reason: "procMount", detail: `${named("container", containers)} must not set securityContext.procMount to ${types}` };
+  const types = quoted(sortedUnique(pod.containers.filter(unmasked).map((c) => c.securityContext!.procMount!)));
+  return { reason: "procMount", detail: `${nounWithNames("container", containers)} must not set securityContext.procMount to ${types}` };
 };
 
 /** Skips a check for pods with `hostUsers: false`, because root in a user namespace is unprivileged on the host. */
@@ -104,9 +104,9 @@ const seLinux = (...types: string[]): Check =>
     (s) => s.seLinuxOptions,
     (o) => !types.includes(o.type ?? "") || !!o.user || !!o.role,
     (who, options) => {
-      const bad = sorted(options.map((o) => o.type ?? "").filter((t) => !types.includes(t)));
+      const bad = sortedUnique(options.map((o) => o.type ?? "").filter((t) => !types.includes(t)));
       const what = [
-        ...(bad.length ? [named("type", bad)] : []),
+        ...(bad.length ? [nounWithNames("type", bad)] : []),
         ...(options.some((o) => o.user) ? ["user may not be set"] : []),
         ...(options.some((o) => o.role) ? ["role may not be set"] : []),
       ];
@@ -120,7 +120,7 @@ export const seccomp: Check = forbiddenSetting(
   (type) => !isDefaultOrLocal(type),
   (who, types) => ({
     reason: "seccompProfile",
-    detail: `${who} must not set securityContext.seccompProfile.type to ${quoted(sorted(types))}`,
+    detail: `${who} must not set securityContext.seccompProfile.type to ${quoted(sortedUnique(types))}`,
   }),
 );
 
@@ -131,7 +131,7 @@ const seccompAnnotations: Check = ({ annotations, containers }) => {
     ...containers.map((c) => `container.seccomp.security.alpha.kubernetes.io/${c.name}`),
   ];
   const isAllowed = (value: string) => value === "runtime/default" || value === "docker/default" || value.startsWith("localhost/");
-  const bad = sorted(
+  const bad = sortedUnique(
     keys.filter((k) => annotations[k] !== undefined && !isAllowed(annotations[k])).map((k) => `${k}=${JSON.stringify(annotations[k])}`),
   );
   return bad.length
@@ -165,37 +165,37 @@ const hostProcess: Check = forbiddenSetting(
 
 /** Violations are reported in this order. */
 export const baseline: readonly Rule[] = [
-  { name: "appArmorProfile", since: [[0, appArmor]] },
-  { name: "capabilities", since: [[0, capabilities]] },
-  { name: "hostNamespaces", since: [[0, hostNamespaces]] },
-  { name: "hostPathVolumes", since: [[0, hostPaths]] },
-  { name: "hostPorts", since: [[0, hostPorts]] },
-  { name: "hostProbesAndHostLifecycle", since: [[34, probedHosts]] },
-  { name: "privileged", since: [[0, privileged]] },
+  { name: "appArmorProfile", versionedChecks: [[0, appArmor]] },
+  { name: "capabilities", versionedChecks: [[0, capabilities]] },
+  { name: "hostNamespaces", versionedChecks: [[0, hostNamespaces]] },
+  { name: "hostPathVolumes", versionedChecks: [[0, hostPaths]] },
+  { name: "hostPorts", versionedChecks: [[0, hostPorts]] },
+  { name: "hostProbesAndHostLifecycle", versionedChecks: [[34, probedHosts]] },
+  { name: "privileged", versionedChecks: [[0, privileged]] },
   {
     name: "procMount",
-    since: [
+    versionedChecks: [
       [0, procMount],
       [35, unlessUserNamespace(procMount)],
     ],
   },
   {
     name: "seLinuxOptions",
-    since: [
+    versionedChecks: [
       [0, seLinux(...containerTypes)],
       [31, seLinux(...containerTypes, "container_engine_t")],
     ],
   },
   {
     name: "seccompProfile",
-    since: [
+    versionedChecks: [
       [0, seccompAnnotations],
       [19, seccomp],
     ],
   },
   {
     name: "sysctls",
-    since: [
+    versionedChecks: [
       [0, sysctls(...sysctlsV1_0)],
       [27, sysctls(...sysctlsV1_27)],
       [29, sysctls(...sysctlsV1_29)],
@@ -203,5 +203,5 @@ export const baseline: readonly Rule[] = [
       [37, sysctls(...sysctlsV1_32, "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")],
     ],
   },
-  { name: "windowsHostProcess", since: [[0, hostProcess]] },
+  { name: "windowsHostProcess", versionedChecks: [[0, hostProcess]] },
 ];

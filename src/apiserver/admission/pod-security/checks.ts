@@ -8,7 +8,7 @@ import { restricted } from "./restricted.ts";
 import type { Check, Rule, Violation } from "./rule.ts";
 import type { Standard } from "./standards.ts";
 
-const checkOf = ({ since }: Rule, minor: number): Check | undefined => since.findLast(([from]) => from <= minor)?.[1];
+const checkOf = ({ versionedChecks }: Rule, minor: number): Check | undefined => versionedChecks.findLast(([from]) => from <= minor)?.[1];
 
 function checksOf({ level, minor }: Standard): Check[] {
   if (level === "privileged") return [];

@@ -4,9 +4,9 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { nameOfKind } from "../../../api/object.ts";
 import { forbidden, invalid } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
-import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
+import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
 import type { Violation } from "./rule.ts";
-import { isSame, isStricter, nameOf, type Policy, PREFIX, policyOf, type Standard } from "./standards.ts";
+import { formatStandard, isSameStandard, isStricter, type Policy, PREFIX, policyOf, type Standard } from "./standards.ts";
 
 /** The subresources that can change a pod's spec. */
 const checkedSubresources = new Set(["", "ephemeralcontainers", "resize"]);
@@ -39,7 +39,7 @@ async function wouldViolate(
   if (standard.level === "privileged") return undefined;
   const { violations } = await checks();
   const found = violations(standard, gates, metadata, spec);
-  return found.length ? `would violate PodSecurity ${JSON.stringify(nameOf(standard))}: ${formatViolations(found)}` : undefined;
+  return found.length ? `would violate PodSecurity ${JSON.stringify(formatStandard(standard))}: ${formatViolations(found)}` : undefined;
 }
 
 async function warn(
@@ -75,7 +75,7 @@ async function checkPod(request: AdmissionRequest, source: PluginContext): Promi
   const { enforce } = policy;
   const isFullyPrivileged = [enforce, policy.audit, policy.warn].every(({ level }) => level === "privileged");
   if (!isFullyPrivileged && request.old && !isSignificant(request.object as core.Pod, request.old as core.Pod)) return;
-  request.context.audit?.annotate("pod-security.kubernetes.io/enforce-policy", nameOf(enforce));
+  request.context.audit?.annotate("pod-security.kubernetes.io/enforce-policy", formatStandard(enforce));
   if (isFullyPrivileged) return;
   await audit(request, policy, metadata, spec);
   const { violations } = await checks();
@@ -84,7 +84,7 @@ async function checkPod(request: AdmissionRequest, source: PluginContext): Promi
     throw forbidden(
       { resource: "pods" },
       metadata.name ?? "",
-      `violates PodSecurity ${JSON.stringify(nameOf(enforce))}: ${formatViolations(found)}`,
+      `violates PodSecurity ${JSON.stringify(formatStandard(enforce))}: ${formatViolations(found)}`,
     );
   await warn(request, policy, metadata, spec);
 }
@@ -108,7 +108,7 @@ async function checkNamespace({ object, old, context, kind }: AdmissionRequest, 
   // A namespace whose labels were already invalid can still be updated.
   if (errors.list.length && JSON.stringify(errors.list) !== JSON.stringify(before?.errors.list)) throw invalid(kind, name, errors.list);
   const { enforce } = policy;
-  if (!before || !context.warn || enforce.level === "privileged" || isSame(enforce, before.policy.enforce)) return;
+  if (!before || !context.warn || enforce.level === "privileged" || isSameStandard(enforce, before.policy.enforce)) return;
   if (enforce.minor === before.policy.enforce.minor && !isStricter(enforce, before.policy.enforce)) return;
   for (const text of await existingPodWarnings(name, enforce, source)) context.warn(text);
 }
@@ -133,14 +133,14 @@ async function existingPodWarnings(namespace: string, standard: Standard, source
       : []),
     ...(lines.length
       ? [
-          `existing pods in namespace ${JSON.stringify(namespace)} violate the new PodSecurity enforce level ${JSON.stringify(nameOf(standard))}`,
+          `existing pods in namespace ${JSON.stringify(namespace)} violate the new PodSecurity enforce level ${JSON.stringify(formatStandard(standard))}`,
         ]
       : []),
     ...lines.sort(),
   ];
 }
 
-export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSecurity: config }) => {
+export const podSecurity: AdmissionPluginFactory = ({ get, list, gates }, _settings, { PodSecurity: config }) => {
   const { usernames = [], namespaces = [], runtimeClasses = [] } = config?.exemptions ?? {};
   const labels = Object.entries(config?.defaults ?? {}).map(([mode, value]) => [PREFIX + mode, value]);
   const source: PluginContext = {

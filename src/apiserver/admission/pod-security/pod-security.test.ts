@@ -5,7 +5,7 @@ import { defaultGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { violations } from "./checks.ts";
-import { type Level, nameOf, policyOf } from "./standards.ts";
+import { formatStandard, type Level, policyOf } from "./standards.ts";
 
 const LABEL = "pod-security.kubernetes.io/";
 const container = (securityContext?: core.SecurityContext, more: object = {}): core.Container =>
@@ -96,12 +96,14 @@ describe("the standards", () => {
 
   test("invalid labels enforce the strictest level", () => {
     const { policy, errors } = policyOf({ [`${LABEL}enforce`]: "bogus", [`${LABEL}warn-version`]: "1.30" });
-    expect([nameOf(policy.enforce), nameOf(policy.warn)]).toEqual(["restricted:latest", "privileged:latest"]);
+    expect([formatStandard(policy.enforce), formatStandard(policy.warn)]).toEqual(["restricted:latest", "privileged:latest"]);
     expect(errors.list.map((e) => `${e.field}: ${e.message}`)).toEqual([
       `metadata.labels[${LABEL}enforce]: Invalid value: "bogus": must be one of privileged, baseline, restricted`,
       `metadata.labels[${LABEL}warn-version]: Invalid value: "1.30": must be "latest" or "v1.x"`,
     ]);
-    expect(nameOf(policyOf({ [`${LABEL}enforce`]: "baseline", [`${LABEL}enforce-version`]: "v1.30" }).policy.warn)).toBe("baseline:v1.30");
+    expect(formatStandard(policyOf({ [`${LABEL}enforce`]: "baseline", [`${LABEL}enforce-version`]: "v1.30" }).policy.warn)).toBe(
+      "baseline:v1.30",
+    );
   });
 });
 

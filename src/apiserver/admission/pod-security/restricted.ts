@@ -1,27 +1,27 @@
 // The Restricted Pod Security Standard, which adds hardening rules to Baseline.
 import { procMount, seccomp, unlessUserNamespace } from "./baseline.ts";
-import { forbiddenSetting, named, namesOf, pluralize, quoted, sorted } from "./messages.ts";
+import { containerNames, forbiddenSetting, nounWithNames, pluralize, quoted, sortedUnique } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
 const escalation: Check = (pod) => {
-  const containers = namesOf(pod, (c) => c.securityContext?.allowPrivilegeEscalation !== false);
+  const containers = containerNames(pod, (c) => c.securityContext?.allowPrivilegeEscalation !== false);
   if (!containers.length) return undefined;
   return {
     reason: "allowPrivilegeEscalation != false",
-    detail: `${named("container", containers)} must set securityContext.allowPrivilegeEscalation=false`,
+    detail: `${nounWithNames("container", containers)} must set securityContext.allowPrivilegeEscalation=false`,
   };
 };
 
 const capabilities: Check = (pod) => {
   const added = (c: (typeof pod.containers)[number]) =>
     (c.securityContext?.capabilities?.add ?? []).filter((n) => n !== "NET_BIND_SERVICE");
-  const missingDropAll = namesOf(pod, (c) => !c.securityContext?.capabilities?.drop?.includes("ALL"));
-  const addingForbidden = namesOf(pod, (c) => added(c).length > 0);
+  const missingDropAll = containerNames(pod, (c) => !c.securityContext?.capabilities?.drop?.includes("ALL"));
+  const addingForbidden = containerNames(pod, (c) => added(c).length > 0);
   const details = [
-    ...(missingDropAll.length ? [`${named("container", missingDropAll)} must set securityContext.capabilities.drop=["ALL"]`] : []),
+    ...(missingDropAll.length ? [`${nounWithNames("container", missingDropAll)} must set securityContext.capabilities.drop=["ALL"]`] : []),
     ...(addingForbidden.length
       ? [
-          `${named("container", addingForbidden)} must not include ${quoted(sorted(pod.containers.flatMap(added)))} in securityContext.capabilities.add`,
+          `${nounWithNames("container", addingForbidden)} must not include ${quoted(sortedUnique(pod.containers.flatMap(added)))} in securityContext.capabilities.add`,
         ]
       : []),
   ];
@@ -44,12 +44,12 @@ const volumes: Check = ({ spec }) => {
   const typesOf = (v: object) => Object.keys(v).filter((key) => key !== "name");
   const bad = (spec.volumes ?? []).filter((v) => !typesOf(v).some((t) => volumeTypes.has(t)));
   if (!bad.length) return undefined;
-  const types = sorted(bad.map((v) => typesOf(v)[0] ?? "unknown"));
+  const types = sortedUnique(bad.map((v) => typesOf(v)[0] ?? "unknown"));
   const use = pluralize("uses", bad.length, "use");
   const what = pluralize("restricted volume type", types.length);
   return {
     reason: "restricted volume types",
-    detail: `${named(
+    detail: `${nounWithNames(
       "volume",
       bad.map((v) => v.name),
     )} ${use} ${what} ${quoted(types)}`,
@@ -60,8 +60,8 @@ const volumes: Check = ({ spec }) => {
 const mustSet =
   (isSet: (s: { runAsNonRoot?: boolean; seccompProfile?: object } | undefined) => boolean, reason: string, what: string): Check =>
   (pod) => {
-    const containers = isSet(pod.spec.securityContext) ? [] : namesOf(pod, (c) => !isSet(c.securityContext));
-    return containers.length ? { reason, detail: `pod or ${named("container", containers)} must set ${what}` } : undefined;
+    const containers = isSet(pod.spec.securityContext) ? [] : containerNames(pod, (c) => !isSet(c.securityContext));
+    return containers.length ? { reason, detail: `pod or ${nounWithNames("container", containers)} must set ${what}` } : undefined;
   };
 
 const both =
@@ -104,7 +104,7 @@ const unlessWindows =
 export const restricted: readonly Rule[] = [
   {
     name: "allowPrivilegeEscalation",
-    since: [
+    versionedChecks: [
       [8, escalation],
       [25, unlessWindows(escalation)],
     ],
@@ -112,23 +112,23 @@ export const restricted: readonly Rule[] = [
   {
     name: "capabilities",
     replaces: "capabilities",
-    since: [
+    versionedChecks: [
       [22, capabilities],
       [25, unlessWindows(capabilities)],
     ],
   },
-  { name: "procMount", replaces: "procMount", since: [[35, procMount]] },
-  { name: "restrictedVolumes", replaces: "hostPathVolumes", since: [[0, volumes]] },
+  { name: "procMount", replaces: "procMount", versionedChecks: [[35, procMount]] },
+  { name: "restrictedVolumes", replaces: "hostPathVolumes", versionedChecks: [[0, volumes]] },
   {
     name: "runAsNonRoot",
-    since: [
+    versionedChecks: [
       [0, nonRoot],
       [35, unlessUserNamespace(nonRoot)],
     ],
   },
   {
     name: "runAsUser",
-    since: [
+    versionedChecks: [
       [23, runAsUser],
       [35, unlessUserNamespace(runAsUser)],
     ],
@@ -136,7 +136,7 @@ export const restricted: readonly Rule[] = [
   {
     name: "seccompProfile",
     replaces: "seccompProfile",
-    since: [
+    versionedChecks: [
       [19, restrictedSeccomp],
       [25, unlessWindows(restrictedSeccomp)],
     ],

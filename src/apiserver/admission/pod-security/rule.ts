@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 type Container = core.Container | core.EphemeralContainer;
 
 /** The parts of a pod or pod template that Pod Security checks read. */
-export interface Subject {
+export interface CheckedPod {
   readonly annotations: Readonly<Record<string, string>>;
   readonly spec: core.PodSpec;
   /** Init, regular and ephemeral containers. */
@@ -18,12 +18,12 @@ export interface Violation {
   readonly detail: string;
 }
 
-export type Check = (pod: Subject) => Violation | undefined;
+export type Check = (pod: CheckedPod) => Violation | undefined;
 
 export interface Rule {
   readonly name: string;
   /** Each check with the first Kubernetes minor version that it applies to, in ascending order. */
-  readonly since: readonly (readonly [minor: number, check: Check])[];
+  readonly versionedChecks: readonly (readonly [minor: number, check: Check])[];
   /** The Baseline rule that this rule overrides. */
   readonly replaces?: string;
 }

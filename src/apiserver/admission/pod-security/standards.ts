@@ -25,11 +25,12 @@ const privileged: Standard = { level: "privileged", minor: Number.POSITIVE_INFIN
 const privilegedPolicy: Policy = { enforce: privileged, audit: privileged, warn: privileged };
 
 /** Formats a level and version for messages, such as "restricted:v1.30". */
-export const nameOf = ({ level, minor }: Standard): string => `${level}:${minor === Number.POSITIVE_INFINITY ? "latest" : `v1.${minor}`}`;
+export const formatStandard = ({ level, minor }: Standard): string =>
+  `${level}:${minor === Number.POSITIVE_INFINITY ? "latest" : `v1.${minor}`}`;
 
 /** Whether `a` has a stricter level than `b`. Versions are ignored. */
 export const isStricter = (a: Standard, b: Standard): boolean => levels.indexOf(a.level) > levels.indexOf(b.level);
-export const isSame = (a: Standard, b: Standard): boolean => a.level === b.level && a.minor === b.minor;
+export const isSameStandard = (a: Standard, b: Standard): boolean => a.level === b.level && a.minor === b.minor;
 
 type Labels = Readonly<Record<string, string>> | undefined;
 

@@ -4,8 +4,8 @@ import type { KubeObject } from "../../../api/object.ts";
 import { StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { criteriaOf, versionFor } from "../model/matching.ts";
-import { Misconfigured, paramResource, paramsOf } from "./params.ts";
+import { matchCriteriaOf, matchRequest } from "../model/matching.ts";
+import { PolicyConfigError, paramResource, paramsOf } from "./params.ts";
 import { type Policy, type PolicyObject, policyOf } from "./policy.ts";
 
 /** The CEL cost budget for evaluating a policy with one binding and one parameter object. */
@@ -13,7 +13,7 @@ export const POLICY_BUDGET = 10_000_000;
 
 type Binding = KubeObject & { readonly spec: MutatingAdmissionPolicyBinding["spec"] };
 
-export interface Use<B> {
+export interface BindingWithParam<B> {
   readonly binding: B;
   readonly param: KubeObject | undefined;
 }
@@ -49,32 +49,32 @@ export async function matchPolicy<B extends Binding>(
   request: AdmissionRequest,
   source: AdmissionSource,
   reportError: ReportError<B>,
-): Promise<{ as: Resource; uses: Use<B>[] } | undefined> {
+): Promise<{ matchedResource: Resource; bindingParams: BindingWithParam<B>[] } | undefined> {
   /** A configuration error denies the request, unless failurePolicy is Ignore. */
   const catchConfigError = async <T>(run: () => Promise<T> | T, binding?: B): Promise<T | undefined> => {
     try {
       return await run();
     } catch (error) {
-      if (!(error instanceof Misconfigured || error instanceof StatusError)) throw error;
+      if (!(error instanceof PolicyConfigError || error instanceof StatusError)) throw error;
       if (spec.failurePolicy !== "Ignore") reportError(`failed to configure ${binding ? "binding" : "policy"}: ${error.message}`, binding);
       return undefined;
     }
   };
-  const as = await catchConfigError(() => versionFor(criteria, request, source));
-  if (!as) return undefined;
+  const matchedResource = await catchConfigError(() => matchRequest(criteria, request, source));
+  if (!matchedResource) return undefined;
   const params = spec.paramKind && (await catchConfigError(() => paramResource(spec.paramKind!, source)));
   if (spec.paramKind && !params) return undefined;
   const { kind, object } = request;
   const namespace = kind.group === "" && kind.kind === "Namespace" ? object.metadata.name : object.metadata.namespace;
-  const uses: Use<B>[] = [];
+  const bindingParams: BindingWithParam<B>[] = [];
   for (const binding of bindings) {
     const { matchResources: match, paramRef } = binding.spec;
     const found = await catchConfigError(async () => {
       const rules = match?.resourceRules?.length ? match.resourceRules : undefined;
-      if (match && !(await versionFor(criteriaOf(match, rules), request, source))) return [];
+      if (match && !(await matchRequest(matchCriteriaOf(match, rules), request, source))) return [];
       return paramsOf(params, paramRef, namespace);
     }, binding);
-    for (const param of found ?? []) uses.push({ binding, param });
+    for (const param of found ?? []) bindingParams.push({ binding, param });
   }
-  return { as, uses };
+  return { matchedResource, bindingParams };
 }

@@ -17,7 +17,7 @@ import { dns1035Label, dns1123Subdomain, pathSegment, qualifiedName } from "../.
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
-import { compile, type Scope } from "../model/expressions.ts";
+import { type CompileOptions, compile } from "../model/expressions.ts";
 import { checkConditions, checkRule } from "../webhooks/check.ts";
 import { compileMutation, compileVariables, type PolicySpec } from "./policy.ts";
 
@@ -27,7 +27,7 @@ const IDENTIFIER = /^[_a-zA-Z][_a-zA-Z0-9]*$/;
 const RESERVED = "true false null in as break const continue else for function if import let loop package namespace return var void while";
 
 /** Validates the fields that both policy kinds share. Returns the CEL scope for their other expressions. */
-function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Errors, isMutating = false): Scope {
+function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Errors, isMutating = false): CompileOptions {
   const { failurePolicy, paramKind, matchConstraints, matchConditions = [] } = spec;
   if (failurePolicy !== undefined && !["Fail", "Ignore"].includes(failurePolicy))
     errors.notSupported("spec.failurePolicy", failurePolicy, ["Fail", "Ignore"]);
@@ -71,7 +71,7 @@ export function checkPolicy(
   for (const [i, { key, valueExpression = "" }] of auditAnnotations.entries()) {
     const at = `spec.auditAnnotations[${i}]`;
     const name = `${metadata.name}/${key}`;
-    errors.names(`${at}.key`, name, qualifiedName(name));
+    errors.invalidEach(`${at}.key`, name, qualifiedName(name));
     const source = valueExpression.trim();
     if (!source) errors.required(`${at}.valueExpression`, "valueExpression is not specified");
     else if (Buffer.byteLength(source) > MAX_ANNOTATION_LENGTH)
@@ -99,17 +99,17 @@ export function checkMutatingPolicy(
   return errors.list;
 }
 
-function checkMutation(mutation: Mutation, scope: Scope, errors: Errors, at: string): void {
+function checkMutation(mutation: Mutation, scope: CompileOptions, errors: Errors, at: string): void {
   const { patchType } = mutation;
   const known = ["ApplyConfiguration", "JSONPatch"];
   if (!patchType) return void errors.required(`${at}.patchType`);
   if (!known.includes(patchType)) return void errors.notSupported(`${at}.patchType`, patchType, known);
-  const [own, other] =
+  const [patchField, other] =
     patchType === "JSONPatch" ? (["jsonPatch", "applyConfiguration"] as const) : (["applyConfiguration", "jsonPatch"] as const);
   const { source, compiled } = compileMutation(mutation, scope);
-  if (!mutation[own]) errors.required(`${at}.${own}`, `must be specified when patchType is ${patchType}`);
-  else if (!source) errors.required(`${at}.${own}.expression`);
-  else if ("error" in compiled) errors.invalid(`${at}.${own}.expression`, source, compiled.error);
+  if (!mutation[patchField]) errors.required(`${at}.${patchField}`, `must be specified when patchType is ${patchType}`);
+  else if (!source) errors.required(`${at}.${patchField}.expression`);
+  else if ("error" in compiled) errors.invalid(`${at}.${patchField}.expression`, source, compiled.error);
   if (mutation[other]) errors.invalid(`${at}.${other}`, `{${other}}`, `must not be specified when patchType is ${patchType}`);
 }
 
@@ -120,12 +120,12 @@ function checkMutable({ resourceRules = [] }: MatchResources, errors: Errors, at
     if (!supported.includes(operation)) errors.notSupported(`${at}.resourceRules.operations`, operation, supported);
 }
 
-function checkExpression(source: string, result: Parameters<typeof compile>[1], scope: Scope, errors: Errors, at: string): void {
+function checkExpression(source: string, result: Parameters<typeof compile>[1], scope: CompileOptions, errors: Errors, at: string): void {
   const { compiled } = compile(source, result, { ...scope, isNew: true });
   if ("error" in compiled) errors.invalid(at, source, compiled.error);
 }
 
-function checkValidation(validation: Validation, scope: Scope, errors: Errors, at: string): void {
+function checkValidation(validation: Validation, scope: CompileOptions, errors: Errors, at: string): void {
   const { expression = "", message, messageExpression, reason } = validation;
   if (!expression.trim()) errors.required(`${at}.expression`, "expression is not specified");
   else checkExpression(expression, "bool", scope, errors, `${at}.expression`);
@@ -166,7 +166,7 @@ function checkMatch(match: MatchResources, errors: Errors, at: string): void {
     for (const [i, rule] of (match[field] ?? []).entries()) {
       const names = rule.resourceNames ?? [];
       for (const [j, name] of names.entries()) {
-        errors.names(`${at}.${field}[${i}].resourceNames[${j}]`, name, pathSegment(name));
+        errors.invalidEach(`${at}.${field}[${i}].resourceNames[${j}]`, name, pathSegment(name));
         if (names.indexOf(name) < j) errors.duplicate(`${at}.${field}[${i}].resourceNames[${j}]`, name);
       }
       checkRule(rule, errors, `${at}.${field}[${i}]`);
@@ -177,7 +177,7 @@ function checkMatch(match: MatchResources, errors: Errors, at: string): void {
 function checkBindingSpec({ policyName = "", paramRef, matchResources }: MutatingAdmissionPolicyBinding["spec"]): Errors {
   const errors = new Errors();
   if (!policyName) errors.required("spec.policyName");
-  else errors.names("spec.policyName", policyName, dns1123Subdomain(policyName));
+  else errors.invalidEach("spec.policyName", policyName, dns1123Subdomain(policyName));
   if (paramRef) checkParamRef(paramRef, errors, "spec.paramRef");
   if (matchResources) checkMatch(matchResources, errors, "spec.matchResources");
   return errors;
@@ -209,7 +209,7 @@ export function checkBinding({ spec }: ValidatingAdmissionPolicyBinding): readon
 
 function checkParamRef({ name, selector, parameterNotFoundAction: action }: ParamRef, errors: Errors, at: string): void {
   const both = "name and selector are mutually exclusive";
-  if (name) errors.names(`${at}.name`, name, pathSegment(name));
+  if (name) errors.invalidEach(`${at}.name`, name, pathSegment(name));
   if (name && selector) errors.forbidden(`${at}.name`, both);
   validateLabelSelector(selector, `${at}.selector`, errors);
   if (name && selector) errors.forbidden(`${at}.selector`, both);

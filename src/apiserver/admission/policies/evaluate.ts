@@ -4,11 +4,11 @@ import type { ValidatingAdmissionPolicyBinding } from "../../../api/gen/admissio
 import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { Decisions } from "../model/decisions.ts";
-import { Budget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
+import { AuthorizationCache } from "../model/decisions.ts";
+import { CostBudget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
 import { matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, withBindings } from "./bound.ts";
-import { type Policy, withComposed } from "./policy.ts";
+import { type Policy, withPolicyVariables } from "./policy.ts";
 
 const MAX_MESSAGE_LENGTH = 5 * 1024;
 
@@ -25,7 +25,7 @@ interface Failure {
 
 const codes: Readonly<Record<string, number>> = { Forbidden: 403, Unauthorized: 401, RequestEntityTooLarge: 413 };
 
-function refusal({ kind, object }: AdmissionRequest, message: string, reason = "Invalid"): StatusError {
+function denialError({ kind, object }: AdmissionRequest, message: string, reason = "Invalid"): StatusError {
   const { status } = forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", message);
   return new StatusError({ ...status, reason, code: codes[reason] ?? 422, details: { ...status.details, causes: [{ message }] } });
 }
@@ -48,15 +48,15 @@ async function denialsOf(
   const { name } = policy;
   const deny = (message: string, binding?: ValidatingAdmissionPolicyBinding, reason?: string) => {
     const by = `ValidatingAdmissionPolicy '${name}'${binding ? ` with binding '${binding.metadata.name}'` : ""}`;
-    denied.push(refusal(request, `${by} denied request: ${message}`, reason));
+    denied.push(denialError(request, `${by} denied request: ${message}`, reason));
   };
   const found = await matchPolicy(policy, bindings, request, source, deny);
   if (!found) return denied;
-  const admissionRequest = await buildAdmissionRequest(request, found.as, false);
+  const admissionRequest = await buildAdmissionRequest(request, found.matchedResource, false);
   const namespace = await namespaceOf(request, source);
-  const decisions = new Decisions(source.allowed);
+  const decisions = new AuthorizationCache(source.allowed);
   const annotations = new Map<string, Set<string>>();
-  for (const { binding, param } of found.uses) {
+  for (const { binding, param } of found.bindingParams) {
     const { validationActions: actions = [] } = binding.spec;
     const bindingName = binding.metadata.name;
     const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed, { params: param, namespace });
@@ -66,7 +66,7 @@ async function denialsOf(
       const isIgnored = errorType && policy.spec.failurePolicy === "Ignore";
       const labels = { error_type: errorType ?? "no_error", policy: name, policy_binding: bindingName! };
       for (const action of isIgnored ? ["allow"] : actions)
-        source.metrics.policyCheck(started, { enforcement_action: action.toLowerCase(), ...labels });
+        source.metrics.observePolicyCheck(started, { enforcement_action: action.toLowerCase(), ...labels });
       if (isIgnored) continue;
       if (actions.includes("Deny")) deny(message, binding, reason);
       if (actions.includes("Audit")) {
@@ -107,8 +107,8 @@ function annotationsOf(policy: Policy, request: Variables): Omit<PolicyResult, "
   const annotations: [string, string][] = [];
   const annotationErrors: string[] = [];
   if (policy.annotations.length === 0) return { annotations, annotationErrors };
-  const budget = new Budget(POLICY_BUDGET);
-  const variables = withComposed(policy, request, budget);
+  const budget = new CostBudget(POLICY_BUDGET);
+  const variables = withPolicyVariables(policy, request, budget);
   try {
     for (const { key, value } of policy.annotations) {
       const result = budget.evaluate(value, variables);
@@ -126,8 +126,8 @@ const shortened = (text: string) => Buffer.from(text).subarray(0, MAX_ANNOTATION
 
 /** The validations that the request fails. */
 function failures(policy: Policy, request: Variables): Failure[] {
-  const budget = new Budget(POLICY_BUDGET);
-  const variables = withComposed(policy, request, budget);
+  const budget = new CostBudget(POLICY_BUDGET);
+  const variables = withPolicyVariables(policy, request, budget);
   const found: Failure[] = [];
   try {
     for (const [index, { validation, condition, message }] of policy.validations.entries()) {

@@ -2,7 +2,7 @@
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { WatchCache } from "../../storage/watch-cache.ts";
-import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
+import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
 import type { Manifests } from "../model/configuration.ts";
 import type { PolicySet } from "./bound.ts";
 
@@ -16,7 +16,7 @@ function policySets(kind: string, source: AdmissionSource, manifests: Manifests 
   const [policies, bindings] = [watchCacheOf(kind), watchCacheOf(`${kind}Binding`)];
   return (request) => {
     const sets: PolicySet[] = [];
-    if (manifests) sets.push({ bindings: manifests.of(`${kind}Binding`), policies: manifests.of(kind) });
+    if (manifests) sets.push({ bindings: manifests.objectsOfKind(`${kind}Binding`), policies: manifests.objectsOfKind(kind) });
     // Policies in the API do not apply to admission configurations. Otherwise a faulty policy could block its own deletion.
     if (!policies || !bindings || request.kind.group === GROUP) return sets;
     policies.checkDecrypted();
@@ -26,7 +26,7 @@ function policySets(kind: string, source: AdmissionSource, manifests: Manifests 
   };
 }
 
-export const mutatingAdmissionPolicy: MakePlugin = (source, _settings, configured) => {
+export const mutatingAdmissionPolicy: AdmissionPluginFactory = (source, _settings, configured) => {
   if (!source.gates.enabled("MutatingAdmissionPolicy")) return {};
   const setsFor = policySets("MutatingAdmissionPolicy", source, configured.MutatingAdmissionPolicy);
   return {
@@ -37,7 +37,7 @@ export const mutatingAdmissionPolicy: MakePlugin = (source, _settings, configure
   };
 };
 
-export const validatingAdmissionPolicy: MakePlugin = (source, _settings, configured) => {
+export const validatingAdmissionPolicy: AdmissionPluginFactory = (source, _settings, configured) => {
   const setsFor = policySets("ValidatingAdmissionPolicy", source, configured.ValidatingAdmissionPolicy);
   return {
     validate(request) {

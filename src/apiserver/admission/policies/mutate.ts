@@ -4,17 +4,17 @@ import type { KubeObject } from "../../../api/object.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
-import { Decisions } from "../model/decisions.ts";
-import { Budget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
+import { AuthorizationCache } from "../model/decisions.ts";
+import { CostBudget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
 import { matchedKind, ReinvocationContext, replaceObject } from "../model/mutation.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
-import { matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, type Use, withBindings } from "./bound.ts";
-import { applied, MutationError, patched } from "./patches.ts";
-import { type Policy, withComposed } from "./policy.ts";
+import { type BindingWithParam, matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, withBindings } from "./bound.ts";
+import { applyJsonPatchMutation, MutationError, mergeApplyConfiguration } from "./patches.ts";
+import { type Policy, withPolicyVariables } from "./policy.ts";
 
-interface Invocation extends Use<KubeObject> {
+interface Invocation extends BindingWithParam<KubeObject> {
   readonly policy: Policy;
-  readonly as: Resource;
+  readonly matchedResource: Resource;
 }
 
 interface Failure {
@@ -27,7 +27,7 @@ const failure = (policy: Policy, binding: KubeObject | undefined, why: string, r
   reason,
 });
 
-function refusal({ kind, object }: AdmissionRequest, failures: readonly Failure[]): StatusError {
+function denialError({ kind, object }: AdmissionRequest, failures: readonly Failure[]): StatusError {
   const { status } = forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", "");
   const [{ message, reason = status.reason }] = failures as [Failure];
   return new StatusError({
@@ -42,40 +42,50 @@ const reinvocationContexts = new WeakMap<AdmissionRequest, ReinvocationContext<s
 
 /** Runs all policies, then throws a StatusError if one with failurePolicy Fail has failed. */
 export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<AdmitResult> {
-  const before = reinvocationContexts.get(request);
-  const round = before ?? new ReinvocationContext<string>();
-  before?.resume(request.object);
-  reinvocationContexts.set(request, round);
+  const previousContext = reinvocationContexts.get(request);
+  const reinvocation = previousContext ?? new ReinvocationContext<string>();
+  previousContext?.requireReinvocationIfChanged(request.object);
+  reinvocationContexts.set(request, reinvocation);
   const failures: Failure[] = [];
   // Policies are matched against the object before any mutation.
   const invocations: Invocation[] = [];
   for (const [policy, bindings] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
     const found = await matchPolicy(policy, bindings, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
-    for (const use of found?.uses ?? []) invocations.push({ ...use, policy, as: found!.as });
+    for (const pair of found?.bindingParams ?? []) invocations.push({ ...pair, policy, matchedResource: found!.matchedResource });
   }
   let needsReinvocation = false;
   for (const invocation of invocations) {
     const { policy, binding, param } = invocation;
     const key = [policy.name, binding.metadata.name, param?.metadata.namespace, param?.metadata.name].join("/");
-    const { isMet, isApplied, changed, errors } = await invoke(invocation, request, source, !before || round.shouldReinvoke(key));
+    const { isMet, isApplied, changed, errors } = await invoke(
+      invocation,
+      request,
+      source,
+      !previousContext || reinvocation.shouldReinvoke(key),
+    );
     if (policy.spec.failurePolicy !== "Ignore") failures.push(...errors.map((why) => failure(policy, binding, why, "Invalid")));
-    if (changed) round.changed();
+    if (changed) reinvocation.requireReinvocation();
     needsReinvocation ||= isApplied;
-    if (isMet) round.recordInvocation(key, policy.spec.reinvocationPolicy);
+    if (isMet) reinvocation.recordInvocation(key, policy.spec.reinvocationPolicy);
   }
   // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed nothing.
-  if (needsReinvocation) round.changed();
-  round.saveSnapshot(request.object);
-  if (failures.length > 0) throw refusal(request, failures);
+  if (needsReinvocation) reinvocation.requireReinvocation();
+  reinvocation.saveSnapshot(request.object);
+  if (failures.length > 0) throw denialError(request, failures);
   return needsReinvocation ? "again" : undefined;
 }
 
 /** @param shouldMutate if false, only the policy's match conditions are evaluated */
-async function invoke({ policy, as, param }: Invocation, request: AdmissionRequest, source: AdmissionSource, shouldMutate: boolean) {
+async function invoke(
+  { policy, matchedResource, param }: Invocation,
+  request: AdmissionRequest,
+  source: AdmissionSource,
+  shouldMutate: boolean,
+) {
   const namespace = await namespaceOf(request, source);
-  const decisions = new Decisions(source.allowed);
+  const decisions = new AuthorizationCache(source.allowed);
   const buildVariables = async () => {
-    const review = await buildAdmissionRequest(request, as, true);
+    const review = await buildAdmissionRequest(request, matchedResource, true);
     return { object: review.object, variables: variablesOf(review, request.context.user, decisions.allowed, { params: param, namespace }) };
   };
   let inputs = await buildVariables();
@@ -89,13 +99,17 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
   for (const { type, patch } of outcome.isMet && inputs.object ? policy.mutations : []) {
     try {
       const result = await decisions.evaluate(() => {
-        const budget = new Budget(POLICY_BUDGET);
-        return budget.evaluate(patch, withComposed(policy, inputs.variables, budget));
+        const budget = new CostBudget(POLICY_BUDGET);
+        return budget.evaluate(patch, withPolicyVariables(policy, inputs.variables, budget));
       });
       if ("error" in result) throw new MutationError(result.error);
-      const next = (type === "JSONPatch" ? patched : applied)(matchedKind(request, as), inputs.object!, result.value);
+      const next = (type === "JSONPatch" ? applyJsonPatchMutation : mergeApplyConfiguration)(
+        matchedKind(request, matchedResource),
+        inputs.object!,
+        result.value,
+      );
       outcome.isApplied = true;
-      if (!(await replaceObject(request, as, inputs.object, next))) continue;
+      if (!(await replaceObject(request, matchedResource, inputs.object, next))) continue;
       outcome.changed = true;
       inputs = await buildVariables();
     } catch (error) {

@@ -1,7 +1,7 @@
 // Applies the result of a mutation expression to an object. No I/O.
 import { merge } from "../../../api/apply/merge.ts";
-import { keyOf, mergeTypeOf } from "../../../api/apply/types.ts";
-import { Entries, isMap, List, runtimeType, Uint, type Value } from "../../../api/cel/model/values.ts";
+import { listElementKey, mergeTypeOf } from "../../../api/apply/types.ts";
+import { isMap, List, MutableMap, runtimeType, Uint, type Value } from "../../../api/cel/model/values.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
@@ -26,7 +26,7 @@ function toJson(value: Value, typeName?: string): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
   if (value instanceof List) return value.items.map((item) => toJson(item, typeName));
   if (!isMap(value)) throw new MutationError(`a value of the type ${runtimeType(value).name} could not marshal to JSON`);
-  const actualType = value instanceof Entries ? value.typeName : undefined;
+  const actualType = value instanceof MutableMap ? value.typeName : undefined;
   if (actualType !== undefined && typeName !== undefined && actualType !== typeName)
     throw new MutationError(
       `type mismatch: unexpected type name "${actualType}", expected "${typeName}", which matches field name path from root Object type`,
@@ -53,7 +53,7 @@ function atomicsIn(type: MergeType | undefined, value: unknown, path: string): s
     return Object.entries(value).flatMap(([key, v]) => atomicsIn(type.field(key), v, `${path}.${key}`));
   if (type?.kind !== "list" || !Array.isArray(value)) return [];
   return value.flatMap((item, i) => {
-    if (keyOf(type, item) === undefined)
+    if (listElementKey(type, item) === undefined)
       throw conversionError(
         `${path}: element ${i}: associative list with keys has an element that omits key field "${type.keys[0]}" (and doesn't have default value)`,
       );
@@ -64,10 +64,10 @@ function atomicsIn(type: MergeType | undefined, value: unknown, path: string): s
 const conversionError = (why: string) => new MutationError(`error applying patch: failed to convert patch object to typed object: ${why}`);
 
 /** Lists the fields of a value that the kind's schema lacks. Throws a DecodeError for a field of the wrong type. */
-const unknownIn = ({ schema }: Kind, value: unknown) => decodeJson(schema, value).unknown;
+const unknownIn = ({ schema }: Kind, value: unknown) => decodeJson(schema, value).unknownFields;
 
 /** Merges an Object{…} into an object, as server-side apply does. */
-export function applied(kind: Kind, object: object, value: Value): unknown {
+export function mergeApplyConfiguration(kind: Kind, object: object, value: Value): unknown {
   const config = toJson(value, "Object");
   try {
     const [unknown] = unknownIn(kind, config);
@@ -85,12 +85,12 @@ export function applied(kind: Kind, object: object, value: Value): unknown {
 }
 
 /** Applies a list of JSONPatch{…} values. If a test operation fails, the object is unchanged. */
-export function patched(kind: Kind, object: object, value: Value): unknown {
+export function applyJsonPatchMutation(kind: Kind, object: object, value: Value): unknown {
   const operations = (toJson(value) as object[]).map((operation) => ({ op: "", path: "", ...operation }));
   try {
     const next = applyJsonPatch(object, operations);
     // Unknown fields of custom resources are pruned instead.
-    const unknown = kind.schema.own ? [] : unknownIn(kind, next);
+    const unknown = kind.schema.customShape ? [] : unknownIn(kind, next);
     if (unknown.length > 0) throw internalError(`strict decoding error: ${unknown.join(", ")}`);
     return next;
   } catch (error) {

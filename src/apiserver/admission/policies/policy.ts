@@ -9,8 +9,8 @@ import type {
   Validation,
 } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { type Budget, compile, type Expression, type Scope } from "../model/expressions.ts";
-import { type Criteria, criteriaOf } from "../model/matching.ts";
+import { type CompileOptions, type CostBudget, compile, type Expression } from "../model/expressions.ts";
+import { type MatchCriteria, matchCriteriaOf } from "../model/matching.ts";
 
 /** The fields of both validating and mutating policies. */
 export type PolicySpec = ValidatingAdmissionPolicy["spec"] & MutatingAdmissionPolicy["spec"];
@@ -19,7 +19,7 @@ export type PolicyObject = KubeObject & { readonly spec: PolicySpec };
 export interface Policy {
   readonly name: string;
   readonly spec: PolicySpec;
-  readonly criteria: Criteria;
+  readonly criteria: MatchCriteria;
   readonly conditions: readonly Expression[];
   readonly variables: ReadonlyMap<string, Expression>;
   readonly annotations: readonly { readonly key: string; readonly value: Expression }[];
@@ -32,7 +32,7 @@ const compiledPolicies = new WeakMap<PolicyObject, Policy>();
 export function policyOf(policy: PolicyObject): Policy {
   let found = compiledPolicies.get(policy);
   if (!found) {
-    found = compiled(policy);
+    found = compilePolicy(policy);
     compiledPolicies.set(policy, found);
   }
   return found;
@@ -41,29 +41,29 @@ export function policyOf(policy: PolicyObject): Policy {
 /** Compiles a policy's spec.variables in order. Each variable can refer only to the variables declared before it. */
 export function compileVariables(
   spec: PolicySpec,
-  baseScope: Pick<Scope, "object" | "params" | "gates"> = {},
+  baseScope: Pick<CompileOptions, "object" | "params" | "gates"> = {},
 ): {
-  scope: Scope;
+  scope: CompileOptions;
   variables: readonly Expression[];
 } {
   const fields = new Map<string, types.Type>();
   const variables: Expression[] = [];
   const hasParams = spec.paramKind !== undefined;
   for (const { name, expression } of spec.variables ?? []) {
-    const variable = compile(expression, "", { hasParams, composed: new Map(fields), ...baseScope });
+    const variable = compile(expression, "", { hasParams, variableTypes: new Map(fields), ...baseScope });
     variables.push(variable);
     if (expression.trim()) fields.set(name, "error" in variable.compiled ? dynType : variable.compiled.type);
   }
-  return { scope: { hasParams, ...baseScope, ...(fields.size > 0 && { composed: fields }) }, variables };
+  return { scope: { hasParams, ...baseScope, ...(fields.size > 0 && { variableTypes: fields }) }, variables };
 }
 
-function compiled(policy: PolicyObject): Policy {
+function compilePolicy(policy: PolicyObject): Policy {
   const { spec, metadata } = policy;
   const { scope, variables } = compileVariables(spec);
   return {
     name: metadata.name ?? "",
     spec,
-    criteria: criteriaOf(spec.matchConstraints ?? {}, spec.matchConstraints?.resourceRules ?? []),
+    criteria: matchCriteriaOf(spec.matchConstraints ?? {}, spec.matchConstraints?.resourceRules ?? []),
     conditions: (spec.matchConditions ?? []).map(({ expression }) => compile(expression, "bool", { hasParams: scope.hasParams })),
     variables: new Map(variables.map((variable, i) => [spec.variables![i]!.name, variable])),
     annotations: (spec.auditAnnotations ?? []).map(({ key, valueExpression }) => ({
@@ -81,13 +81,13 @@ function compiled(policy: PolicyObject): Policy {
   };
 }
 
-export function compileMutation({ patchType, jsonPatch, applyConfiguration }: Mutation, scope: Scope): Expression {
+export function compileMutation({ patchType, jsonPatch, applyConfiguration }: Mutation, scope: CompileOptions): Expression {
   const [given, result] = patchType === "JSONPatch" ? ([jsonPatch, "list(JSONPatch)"] as const) : ([applyConfiguration, "Object"] as const);
   return compile(given?.expression?.trim() ?? "", result, { ...scope, hasPatchTypes: true });
 }
 
 /** The value of the CEL variable `variables`. Each `variables.NAME` is evaluated on first use and then cached. */
-class Composed implements MapValue {
+class LazyPolicyVariables implements MapValue {
   readonly isMap = true;
   readonly #expressions: ReadonlyMap<string, Expression>;
   readonly #values = new Map<string, Value>();
@@ -123,8 +123,10 @@ class Composed implements MapValue {
 }
 
 /** Adds `variables`, which exposes the policy's spec.variables, to a request's CEL variables. */
-export function withComposed({ variables }: Policy, request: Variables, budget: Budget): Variables {
-  const all: Variables = (name) => (name === "variables" ? own : request(name));
-  const own: Value = new Composed(variables, ({ compiled }) => ("error" in compiled ? null : budget.run(compiled, all)));
+export function withPolicyVariables({ variables }: Policy, request: Variables, budget: CostBudget): Variables {
+  const all: Variables = (name) => (name === "variables" ? policyVariables : request(name));
+  const policyVariables: Value = new LazyPolicyVariables(variables, ({ compiled }) =>
+    "error" in compiled ? null : budget.run(compiled, all),
+  );
   return all;
 }

@@ -5,7 +5,7 @@ import { WorkQueue } from "../../../client/workqueue.ts";
 import { logger } from "../../../platform/log.ts";
 import type { Resource, Resources } from "../../registry/registry.ts";
 
-export class PolicyStatus {
+export class PolicyStatusController {
   readonly #resources: Resources;
   readonly #policies: Resource;
   readonly #queue: WorkQueue;

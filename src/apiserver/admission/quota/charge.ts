@@ -27,9 +27,9 @@ const formatUsage = (names: readonly string[], value: (name: string) => string):
 export function charge({ metadata, spec, status }: core.ResourceQuota, write: QuotaRequest): Record<string, string> | undefined {
   const { evaluator, object, old, subresource, now } = write;
   const { hard = {}, used = {} } = status ?? {};
-  const names = Object.keys(hard).filter(evaluator.counts).sort();
+  const names = Object.keys(hard).filter(evaluator.matchesResourceName).sort();
   if (names.length === 0 || !inScopes(evaluator, spec, object)) return undefined;
-  const missing = evaluator.missing?.(names, object);
+  const missing = evaluator.checkConstraints?.(names, object);
   if (missing) throw new QuotaExceeded(`failed quota: ${metadata.name}: ${missing}`);
   if (names.some((name) => used[name] === undefined))
     throw new QuotaExceeded(`status unknown for quota: ${metadata.name}, resources: ${names.join(",")}`);

@@ -17,7 +17,7 @@ const scopesOf = ({ spec }: core.ResourceQuota): Scope[] => [
 const formatScope = ({ scopeName, operator, values = [] }: Scope) => `{${scopeName} ${operator} [${values.join(" ")}]}`;
 
 /** The denial message, or undefined if quotas cover all limited resources. */
-export function uncovered(
+export function insufficientQuotaMessage(
   limited: readonly LimitedResource[],
   evaluator: Evaluator,
   object: KubeObject,

@@ -4,10 +4,10 @@ import type { KubeObject } from "../../../api/object.ts";
 import { type DeviceLookup, evaluatorOf } from "../../../api/rules/quota/mod.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
-import { joinParts, noPart } from "../../storage/txn-part.ts";
-import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
+import { emptyTxnPart, mergeTxnParts } from "../../storage/txn-part.ts";
+import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
 import { charge, QuotaExceeded, type QuotaRequest } from "./charge.ts";
-import { uncovered } from "./limited.ts";
+import { insufficientQuotaMessage } from "./limited.ts";
 
 function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
   if (!source.gates.enabled("DRAExtendedResource")) return undefined;
@@ -27,7 +27,7 @@ function quotaRequestOf(
   const evaluator = kind.namespaced ? evaluatorOf({ group: kind.group, resource: kind.plural }, devicesOf(source)) : undefined;
   if (!evaluator) return undefined;
   const mayGrow =
-    operation === "create" ? !subresource : operation === "update" && old && evaluator.mayGrow?.(object, old, subresource ?? "");
+    operation === "create" ? !subresource : operation === "update" && old && evaluator.mayIncreaseUsage?.(object, old, subresource ?? "");
   return mayGrow ? { evaluator, object, old, subresource, now: Date.now() } : undefined;
 }
 
@@ -35,7 +35,7 @@ function quotaRequestOf(
  * Usage is updated in the object's own transaction, so a failed write needs no rollback. A concurrent update of the
  * quota fails the transaction, and the write is charged again.
  */
-export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: limited = [] }) => ({
+export const resourceQuota: AdmissionPluginFactory = (source, _settings, { ResourceQuota: limited = [] }) => ({
   validate(request) {
     const { kind, resource, object, attempt, context } = request;
     const { name = "", namespace = "" } = object.metadata;
@@ -44,7 +44,8 @@ export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: li
     const write = quotas().length + limitedResources.length > 0 ? quotaRequestOf(request, source) : undefined;
     if (!write) return;
     const why =
-      limitedResources.length && uncovered(limitedResources, write.evaluator, object, quotas() as core.ResourceQuota[], write.now);
+      limitedResources.length &&
+      insufficientQuotaMessage(limitedResources, write.evaluator, object, quotas() as core.ResourceQuota[], write.now);
     if (why) throw forbidden({ group: kind.group, resource: kind.plural }, name, why);
     if (quotas().length === 0) return;
     const withUsage = (quota: KubeObject): KubeObject | undefined => {
@@ -59,11 +60,11 @@ export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: li
     attempt.addToTxn(async (attempt) => {
       if (context.dryRun) {
         quotas().forEach(withUsage);
-        return noPart;
+        return emptyTxnPart;
       }
       const links = await source.updateInTxn(resource, "", "resourcequotas", quotas(), withUsage);
       for (const { settle } of links) attempt.onFinish(settle);
-      return joinParts(links.map(({ txnPart }) => txnPart));
+      return mergeTxnParts(links.map(({ txnPart }) => txnPart));
     });
   },
 });

@@ -5,7 +5,7 @@ import { logger } from "../../../platform/log.ts";
 import type { RequestContext } from "../../model/request.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import type { Invocation } from "./hooks.ts";
-import { denied, reviewVersion, verifyResponse } from "./response.ts";
+import { denialError, reviewVersion, verifyResponse } from "./response.ts";
 
 const log = logger("kube-apiserver");
 
@@ -35,15 +35,15 @@ export async function call(
     response = verifyResponse(answer, apiVersion, admissionRequest.uid, isMutating);
   } catch (error) {
     const why = `failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`;
-    source.metrics.webhook(measured, failurePolicy === "Ignore" ? "ignored" : "failed", 503);
+    source.metrics.observeWebhook(measured, failurePolicy === "Ignore" ? "ignored" : "failed", 503);
     if (failurePolicy !== "Ignore") throw internalError(why);
     log.warn("Failed calling webhook, failing open", { webhook: name, err: why });
     return undefined;
   }
   for (const [key, value] of Object.entries(response.auditAnnotations ?? {})) context.audit?.annotate(`${name}/${key}`, value);
   for (const text of response.warnings ?? []) context.warn?.(text);
-  const denial = response.allowed ? undefined : denied(name, response.status);
-  source.metrics.webhook(measured, denial ? "denied" : "allowed", denial?.code ?? 200);
+  const denial = response.allowed ? undefined : denialError(name, response.status);
+  source.metrics.observeWebhook(measured, denial ? "denied" : "allowed", denial?.code ?? 200);
   if (denial) throw denial;
   return response;
 }

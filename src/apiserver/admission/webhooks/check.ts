@@ -18,11 +18,11 @@ const MAX_CONDITIONS = 64;
 
 /** The checks to apply. Those that the stored configuration already fails are skipped. */
 interface ValidationOptions {
-  readonly conditions: boolean;
-  readonly noSideEffects: boolean;
-  readonly knownReview: boolean;
-  readonly uniqueNames: boolean;
-  readonly validSelectors: boolean;
+  readonly checkMatchConditions: boolean;
+  readonly requireNoSideEffects: boolean;
+  readonly requireKnownReviewVersion: boolean;
+  readonly requireUniqueNames: boolean;
+  readonly requireValidSelectors: boolean;
 }
 
 const hasNoSideEffects = ({ sideEffects }: Webhook) => withoutEffects.includes(sideEffects ?? "");
@@ -30,15 +30,22 @@ const hasKnownReviewVersion = ({ admissionReviewVersions: versions = [] }: Webho
   versions.length === 0 || versions.some((v) => reviewVersions.includes(v));
 
 function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[] | undefined): ValidationOptions {
-  if (!old) return { conditions: true, noSideEffects: true, knownReview: true, uniqueNames: true, validSelectors: true };
+  if (!old)
+    return {
+      checkMatchConditions: true,
+      requireNoSideEffects: true,
+      requireKnownReviewVersion: true,
+      requireUniqueNames: true,
+      requireValidSelectors: true,
+    };
   const selectors = new Errors();
   for (const w of old) for (const s of [w.namespaceSelector, w.objectSelector]) validateLabelSelector(s, "", selectors);
   return {
-    conditions: webhooks.length !== old.length || old.some((w, i) => !deepEqual(w.matchConditions, webhooks[i]!.matchConditions)),
-    noSideEffects: old.every(hasNoSideEffects),
-    knownReview: old.every(hasKnownReviewVersion),
-    uniqueNames: new Set(old.map((w) => w.name)).size === old.length,
-    validSelectors: selectors.list.length === 0,
+    checkMatchConditions: webhooks.length !== old.length || old.some((w, i) => !deepEqual(w.matchConditions, webhooks[i]!.matchConditions)),
+    requireNoSideEffects: old.every(hasNoSideEffects),
+    requireKnownReviewVersion: old.every(hasKnownReviewVersion),
+    requireUniqueNames: new Set(old.map((w) => w.name)).size === old.length,
+    requireValidSelectors: selectors.list.length === 0,
   };
 }
 
@@ -50,7 +57,7 @@ export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly 
     const at = `webhooks[${i}]`;
     checkWebhook(webhook, options, errors, at);
     checkReviewVersions(webhook.admissionReviewVersions ?? [], options, errors, `${at}.admissionReviewVersions`);
-    if (options.uniqueNames && names.has(webhook.name)) errors.duplicate(`${at}.name`, webhook.name);
+    if (options.requireUniqueNames && names.has(webhook.name)) errors.duplicate(`${at}.name`, webhook.name);
     if (webhook.name) names.add(webhook.name);
   }
   return errors.list;
@@ -66,19 +73,19 @@ function checkWebhook(webhook: Webhook, options: ValidationOptions, errors: Erro
   };
   oneOf("failurePolicy", "Fail", "Ignore");
   oneOf("matchPolicy", "Equivalent", "Exact");
-  const effects = options.noSideEffects ? withoutEffects : [...withoutEffects, "Some", "Unknown"];
+  const effects = options.requireNoSideEffects ? withoutEffects : [...withoutEffects, "Some", "Unknown"];
   if (typeof sideEffects !== "string") errors.required(`${at}.sideEffects`, `must specify one of ${effects.join(", ")}`);
   else if (!effects.includes(sideEffects)) errors.notSupported(`${at}.sideEffects`, sideEffects, effects);
   if (timeoutSeconds < 1 || timeoutSeconds > 30)
     errors.invalid(`${at}.timeoutSeconds`, timeoutSeconds, "the timeout value must be between 1 and 30 seconds");
-  if (options.validSelectors)
+  if (options.requireValidSelectors)
     for (const field of ["namespaceSelector", "objectSelector"] as const) validateLabelSelector(webhook[field], `${at}.${field}`, errors);
   oneOf("reinvocationPolicy", "IfNeeded", "Never");
   const { url, service } = clientConfig ?? {};
   if ((url === undefined) === (service === undefined)) errors.required(`${at}.clientConfig`, "exactly one of url or service is required");
   else if (url !== undefined) checkUrl(url, errors, `${at}.clientConfig.url`);
   else checkService(service!, errors, `${at}.clientConfig.service`);
-  if (options.conditions) checkConditions(webhook.matchConditions ?? [], errors, `${at}.matchConditions`);
+  if (options.checkMatchConditions) checkConditions(webhook.matchConditions ?? [], errors, `${at}.matchConditions`);
 }
 
 function checkName(name: string, errors: Errors, at: string): void {
@@ -88,13 +95,18 @@ function checkName(name: string, errors: Errors, at: string): void {
   else if (name.split(".").length < 3) errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
 }
 
-function checkReviewVersions(versions: readonly string[], { knownReview }: ValidationOptions, errors: Errors, at: string): void {
+function checkReviewVersions(
+  versions: readonly string[],
+  { requireKnownReviewVersion }: ValidationOptions,
+  errors: Errors,
+  at: string,
+): void {
   if (versions.length === 0) return errors.required(at, `must specify one of ${reviewVersions.join(", ")}`);
   for (const [i, version] of versions.entries()) {
     if (versions.indexOf(version) < i) errors.invalid(`${at}[${i}]`, version, "duplicate version");
-    else errors.names(`${at}[${i}]`, version, dns1035Label(version));
+    else errors.invalidEach(`${at}[${i}]`, version, dns1035Label(version));
   }
-  if (knownReview && !versions.some((v) => reviewVersions.includes(v)))
+  if (requireKnownReviewVersion && !versions.some((v) => reviewVersions.includes(v)))
     errors.invalid(at, versions, `must include at least one of ${reviewVersions.join(", ")}`);
 }
 
@@ -121,8 +133,8 @@ export function checkRule(rule: RuleWithOperations, errors: Errors, at: string):
 /** Validates a rule's resources. As upstream, "pods/log" conflicts with a subresource wildcard only if the wildcard is listed first. */
 function checkResources(resources: readonly string[], errors: Errors, at: string): void {
   if (resources.length === 0) errors.required(at);
-  const wholeResources = new Set<string>();
-  const wholeSubresources = new Set<string>();
+  const resourcesWithWildcard = new Set<string>();
+  const subresourcesWithWildcard = new Set<string>();
   let hasPlain = false;
   for (const [i, text] of resources.entries()) {
     if (text === "") {
@@ -135,10 +147,10 @@ function checkResources(resources: readonly string[], errors: Errors, at: string
       continue;
     }
     const [resource, sub] = [text.slice(0, slash), text.slice(slash + 1)];
-    if (wholeResources.has(resource)) errors.invalid(`${at}[${i}]`, text, `if '${resource}/*' is present, must not specify ${text}`);
-    if (wholeSubresources.has(sub)) errors.invalid(`${at}[${i}]`, text, `if '*/${sub}' is present, must not specify ${text}`);
-    if (sub === "*") wholeResources.add(resource);
-    if (resource === "*") wholeSubresources.add(sub);
+    if (resourcesWithWildcard.has(resource)) errors.invalid(`${at}[${i}]`, text, `if '${resource}/*' is present, must not specify ${text}`);
+    if (subresourcesWithWildcard.has(sub)) errors.invalid(`${at}[${i}]`, text, `if '*/${sub}' is present, must not specify ${text}`);
+    if (sub === "*") resourcesWithWildcard.add(resource);
+    if (resource === "*") subresourcesWithWildcard.add(sub);
   }
   if (resources.length > 1 && resources.includes("*/*"))
     errors.invalid(at, resources, "if '*/*' is present, must not specify other resources");
@@ -155,7 +167,7 @@ export function checkConditions(conditions: readonly MatchCondition[], errors: E
     if (!compiled) errors.required(`${at}[${i}].expression`);
     else if ("error" in compiled) errors.invalid(`${at}[${i}].expression`, source, compiled.error);
     if (!name) errors.required(`${at}[${i}].name`);
-    else errors.names(`${at}[${i}].name`, name, qualifiedName(name));
+    else errors.invalidEach(`${at}[${i}].name`, name, qualifiedName(name));
     if (name && names.has(name)) errors.duplicate(`${at}[${i}].name`, name);
     names.add(name);
   }

@@ -5,15 +5,15 @@ import type { KubeObject } from "../../../api/object.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { Decisions } from "../model/decisions.ts";
+import { AuthorizationCache } from "../model/decisions.ts";
 import { compile, type Expression, evaluateMatchConditions, variablesOf } from "../model/expressions.ts";
-import { type Criteria, criteriaOf, versionFor } from "../model/matching.ts";
+import { type MatchCriteria, matchCriteriaOf, matchRequest } from "../model/matching.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
 
 export interface Hook {
   readonly configuration: string;
   readonly webhook: ValidatingWebhook & Pick<MutatingWebhook, "reinvocationPolicy">;
-  readonly criteria: Criteria;
+  readonly criteria: MatchCriteria;
   readonly conditions: readonly Expression[];
 }
 
@@ -27,7 +27,7 @@ function compileHooks(configuration: KubeObject): readonly Hook[] {
     hooks = ((configuration as MutatingWebhookConfiguration).webhooks ?? []).map((webhook) => ({
       configuration: configuration.metadata.name ?? "",
       webhook,
-      criteria: criteriaOf(webhook, webhook.rules ?? []),
+      criteria: matchCriteriaOf(webhook, webhook.rules ?? []),
       conditions: (webhook.matchConditions ?? []).map(({ expression }) => compile(expression, "bool")),
     }));
     hookCache.set(configuration, hooks);
@@ -39,7 +39,7 @@ function compileHooks(configuration: KubeObject): readonly Hook[] {
 export interface Invocation {
   readonly hook: Hook;
   /** The API version that the webhook's rules matched. */
-  readonly as: Resource;
+  readonly matchedResource: Resource;
   readonly admissionRequest: admission.AdmissionRequest;
 }
 
@@ -50,13 +50,13 @@ export async function invocationOf(
   source: AdmissionSource,
   isMutating: boolean,
 ): Promise<Invocation | undefined> {
-  const as = await versionFor(hook.criteria, request, source);
-  if (!as) return undefined;
-  const admissionRequest = await buildAdmissionRequest(request, as, isMutating);
-  const decisions = new Decisions(source.allowed);
+  const matchedResource = await matchRequest(hook.criteria, request, source);
+  if (!matchedResource) return undefined;
+  const admissionRequest = await buildAdmissionRequest(request, matchedResource, isMutating);
+  const decisions = new AuthorizationCache(source.allowed);
   const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed);
   const met = await decisions.evaluate(() => evaluateMatchConditions(hook.conditions, variables, hook.webhook.failurePolicy));
-  if (typeof met === "boolean") return met ? { hook, as, admissionRequest } : undefined;
+  if (typeof met === "boolean") return met ? { hook, matchedResource, admissionRequest } : undefined;
   const { kind, object } = request;
   throw forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", met.error);
 }

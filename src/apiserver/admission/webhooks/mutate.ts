@@ -4,36 +4,36 @@ import type { KubeObject } from "../../../api/object.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
-import { Undecodable } from "../../registry/body.ts";
+import { BodyDecodeError } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
 import { ReinvocationContext, replaceObject } from "../model/mutation.ts";
 import { call } from "./call.ts";
 import { type Hook, hooksOf, type Invocation, invocationOf } from "./hooks.ts";
 
-const rounds = new WeakMap<AdmissionRequest, ReinvocationContext<Hook>>();
+const reinvocationContexts = new WeakMap<AdmissionRequest, ReinvocationContext<Hook>>();
 
 export async function mutate(
   request: AdmissionRequest,
   configurations: readonly KubeObject[],
   source: AdmissionSource,
 ): Promise<AdmitResult> {
-  const previousRound = rounds.get(request);
-  const round = previousRound ?? new ReinvocationContext<Hook>();
-  previousRound?.resume(request.object);
-  rounds.set(request, round);
+  const previousRound = reinvocationContexts.get(request);
+  const reinvocation = previousRound ?? new ReinvocationContext<Hook>();
+  previousRound?.requireReinvocationIfChanged(request.object);
+  reinvocationContexts.set(request, reinvocation);
   let needsReinvocation = false;
   for (const [i, hook] of hooksOf(configurations).entries()) {
-    if (previousRound && !round.shouldReinvoke(hook)) continue;
+    if (previousRound && !reinvocation.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;
     if (await callMutatingHook(request, invocation, `round_${previousRound ? 1 : 0}_index_${i}`, source)) {
-      round.changed();
+      reinvocation.requireReinvocation();
       needsReinvocation = true;
     }
-    round.recordInvocation(hook, hook.webhook.reinvocationPolicy);
+    reinvocation.recordInvocation(hook, hook.webhook.reinvocationPolicy);
   }
-  round.saveSnapshot(request.object);
+  reinvocation.saveSnapshot(request.object);
   return needsReinvocation ? "again" : undefined;
 }
 
@@ -65,7 +65,11 @@ async function callMutatingHook(
 }
 
 /** Applies a webhook's base64-encoded JSON patch to the request's object. Returns true if the object changed. */
-async function patch(request: AdmissionRequest, { hook, as, admissionRequest }: Invocation, encoded: string): Promise<boolean> {
+async function patch(
+  request: AdmissionRequest,
+  { hook, matchedResource, admissionRequest }: Invocation,
+  encoded: string,
+): Promise<boolean> {
   let next: unknown;
   let operations: unknown;
   try {
@@ -81,7 +85,7 @@ async function patch(request: AdmissionRequest, { hook, as, admissionRequest }: 
     throw error;
   }
   // The webhook caused this error, so it is not reported as a bad request.
-  return replaceObject(request, as, admissionRequest.object, next).catch((error: unknown) => {
-    throw error instanceof Undecodable ? internalError(error.why) : error;
+  return replaceObject(request, matchedResource, admissionRequest.object, next).catch((error: unknown) => {
+    throw error instanceof BodyDecodeError ? internalError(error.detail) : error;
   });
 }

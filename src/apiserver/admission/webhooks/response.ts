@@ -38,7 +38,7 @@ export function verifyResponse(answer: unknown, apiVersion: string, uid: string,
 }
 
 /** Builds the error for a request that a webhook denied, using the status code and reason from the webhook's response. */
-export function denied(webhook: string, status: Partial<Status> = {}): StatusError {
+export function denialError(webhook: string, status: Partial<Status> = {}): StatusError {
   const by = `admission webhook ${JSON.stringify(webhook)} denied the request`;
   const why = status.message || status.reason;
   return new StatusError({

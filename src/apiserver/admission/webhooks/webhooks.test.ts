@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AdmissionRequest, AdmissionResponse } from "../../../api/gen/admission/v1.ts";
 import type { MutatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
-import { issue } from "../../../platform/crypto/certificate.ts";
+import { issueCertificate } from "../../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { parsePolicy } from "../../audit/mod.ts";
 
@@ -22,8 +22,8 @@ const directory = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "ca", isCa: true, ...times });
-  const tls = issue({ commonName: "hook", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
+  const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
+  const tls = issueCertificate({ commonName: "hook", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
   caBundle = Buffer.from(ca.cert).toString("base64");
   hooks = Bun.serve({
     hostname: "127.0.0.1",

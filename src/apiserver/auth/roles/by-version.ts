@@ -2,52 +2,52 @@
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { Feature } from "../../../api/features/table.ts";
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
-import { existsIn, type Lifetime } from "../../../api/version.ts";
-import { events, READ, type Rules, rule, urls } from "./rule.ts";
+import { existsIn, type VersionRange } from "../../../api/version.ts";
+import { eventsRule, nonResourceRule, READ, type Rules, rule } from "./rule.ts";
 
-export const CONTROLLER = "system:controller:";
+export const CONTROLLER_ROLE_PREFIX = "system:controller:";
 export const TRUST_BUNDLE_READER = "system:cluster-trust-bundle-discovery";
 
-type Condition = Lifetime & { readonly gate?: Feature };
+type Condition = VersionRange & { readonly gate?: Feature };
 type Row = readonly [when: Condition, role: string, ...rules: rbac.PolicyRule[]];
 
 const [CERTIFICATES, RESOURCE] = ["certificates.k8s.io", "resource.k8s.io"];
 const SCHEDULER = "system:kube-scheduler";
-const EVICTOR = `${CONTROLLER}device-taint-eviction-controller`;
-const MIGRATOR = `${CONTROLLER}storage-version-migrator-controller`;
+const EVICTOR = `${CONTROLLER_ROLE_PREFIX}device-taint-eviction-controller`;
+const MIGRATOR = `${CONTROLLER_ROLE_PREFIX}storage-version-migrator-controller`;
 const bindsClaims = rule("update patch", RESOURCE, "resourceclaims/binding");
 const readsBundles = rule(READ, CERTIFICATES, "clustertrustbundles");
 const readsTaintRules = rule(READ, RESOURCE, "devicetaintrules");
 
 /** A role that appears only in this table exists only while one of its rows applies. */
 const rows: readonly Row[] = [
-  [{ until: "1.36" }, `${CONTROLLER}expand-controller`, rule("get", "core", "services")],
-  [{ until: "1.36" }, `${CONTROLLER}persistent-volume-binder`, rule("get", "core", "services")],
-  [{ since: "1.36" }, `${CONTROLLER}pvc-protection-controller`, rule("update", "core", "persistentvolumeclaims/status")],
-  [{ since: "1.37" }, `${CONTROLLER}node-controller`, rule(READ, "coordination.k8s.io", "leases")],
-  [{ gate: "ComponentFlagz" }, "system:monitoring", urls("/flagz")],
-  [{ gate: "ComponentStatusz" }, "system:monitoring", urls("/statusz")],
+  [{ until: "1.36" }, `${CONTROLLER_ROLE_PREFIX}expand-controller`, rule("get", "core", "services")],
+  [{ until: "1.36" }, `${CONTROLLER_ROLE_PREFIX}persistent-volume-binder`, rule("get", "core", "services")],
+  [{ since: "1.36" }, `${CONTROLLER_ROLE_PREFIX}pvc-protection-controller`, rule("update", "core", "persistentvolumeclaims/status")],
+  [{ since: "1.37" }, `${CONTROLLER_ROLE_PREFIX}node-controller`, rule(READ, "coordination.k8s.io", "leases")],
+  [{ gate: "ComponentFlagz" }, "system:monitoring", nonResourceRule("/flagz")],
+  [{ gate: "ComponentStatusz" }, "system:monitoring", nonResourceRule("/statusz")],
 
   [{ gate: "ClusterTrustBundle" }, "system:node", readsBundles],
   [{ gate: "ClusterTrustBundle" }, TRUST_BUNDLE_READER, readsBundles],
   [
     { gate: "ClusterTrustBundle" },
-    `${CONTROLLER}kube-apiserver-serving-clustertrustbundle-publisher`,
+    `${CONTROLLER_ROLE_PREFIX}kube-apiserver-serving-clustertrustbundle-publisher`,
     rule("attest", CERTIFICATES, "signers", "kubernetes.io/kube-apiserver-serving"),
     rule("create update delete list watch", CERTIFICATES, "clustertrustbundles"),
-    events,
+    eventsRule,
   ],
   [{ gate: "PodCertificateRequest" }, "system:node", rule(`${READ} create`, CERTIFICATES, "podcertificaterequests")],
   [
     { gate: "PodCertificateRequest" },
-    `${CONTROLLER}podcertificaterequestcleaner`,
+    `${CONTROLLER_ROLE_PREFIX}podcertificaterequestcleaner`,
     rule(`${READ} delete`, CERTIFICATES, "podcertificaterequests"),
   ],
 
   [{ gate: "DRAExtendedResource" }, SCHEDULER, rule("create delete", RESOURCE, "resourceclaims")],
   [{ gate: "DRADeviceTaintRules" }, SCHEDULER, readsTaintRules],
   [{ gate: "DRAResourceClaimGranularStatusAuthorization" }, SCHEDULER, bindsClaims],
-  [{ gate: "DRAResourceClaimGranularStatusAuthorization" }, `${CONTROLLER}resource-claim-controller`, bindsClaims],
+  [{ gate: "DRAResourceClaimGranularStatusAuthorization" }, `${CONTROLLER_ROLE_PREFIX}resource-claim-controller`, bindsClaims],
   [
     { gate: "DRADeviceTaints" },
     EVICTOR,
@@ -56,7 +56,7 @@ const rows: readonly Row[] = [
     rule(READ, RESOURCE, "resourceclaims"),
     rule(READ, RESOURCE, "resourceslices"),
     rule(READ, RESOURCE, "deviceclasses"),
-    events,
+    eventsRule,
   ],
   [{ gate: "DRADeviceTaintRules" }, EVICTOR, rule("update patch", RESOURCE, "devicetaintrules/status"), readsTaintRules],
 

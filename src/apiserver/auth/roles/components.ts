@@ -1,8 +1,8 @@
 // The roles of cluster components and administrators.
-import { ALL, events, READ, type Rules, rule, urls } from "./rule.ts";
+import { ALL, eventsRule, nonResourceRule, READ, type Rules, rule } from "./rule.ts";
 
-export const components: Rules = {
-  "cluster-admin": [rule("*", "*", "*"), urls("*", "*")],
+export const componentRoles: Rules = {
+  "cluster-admin": [rule("*", "*", "*"), nonResourceRule("*", "*")],
   "system:auth-delegator": [
     rule("create", "authentication.k8s.io", "tokenreviews"),
     rule("create", "authorization.k8s.io", "subjectaccessreviews"),
@@ -27,11 +27,11 @@ export const components: Rules = {
     rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving"),
   ],
   "system:certificates.k8s.io:legacy-unknown-approver": [rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/legacy-unknown")],
-  "system:discovery": [urls("/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/")],
+  "system:discovery": [nonResourceRule("/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/")],
   "system:heapster": [rule(READ, "core", "events namespaces nodes pods"), rule(READ, "extensions", "deployments")],
   "system:kube-aggregator": [rule(READ, "core", "endpoints services")],
   "system:kube-controller-manager": [
-    events,
+    eventsRule,
     rule("create", "coordination.k8s.io", "leases"),
     rule("get update", "coordination.k8s.io", "leases", "kube-controller-manager"),
     rule("create", "core", "secrets serviceaccounts"),
@@ -45,7 +45,7 @@ export const components: Rules = {
   ],
   "system:kube-dns": [rule("list watch", "core", "endpoints services")],
   "system:kube-scheduler": [
-    events,
+    eventsRule,
     rule("create", "coordination.k8s.io", "leases"),
     rule("get list watch update", "coordination.k8s.io", "leases", "kube-scheduler"),
     rule(ALL, "coordination.k8s.io", "leasecandidates"),
@@ -78,7 +78,7 @@ export const components: Rules = {
     rule("*", "core", "nodes/configz nodes/healthz nodes/pods"),
   ],
   "system:monitoring": [
-    urls("/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"),
+    nonResourceRule("/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"),
     rule("get", "core", "nodes/metrics"),
   ],
   "system:node": [
@@ -88,7 +88,7 @@ export const components: Rules = {
     rule("get list watch create", "core", "nodes"),
     rule("update patch", "core", "nodes/status"),
     rule("update patch", "core", "nodes"),
-    events,
+    eventsRule,
     rule(READ, "core", "pods"),
     rule("create delete", "core", "pods"),
     rule("update patch", "core", "pods/status"),
@@ -109,11 +109,11 @@ export const components: Rules = {
     rule("get", "core", "serviceaccounts"),
   ],
   "system:node-bootstrapper": [rule("get list watch create", "certificates.k8s.io", "certificatesigningrequests")],
-  "system:node-problem-detector": [rule("get", "core", "nodes"), rule("patch", "core", "nodes/status"), events],
+  "system:node-problem-detector": [rule("get", "core", "nodes"), rule("patch", "core", "nodes/status"), eventsRule],
   "system:node-proxier": [
     rule("list watch", "core", "endpoints services"),
     rule(READ, "core", "nodes"),
-    events,
+    eventsRule,
     rule("list watch", "networking.k8s.io", "servicecidrs"),
     rule("list watch", "discovery.k8s.io", "endpointslices"),
   ],
@@ -122,11 +122,11 @@ export const components: Rules = {
     rule("get list watch update", "core", "persistentvolumeclaims"),
     rule(READ, "storage.k8s.io", "storageclasses"),
     rule("watch", "core", "events"),
-    events,
+    eventsRule,
   ],
-  "system:public-info-viewer": [urls("/healthz /livez /readyz /version /version/")],
+  "system:public-info-viewer": [nonResourceRule("/healthz /livez /readyz /version /version/")],
   "system:service-account-issuer-discovery": [
-    urls("/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/"),
+    nonResourceRule("/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/"),
   ],
   "system:volume-scheduler": [
     rule("get list watch update patch", "core", "persistentvolumes"),

@@ -1,7 +1,7 @@
 // The bootstrap Roles and RoleBindings.
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { AGENT_GROUP, JOIN_GROUP, settingsConfigMap } from "../../../api/rules/node-join.ts";
-import { events, READ, rule } from "./rule.ts";
+import { eventsRule, READ, rule } from "./rule.ts";
 
 export interface NamespacedRole {
   readonly namespace: string;
@@ -12,19 +12,22 @@ export interface NamespacedRole {
   readonly users?: readonly string[];
   readonly groups?: readonly string[];
   /** Service accounts of kube-system. */
-  readonly accounts?: readonly string[];
+  readonly serviceAccounts?: readonly string[];
 }
 
-const LOCKS = "get list watch create update";
-const leaderElectionRules = [rule(LOCKS, "coordination.k8s.io", "leases"), rule(LOCKS, "coordination.k8s.io", "leasecandidates")];
+const LEASE_VERBS = "get list watch create update";
+const leaderElectionRules = [
+  rule(LEASE_VERBS, "coordination.k8s.io", "leases"),
+  rule(LEASE_VERBS, "coordination.k8s.io", "leasecandidates"),
+];
 const [controllerManager, scheduler] = ["system:kube-controller-manager", "system:kube-scheduler"];
 
-export const namespaced: readonly NamespacedRole[] = [
+export const namespacedRoles: readonly NamespacedRole[] = [
   {
     namespace: "kube-public",
     name: "system:controller:bootstrap-signer",
-    rules: [rule(READ, "core", "configmaps"), rule("update", "core", "configmaps", "cluster-info"), events],
-    accounts: ["bootstrap-signer"],
+    rules: [rule(READ, "core", "configmaps"), rule("update", "core", "configmaps", "cluster-info"), eventsRule],
+    serviceAccounts: ["bootstrap-signer"],
   },
   // Lets aggregated API servers read the authentication configuration.
   {
@@ -38,7 +41,7 @@ export const namespaced: readonly NamespacedRole[] = [
   {
     namespace: "kube-system",
     name: "system:coredns",
-    rules: [rule("list watch", "core", "configmaps", "coredns"), events],
+    rules: [rule("list watch", "core", "configmaps", "coredns"), eventsRule],
     users: ["system:coredns"],
   },
   {
@@ -52,31 +55,31 @@ export const namespaced: readonly NamespacedRole[] = [
     name: "system::leader-locking-kube-controller-manager",
     rules: leaderElectionRules,
     users: [controllerManager],
-    accounts: ["kube-controller-manager", "leader-election-controller"],
+    serviceAccounts: ["kube-controller-manager", "leader-election-controller"],
   },
   {
     namespace: "kube-system",
     name: "system::leader-locking-kube-scheduler",
     rules: leaderElectionRules,
     users: [scheduler],
-    accounts: ["kube-scheduler"],
+    serviceAccounts: ["kube-scheduler"],
   },
   {
     namespace: "kube-system",
     name: "system:controller:bootstrap-signer",
     rules: [rule(READ, "core", "secrets")],
-    accounts: ["bootstrap-signer"],
+    serviceAccounts: ["bootstrap-signer"],
   },
   {
     namespace: "kube-system",
     name: "system:controller:cloud-provider",
     rules: [rule("get list watch create", "core", "configmaps")],
-    accounts: ["cloud-provider"],
+    serviceAccounts: ["cloud-provider"],
   },
   {
     namespace: "kube-system",
     name: "system:controller:token-cleaner",
-    rules: [rule("get list watch delete", "core", "secrets"), events],
-    accounts: ["token-cleaner"],
+    rules: [rule("get list watch delete", "core", "secrets"), eventsRule],
+    serviceAccounts: ["token-cleaner"],
   },
 ];

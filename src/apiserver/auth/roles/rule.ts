@@ -18,7 +18,7 @@ export const rule = (verbs: string, groups: string, resources: string, names?: s
   ...(names === undefined ? {} : { resourceNames: words(names) }),
 });
 
-export const urls = (paths: string, verbs = "get"): rbac.PolicyRule => ({ verbs: words(verbs), nonResourceURLs: words(paths) });
+export const nonResourceRule = (paths: string, verbs = "get"): rbac.PolicyRule => ({ verbs: words(verbs), nonResourceURLs: words(paths) });
 
 /** Permission to record Events. */
-export const events: rbac.PolicyRule = rule("create update patch", "core events.k8s.io", "events");
+export const eventsRule: rbac.PolicyRule = rule("create update patch", "core events.k8s.io", "events");

@@ -1,7 +1,7 @@
 // The rules of the user-facing roles admin, edit and view.
 import { ALL, READ, type Rules, rule, WRITE } from "./rule.ts";
 
-export const userFacing: Rules = {
+export const userFacingRoles: Rules = {
   "system:aggregate-to-admin": [
     rule("create", "authorization.k8s.io", "localsubjectaccessreviews"),
     rule(ALL, "rbac.authorization.k8s.io", "rolebindings roles"),

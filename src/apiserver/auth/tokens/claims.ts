@@ -1,5 +1,14 @@
 // Maps the claims of a JWT to a user (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
-import { CALL_LIMIT, type Compiled, compileExpression, escapeName, Meter, typeOfSchema, types, type Value } from "../../../api/cel/mod.ts";
+import {
+  type CompiledExpression,
+  CostTracker,
+  compileExpression,
+  escapeName,
+  PER_CALL_COST_LIMIT,
+  typeOfSchema,
+  types,
+  type Value,
+} from "../../../api/cel/mod.ts";
 import { List } from "../../../api/cel/model/values.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../../model/request.ts";
@@ -22,7 +31,7 @@ const variables = {
   user: { user: typeOfSchema(user)! },
 } as const;
 
-type Rule = { readonly compiled: Compiled; readonly source: string; readonly message?: string };
+type Rule = { readonly compiled: CompiledExpression; readonly source: string; readonly message?: string };
 
 /** An authenticator's compiled claim mappings and validation rules. */
 export interface ClaimReader {
@@ -30,8 +39,8 @@ export interface ClaimReader {
   userOf(claims: Claims): UserInfo;
 }
 
-const run = ({ program }: Compiled, name: "claims" | "user", value: Value): Value =>
-  program((variable) => (variable === name ? value : undefined), new Meter(CALL_LIMIT));
+const run = ({ program }: CompiledExpression, name: "claims" | "user", value: Value): Value =>
+  program((variable) => (variable === name ? value : undefined), new CostTracker(PER_CALL_COST_LIMIT));
 
 /** Converts a claim to a CEL value. As upstream, numbers become doubles, and the escaped name `a__dash__b` matches the key "a-b". */
 function claimValue(json: unknown): Value {
@@ -58,7 +67,12 @@ function stringsOf(value: Value): string[] {
 
 /** Compiles an authenticator's expressions, and adds compilation errors to `errors`. */
 export function claimReader(config: JwtConfig, at: string, errors: Errors): ClaimReader {
-  const compile = (source: string | undefined, field: string, variable: "claims" | "user", isRule = false): Compiled | undefined => {
+  const compile = (
+    source: string | undefined,
+    field: string,
+    variable: "claims" | "user",
+    isRule = false,
+  ): CompiledExpression | undefined => {
     if (!source) return undefined;
     const compiled = compileExpression(source, { variables: variables[variable] });
     if ("error" in compiled) errors.invalid(`${at}.${field}`, source, compiled.error);

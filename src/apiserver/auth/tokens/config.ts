@@ -3,7 +3,7 @@
 
 import { X509Certificate } from "node:crypto";
 import type { Shape } from "../../../api/config/shape.ts";
-import { aggregated } from "../../../api/status.ts";
+import { aggregateMessages } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
@@ -100,13 +100,13 @@ export function parseAuthenticationConfig(text: string, serviceAccountIssuers: r
   const { enabled, conditions } = config.anonymous ?? {};
   if (!enabled && conditions?.length)
     errors.invalid("anonymous.conditions", conditions, "enabled should be set to true when conditions are defined");
-  refuse(errors);
+  throwIfInvalid(errors);
   return config;
 }
 
-export function refuse(errors: Errors): void {
+export function throwIfInvalid(errors: Errors): void {
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (messages.length > 0) throw new Error(aggregated(messages));
+  if (messages.length > 0) throw new Error(aggregateMessages(messages));
 }
 
 function checkUrl(text: string, at: string, errors: Errors): void {

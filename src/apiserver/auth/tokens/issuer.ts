@@ -3,7 +3,7 @@ import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
 import { logger } from "../../../platform/log.ts";
-import { outsideFetch } from "../../../platform/outside-fetch.ts";
+import { externalFetch } from "../../../platform/outside-fetch.ts";
 import { type Clock, withDeadline } from "../../../platform/time/clock.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
 import type { Issuer } from "./config.ts";
@@ -122,10 +122,10 @@ export class IssuerClient {
     return withDeadline(this.#clock, REQUEST_TIMEOUT, async (signal) => {
       // Bun's fetch also reads file: and s3: URLs.
       if (!/^https?:/i.test(url)) throw new Error(`unsupported protocol scheme in ${JSON.stringify(url)}`);
-      const response = await outsideFetch(url, {
+      const response = await externalFetch(url, {
         signal,
         headers: accessToken ? { authorization: `Bearer ${accessToken}` } : {},
-        hop: () => ({ tls: { roots: this.#issuer.certificateAuthority } }),
+        optionsForUrl: () => ({ tls: { roots: this.#issuer.certificateAuthority } }),
       });
       const text = await response.text();
       if (!response.ok) throw new Error(`${response.status} ${response.statusText}: ${text.slice(0, 200)}`);

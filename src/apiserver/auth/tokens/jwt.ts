@@ -5,7 +5,7 @@ import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Histogram } from "../../../platform/metrics.ts";
 import type { Clock } from "../../../platform/time/clock.ts";
 import { type ClaimReader, type Claims, claimReader } from "./claims.ts";
-import { type JwtConfig, refuse } from "./config.ts";
+import { type JwtConfig, throwIfInvalid } from "./config.ts";
 import { checkClaims, claimSources, parseToken, timeClaim, type UnverifiedToken } from "./id-token.ts";
 import { IssuerClient } from "./issuer.ts";
 import type { TokenIdentity, TokenSource } from "./source.ts";
@@ -36,7 +36,7 @@ export class JwtAuthenticator implements TokenSource {
     this.#latency = latency;
     this.#reader = claimReader(config, at, errors);
     this.issuer = new IssuerClient(config.issuer, clock);
-    refuse(errors);
+    throwIfInvalid(errors);
   }
 
   async authenticateToken(text: string): Promise<TokenIdentity | undefined> {

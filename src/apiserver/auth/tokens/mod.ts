@@ -2,10 +2,17 @@
 
 import { deepEqual } from "../../../api/equal.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { defaultBounds, MetricSet } from "../../../platform/metrics.ts";
+import { defaultBuckets, MetricSet } from "../../../platform/metrics.ts";
 import { type Clock, realClock, wait } from "../../../platform/time/clock.ts";
 import { type ReloadOptions, readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
-import { type AnonymousConfig, type AuthenticationConfig, checkJwt, type JwtConfig, parseAuthenticationConfig, refuse } from "./config.ts";
+import {
+  type AnonymousConfig,
+  type AuthenticationConfig,
+  checkJwt,
+  type JwtConfig,
+  parseAuthenticationConfig,
+  throwIfInvalid,
+} from "./config.ts";
 import { JwtAuthenticator } from "./jwt.ts";
 import type { TokenSource } from "./source.ts";
 
@@ -19,7 +26,7 @@ export interface AuthenticationOptions extends Partial<ReloadOptions> {
   readonly jwt?: readonly JwtConfig[];
   readonly webhook?: TokenSource;
   /** This server's service account issuers. */
-  readonly own: readonly string[];
+  readonly serviceAccountIssuers: readonly string[];
 }
 
 export class Authentication {
@@ -29,7 +36,7 @@ export class Authentication {
   readonly #latency = this.#metrics.histogram(
     "apiserver_authentication_jwt_authenticator_latency_seconds",
     "Duration of the authentication of JWTs that were not cached, by issuer and result.",
-    [0.001, ...defaultBounds],
+    [0.001, ...defaultBuckets],
   );
   readonly #anonymous: AnonymousConfig | undefined;
   readonly #closed = new AbortController();
@@ -46,15 +53,15 @@ export class Authentication {
 
   /** Rejects if the configuration is invalid. */
   static async open(options: AuthenticationOptions): Promise<Authentication> {
-    const { path, jwt = [], own } = options;
+    const { path, jwt = [], serviceAccountIssuers } = options;
     if (!path) {
       const errors = new Errors();
-      for (const [i, config] of jwt.entries()) checkJwt(config, `jwt[${i}]`, own, errors);
-      refuse(errors);
+      for (const [i, config] of jwt.entries()) checkJwt(config, `jwt[${i}]`, serviceAccountIssuers, errors);
+      throwIfInvalid(errors);
       return new Authentication(options, { jwt });
     }
     const text = await readConfigText(path);
-    const opened = new Authentication(options, parseAuthenticationConfig(text, own));
+    const opened = new Authentication(options, parseAuthenticationConfig(text, serviceAccountIssuers));
     opened.#stopReloading = reloadOnChange("authentication", { ...options, path }, text, opened.#metrics, (next) => opened.#reload(next));
     return opened;
   }
@@ -87,7 +94,7 @@ export class Authentication {
 
   /** Replacing the authenticators drops their cached keys, so a reload waits until every issuer responds. */
   async #reload(text: string): Promise<void> {
-    const { jwt, anonymous } = parseAuthenticationConfig(text, this.#options.own);
+    const { jwt, anonymous } = parseAuthenticationConfig(text, this.#options.serviceAccountIssuers);
     if (!deepEqual(anonymous, this.#anonymous))
       throw new Error("anonymous: Forbidden: changed from initial configuration file; restart the API server");
     const next = this.#authenticatorsOf(jwt);

@@ -84,7 +84,10 @@ beforeAll(async () => {
   writeFileSync(path, config({}, { enabled: true, conditions: [{ path: "/livez" }] }));
   const client = new ReviewClient({ server: `https://localhost:${issuer.port}/webhook`, ca: pki.ca });
   const webhook = new TokenWebhook({ client, version: "v1", cacheTtl: 1000 });
-  api = await startApiServer({ authentication: await Authentication.open({ path, webhook, own: [] }), bootstrapTokens: true });
+  api = await startApiServer({
+    authentication: await Authentication.open({ path, webhook, serviceAccountIssuers: [] }),
+    bootstrapTokens: true,
+  });
 });
 
 afterAll(async () => {
@@ -162,5 +165,7 @@ test("an invalid configuration is rejected with the reason", () => {
   for (const [more, why] of rows) expect(() => parseAuthenticationConfig(config(more), ["https://own"])).toThrow(why);
   const path = join(dir, "wrong.json");
   writeFileSync(path, config(claimMappings({ expression: "claims.sub +" })));
-  expect(Authentication.open({ path, own: [] })).rejects.toThrow("jwt[0].claimMappings.username.expression: Invalid value");
+  expect(Authentication.open({ path, serviceAccountIssuers: [] })).rejects.toThrow(
+    "jwt[0].claimMappings.username.expression: Invalid value",
+  );
 });

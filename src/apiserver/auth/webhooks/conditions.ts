@@ -1,5 +1,12 @@
 // The CEL match conditions of an authorization webhook.
-import { CALL_LIMIT, type Compiled, compileExpression, fromJson, Meter, typeOfSchema } from "../../../api/cel/mod.ts";
+import {
+  type CompiledExpression,
+  CostTracker,
+  compileExpression,
+  fromJson,
+  PER_CALL_COST_LIMIT,
+  typeOfSchema,
+} from "../../../api/cel/mod.ts";
 import type * as authorization from "../../../api/gen/authorization/v1.ts";
 
 const text = { type: "string" } as const;
@@ -34,8 +41,8 @@ const options = { variables: { request: typeOfSchema(spec)! } };
 export type Matcher = (request: authorization.SubjectAccessReviewSpec) => boolean;
 
 /** Throws an Error for an expression that can't be compiled. */
-export function matcher(conditions: readonly { readonly expression: string }[], at: string): Matcher {
-  const compiled = conditions.map(({ expression }, i): Compiled => {
+export function compileMatchConditions(conditions: readonly { readonly expression: string }[], at: string): Matcher {
+  const compiled = conditions.map(({ expression }, i): CompiledExpression => {
     const found = compileExpression(expression, options);
     const field = `${at}.matchConditions[${i}].expression: Invalid value: ${JSON.stringify(expression)}`;
     if ("error" in found) throw new Error(`${field}: ${found.error}`);
@@ -47,7 +54,7 @@ export function matcher(conditions: readonly { readonly expression: string }[], 
     let problem: unknown;
     for (const { program } of compiled)
       try {
-        if (program((name) => (name === "request" ? value : undefined), new Meter(CALL_LIMIT)) !== true) return false;
+        if (program((name) => (name === "request" ? value : undefined), new CostTracker(PER_CALL_COST_LIMIT)) !== true) return false;
       } catch (error) {
         // A later false condition takes precedence over this error.
         problem ??= error;

@@ -4,7 +4,7 @@
 import { parseDuration } from "../../../api/codec/time.ts";
 import type { Shape } from "../../../api/config/shape.ts";
 import { dns1123Subdomain } from "../../../api/names.ts";
-import { aggregated } from "../../../api/status.ts";
+import { aggregateMessages } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
@@ -58,13 +58,13 @@ export function parseAuthorizationConfig(text: string): readonly AuthorizerConfi
     else if (a.type !== "Webhook" && before.some((b) => b.type === a.type)) errors.duplicate(`${at}.type`, a.type);
     if (!a.name) errors.required(`${at}.name`);
     else if (before.some((b) => b.name === a.name)) errors.duplicate(`${at}.name`, a.name);
-    else errors.names(`${at}.name`, a.name, dns1123Subdomain(a.name));
+    else errors.invalidEach(`${at}.name`, a.name, dns1123Subdomain(a.name));
     if (a.type !== "Webhook" && a.webhook) errors.invalid(`${at}.webhook`, "non-null", "may only be specified when type=Webhook");
     else if (a.type === "Webhook" && !a.webhook) errors.required(`${at}.webhook`, "required when type=Webhook");
     else if (a.webhook) checkWebhook(a.webhook, at, errors);
   }
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (messages.length > 0) throw new Error(aggregated(messages));
+  if (messages.length > 0) throw new Error(aggregateMessages(messages));
   return authorizers;
 }
 

@@ -4,16 +4,16 @@ import { parseDuration } from "../../../api/codec/time.ts";
 import { MetricSet } from "../../../platform/metrics.ts";
 import { readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
 import type { AuthorizationMode } from "../../model/settings.ts";
-import { matcher } from "./conditions.ts";
+import { compileMatchConditions } from "./conditions.ts";
 import { type AuthorizerConfig, parseAuthorizationConfig } from "./config.ts";
 import { ReviewClient } from "./review-client.ts";
 import { AuthorizationWebhook } from "./webhook.ts";
 
-export type Step = AuthorizationMode | AuthorizationWebhook;
+export type ChainAuthorizer = AuthorizationMode | AuthorizationWebhook;
 
 const milliseconds = (duration: string) => parseDuration(duration) / 1e6;
 
-async function stepOf({ type, name, webhook: c }: AuthorizerConfig, i: number): Promise<Step> {
+async function createAuthorizer({ type, name, webhook: c }: AuthorizerConfig, i: number): Promise<ChainAuthorizer> {
   if (!c) return type as AuthorizationMode;
   const at = `authorizers[${i}]`;
   const { kubeConfigFile } = c.connectionInfo;
@@ -27,18 +27,18 @@ async function stepOf({ type, name, webhook: c }: AuthorizerConfig, i: number): 
     authorizedTtl: c.cacheAuthorizedRequests === false ? 0 : milliseconds(c.authorizedTTL),
     unauthorizedTtl: c.cacheUnauthorizedRequests === false ? 0 : milliseconds(c.unauthorizedTTL),
     failsClosed: c.failurePolicy === "Deny",
-    ...(c.matchConditions?.length ? { matches: matcher(c.matchConditions, at) } : {}),
+    ...(c.matchConditions?.length ? { matches: compileMatchConditions(c.matchConditions, at) } : {}),
   });
 }
 
-const load = async (text: string) => Promise.all(parseAuthorizationConfig(text).map(stepOf));
+const load = async (text: string) => Promise.all(parseAuthorizationConfig(text).map(createAuthorizer));
 
 export class Authorization {
   readonly #metrics = new MetricSet();
-  #steps: readonly Step[];
+  #steps: readonly ChainAuthorizer[];
   #stopReloading: (() => void) | undefined;
 
-  constructor(steps: readonly Step[]) {
+  constructor(steps: readonly ChainAuthorizer[]) {
     this.#steps = steps;
   }
 
@@ -53,7 +53,7 @@ export class Authorization {
   }
 
   /** The authorizers, in order. */
-  get steps(): readonly Step[] {
+  get steps(): readonly ChainAuthorizer[] {
     return this.#steps;
   }
 

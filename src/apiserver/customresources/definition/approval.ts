@@ -5,7 +5,7 @@ export const APPROVAL_ANNOTATION = "api-approved.kubernetes.io";
 
 export interface Approval {
   readonly state: "Approved" | "Unapproved" | "Missing" | "Invalid";
-  readonly why: string;
+  readonly message: string;
 }
 
 const isProtected = (group: string) => ["k8s.io", "kubernetes.io"].some((domain) => group === domain || group.endsWith(`.${domain}`));
@@ -16,9 +16,9 @@ export function approvalOf(group: string, annotations: Readonly<Record<string, s
   const value = annotations[APPROVAL_ANNOTATION] ?? "";
   const requirement = `protected groups must have approval annotation ${JSON.stringify(APPROVAL_ANNOTATION)}`;
   const proposal = "see https://github.com/kubernetes/enhancements/pull/1111";
-  if (value === "") return { state: "Missing", why: `${requirement}, ${proposal}` };
-  if (value.startsWith("unapproved")) return { state: "Unapproved", why: `not approved: ${JSON.stringify(value)}` };
+  if (value === "") return { state: "Missing", message: `${requirement}, ${proposal}` };
+  if (value.startsWith("unapproved")) return { state: "Unapproved", message: `not approved: ${JSON.stringify(value)}` };
   const url = parseRequestUri(value);
-  if (!(url instanceof Error) && url.host !== "") return { state: "Approved", why: `approved in ${value}` };
-  return { state: "Invalid", why: `${requirement} with either a URL or a reason starting with "unapproved", ${proposal}` };
+  if (!(url instanceof Error) && url.host !== "") return { state: "Approved", message: `approved in ${value}` };
+  return { state: "Invalid", message: `${requirement} with either a URL or a reason starting with "unapproved", ${proposal}` };
 }

@@ -16,7 +16,7 @@ function pruned(value: Json, schema: JSONSchemaProps): Json {
   return holder.value;
 }
 
-export const isUnpruned = (schema: JSONSchemaProps): boolean =>
+export const hasUnprunedDefault = (schema: JSONSchemaProps): boolean =>
   schema.default !== undefined && schema.default !== null && !deepEqual(pruned(schema.default as Json, schema), schema.default);
 
 /** @param allowsUnpruned whether defaults may contain fields that are not in the schema */
@@ -27,7 +27,8 @@ export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: strin
 function check(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnpruned: boolean, inMeta: boolean, isRoot: boolean): void {
   const isResource = isRoot || schema["x-kubernetes-embedded-resource"] === true;
   if (schema.default !== undefined && schema.default !== null) {
-    if (!inMeta && !allowsUnpruned && isUnpruned(schema)) errors.invalid(`${at}.default`, schema.default, "must not have unknown fields");
+    if (!inMeta && !allowsUnpruned && hasUnprunedDefault(schema))
+      errors.invalid(`${at}.default`, schema.default, "must not have unknown fields");
     checkValue(schema.default as Json, schema, errors, `${at}.default`, isResource);
   }
   const items = itemsOf(schema);

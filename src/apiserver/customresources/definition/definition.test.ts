@@ -4,7 +4,7 @@ import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen
 import { customResourceDefinition } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
 import { acceptNames } from "./names.ts";
 import { statusOf } from "./status.ts";
-import { checkDefinition } from "./validate.ts";
+import { validateCrd } from "./validate.ts";
 import { schemaWarnings } from "./warnings.ts";
 
 type Change = (definition: CustomResourceDefinition) => void;
@@ -26,7 +26,7 @@ function define(change: Change = () => {}, spec: JSONSchemaProps = { type: "obje
 }
 
 const wrong = (definition: CustomResourceDefinition, old?: CustomResourceDefinition) =>
-  checkDefinition(definition, old).map(({ field, message }) => `${field}: ${message}`);
+  validateCrd(definition, old).map(({ field, message }) => `${field}: ${message}`);
 const WITHIN = "spec.validation.openAPIV3Schema.properties[spec]";
 
 test.each<[string, Change, string]>([

@@ -1,6 +1,6 @@
 // Compiles a CRD's CEL rules, and checks their estimated worst-case cost.
 
-import { asResource, compileExpression, escapeName, type Schema, typeOfSchema, types } from "../../../api/cel/mod.ts";
+import { compileExpression, escapeName, type Schema, typeOfSchema, types, withTypeAndObjectMeta } from "../../../api/cel/mod.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
@@ -50,17 +50,17 @@ const MAX_NAME_LENGTH = 253;
 
 /** Bounds metadata.name by the length of a valid name, rather than by the request size. */
 function withBoundedNames(schema: Schema): Schema {
-  if (asResource(schema) === schema) return schema;
+  if (withTypeAndObjectMeta(schema) === schema) return schema;
   const given = schema.properties?.metadata?.properties;
   const text = (field: string, max: number): Schema => ({ type: "string", maxLength: Math.min(given?.[field]?.maxLength ?? max, max) });
   const properties = { name: text("name", MAX_NAME_LENGTH), generateName: text("generateName", MAX_NAME_LENGTH - 1) };
-  return { ...schema, properties: { ...asResource(schema).properties, metadata: { type: "object", properties } } };
+  return { ...schema, properties: { ...withTypeAndObjectMeta(schema).properties, metadata: { type: "object", properties } } };
 }
 
 /** The CEL context of a schema node. */
-export class Scope {
+export class CelSchemaContext {
   readonly #schema: JSONSchemaProps;
-  readonly #parent: Scope | undefined;
+  readonly #parent: CelSchemaContext | undefined;
   /** Derives this node's type from its parent's. */
   readonly #typeFromParent: ((parent: types.Type) => types.Type | undefined) | undefined;
   readonly #total: TotalCost;
@@ -76,7 +76,7 @@ export class Scope {
     total: TotalCost,
     gates: FeatureGates,
     cardinality: number | undefined,
-    parent?: Scope,
+    parent?: CelSchemaContext,
     typeFromParent?: (parent: types.Type) => types.Type | undefined,
   ) {
     this.#schema = schema;
@@ -88,24 +88,24 @@ export class Scope {
     this.hasRules = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.hasRules ?? false);
   }
 
-  static root(schema: JSONSchemaProps, gates: FeatureGates): Scope {
-    return new Scope(schema, new TotalCost(), gates, 1);
+  static root(schema: JSONSchemaProps, gates: FeatureGates): CelSchemaContext {
+    return new CelSchemaContext(schema, new TotalCost(), gates, 1);
   }
 
-  property(schema: JSONSchemaProps, name: string): Scope {
+  property(schema: JSONSchemaProps, name: string): CelSchemaContext {
     return this.#child(schema, (parent) => {
       const escaped = escapeName(name);
       return escaped === undefined ? undefined : parent.fields?.get(escaped);
     });
   }
-  items = (schema: JSONSchemaProps): Scope => this.#child(schema, (parent) => parent.params[0]);
-  values = (schema: JSONSchemaProps): Scope => this.#child(schema, (parent) => parent.params[1]);
+  items = (schema: JSONSchemaProps): CelSchemaContext => this.#child(schema, (parent) => parent.params[0]);
+  values = (schema: JSONSchemaProps): CelSchemaContext => this.#child(schema, (parent) => parent.params[1]);
 
-  #child(schema: JSONSchemaProps, typeFromParent: (parent: types.Type) => types.Type | undefined): Scope {
+  #child(schema: JSONSchemaProps, typeFromParent: (parent: types.Type) => types.Type | undefined): CelSchemaContext {
     const max = maxElements(this.#schema);
     const cardinality =
       this.#maxCardinality === undefined || max === undefined ? undefined : Math.min(this.#maxCardinality * max, MAX_COST);
-    return new Scope(schema, this.#total, this.#gates, cardinality, this, typeFromParent);
+    return new CelSchemaContext(schema, this.#total, this.#gates, cardinality, this, typeFromParent);
   }
 
   get type(): types.Type | undefined {
@@ -121,7 +121,7 @@ export class Scope {
   }
 
   /** @param lenient skips the per-rule cost limit, for rules that are already stored */
-  check(errors: Errors, at: string, uncorrelated: string | undefined, lenient: boolean): void {
+  check(errors: Errors, at: string, uncorrelatablePath: string | undefined, lenient: boolean): void {
     const rules = this.#schema["x-kubernetes-validations"] ?? [];
     if (rules.length === 0) return;
     const { type } = this;
@@ -134,16 +134,16 @@ export class Scope {
     const cardinality = this.#maxCardinality ?? Math.floor(MAX_REQUEST_BYTES / (type.minSerializedSize! + 1));
     const self = lenient ? type : types.withTypeNames(type, "selfType");
     for (const [i, rule] of rules.entries())
-      this.#rule(rule, self, cardinality, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);
+      this.#checkRule(rule, self, cardinality, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelatablePath, lenient);
   }
 
-  #rule(
+  #checkRule(
     rule: ValidationRule,
     type: types.Type,
     cardinality: number,
     errors: Errors,
     at: string,
-    uncorrelated: string | undefined,
+    uncorrelatablePath: string | undefined,
     lenient: boolean,
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
@@ -165,12 +165,12 @@ export class Scope {
         errors.invalid(`${at}.messageExpression`, asGo(rule), "messageExpression must evaluate to a string");
       else charge("messageExpression", "messageExpression", message.maxCost);
     }
-    if (!error && !("error" in compiled) && compiled.uses.has("oldSelf")) {
-      if (uncorrelated !== undefined)
+    if (!error && !("error" in compiled) && compiled.usedVariables.has("oldSelf")) {
+      if (uncorrelatablePath !== undefined)
         errors.invalid(
           `${at}.rule`,
           rule.rule,
-          `oldSelf cannot be used on the uncorrelatable portion of the schema within ${uncorrelated}`,
+          `oldSelf cannot be used on the uncorrelatable portion of the schema within ${uncorrelatablePath}`,
         );
     } else if (rule.optionalOldSelf !== undefined)
       errors.invalid(`${at}.optionalOldSelf`, rule.optionalOldSelf, "may not be set if oldSelf is not used in rule");

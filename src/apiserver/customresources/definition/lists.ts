@@ -9,7 +9,7 @@ function notAtomic(items: JSONSchemaProps | undefined): "x-kubernetes-list-type"
   return items?.type === "object" && items["x-kubernetes-map-type"] !== "atomic" ? "x-kubernetes-map-type" : undefined;
 }
 
-export const isLooseSet = (schema: JSONSchemaProps): boolean =>
+export const hasNonAtomicSetItems = (schema: JSONSchemaProps): boolean =>
   schema["x-kubernetes-list-type"] === "set" && notAtomic(itemsOf(schema)) !== undefined;
 
 /** Elements must not be nullable, and map keys must always be present. */
@@ -30,15 +30,15 @@ function checkIdentity(schema: JSONSchemaProps, errors: Errors, at: string): voi
   }
 }
 
-export function hasLooseKeys(schema: JSONSchemaProps): boolean {
+export function hasInvalidListKeys(schema: JSONSchemaProps): boolean {
   const errors = new Errors();
   checkIdentity(schema, errors, "");
   return errors.list.length > 0;
 }
 
 export interface ListLeniency {
-  readonly looseSets: boolean;
-  readonly looseKeys: boolean;
+  readonly allowNonAtomicSets: boolean;
+  readonly allowInvalidListKeys: boolean;
 }
 
 export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: string, lenient: ListLeniency): void {
@@ -56,7 +56,8 @@ export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: stri
   }
   if (listType !== undefined) {
     requireType("array", "must be array if x-kubernetes-list-type is specified");
-    const nonAtomicExtension = type === "array" && !lenient.looseSets && listType === "set" ? notAtomic(itemsOf(schema)) : undefined;
+    const nonAtomicExtension =
+      type === "array" && !lenient.allowNonAtomicSets && listType === "set" ? notAtomic(itemsOf(schema)) : undefined;
     if (nonAtomicExtension)
       errors.invalid(
         `${at}.items.${nonAtomicExtension}`,
@@ -72,7 +73,7 @@ export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: stri
     else errors.invalid(`${at}.x-kubernetes-list-type`, listType, why);
   }
   if (listType === "map") checkMap(schema, keys, errors, at);
-  if (!lenient.looseKeys) checkIdentity(schema, errors, at);
+  if (!lenient.allowInvalidListKeys) checkIdentity(schema, errors, at);
 }
 
 function checkMap(schema: JSONSchemaProps, keys: readonly string[], errors: Errors, at: string): void {

@@ -5,16 +5,16 @@ import { findField } from "../schema/field-path.ts";
 import { itemsOf } from "../schema/fields.ts";
 import { checkStructural } from "../schema/structural.ts";
 import { checkDefaults } from "./defaults.ts";
-import { Scope } from "./expressions.ts";
+import { CelSchemaContext } from "./expressions.ts";
 import { checkListTypes, type ListLeniency } from "./lists.ts";
 import { someSchema } from "./walk.ts";
 
 /** Violations that are tolerated because the stored CRD has them. */
 export interface SchemaLeniency extends ListLeniency {
-  readonly types: boolean;
-  readonly notStructural: boolean;
-  readonly unprunedDefaults: boolean;
-  readonly costs: boolean;
+  readonly allowUnknownTypes: boolean;
+  readonly allowNonStructural: boolean;
+  readonly allowUnprunedDefaults: boolean;
+  readonly skipRuleCostLimit: boolean;
 }
 
 const types = ["string", "number", "integer", "boolean", "array", "object"];
@@ -36,7 +36,7 @@ const isEmpty = (value: unknown) =>
 const unconvertibleFields = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
 
 /** Returns the error that upstream reports when converting this schema to a structural schema, or undefined if it converts. */
-export function unconvertible(schema: JSONSchemaProps): string | undefined {
+export function structuralConversionError(schema: JSONSchemaProps): string | undefined {
   let why: string | undefined;
   someSchema(schema, (s) => {
     const field = unconvertibleFields.find((name) => s[name] !== undefined && !isEmpty(s[name]));
@@ -58,7 +58,7 @@ export function isStructural(schema: JSONSchemaProps): boolean {
   if (known === undefined) {
     const errors = new Errors();
     checkStructural(schema, errors, "");
-    known = errors.list.length === 0 && unconvertible(schema) === undefined;
+    known = errors.list.length === 0 && structuralConversionError(schema) === undefined;
     structural.set(schema, known);
   }
   return known;
@@ -116,14 +116,14 @@ export function checkValidation(
   const schemaErrors = new Errors(errors.gates);
   if (hasStatus) checkRoot(schema, schemaErrors, path);
   if (schema.nullable) schemaErrors.forbidden(`${path}.nullable`, "nullable cannot be true at the root");
-  const reason = structural ? unconvertible(schema) : undefined;
-  let scope: Scope | undefined;
+  const reason = structural ? structuralConversionError(schema) : undefined;
+  let scope: CelSchemaContext | undefined;
   if (structural && !reason) {
     const before = schemaErrors.list.length;
     checkStructural(schema, schemaErrors, path);
-    if (schemaErrors.list.length === before) checkDefaults(schema, schemaErrors, path, lenient.unprunedDefaults);
+    if (schemaErrors.list.length === before) checkDefaults(schema, schemaErrors, path, lenient.allowUnprunedDefaults);
     // CEL types exist only for structural schemas.
-    if (schemaErrors.list.length === before) scope = Scope.root(schema, errors.gates);
+    if (schemaErrors.list.length === before) scope = CelSchemaContext.root(schema, errors.gates);
   }
   const found = new Checker(lenient).check(schema, path, { isRoot: true, inMeta: false, scope });
   schemaErrors.list.push(...found.schema.list, ...found.rules.list);
@@ -140,7 +140,7 @@ interface NodeContext {
   readonly noDefaults?: string;
   /** The outermost enclosing path whose values cannot be correlated with their old values. */
   readonly uncorrelated?: string;
-  readonly scope?: Scope;
+  readonly scope?: CelSchemaContext;
 }
 
 interface Findings {
@@ -175,14 +175,14 @@ class Checker {
       errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, false, "must be true or undefined");
     checkListTypes(schema, errors, at, this.#lenient);
     checkRuleFields(schema, errors, at);
-    if (errors.list.length === 0) context.scope?.check(found.rules, at, context.uncorrelated, this.#lenient.costs);
+    if (errors.list.length === 0) context.scope?.check(found.rules, at, context.uncorrelated, this.#lenient.skipRuleCostLimit);
     return found;
   }
 
   /** Validates the node's own keywords, without descending into subschemas. */
   #checkKeywords(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: NodeContext): void {
     const { type = "" } = schema;
-    if (!this.#lenient.types && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
+    if (!this.#lenient.allowUnknownTypes && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
     if (schema.default !== undefined && schema.default !== null && noDefaults !== undefined)
       errors.forbidden(`${at}.default`, `must not be set ${noDefaults}`);
     for (const [name, why] of Object.entries(unsupported)) {
@@ -255,7 +255,7 @@ function checkRuleFields(schema: JSONSchemaProps, errors: Errors, path: string):
     if (fieldPath === "") continue;
     if (fieldPath.trim() === "") errors.invalid(`${at}.fieldPath`, fieldPath, "must be non-empty if specified");
     if (hasLineBreaks(fieldPath)) errors.invalid(`${at}.fieldPath`, fieldPath, "must not contain line breaks");
-    if (unconvertible(schema) === undefined && "error" in findField(fieldPath, schema))
+    if (structuralConversionError(schema) === undefined && "error" in findField(fieldPath, schema))
       errors.invalid(`${at}.fieldPath`, fieldPath, "must be a valid path");
   }
 }

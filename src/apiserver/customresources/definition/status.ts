@@ -30,7 +30,7 @@ export function withCondition(
   return before ? conditions.map((c) => (c === before ? next : c)) : [...conditions, next];
 }
 
-export const isTrue = (definition: CustomResourceDefinition, type: string): boolean =>
+export const isCrdConditionTrue = (definition: CustomResourceDefinition, type: string): boolean =>
   condition({ status: { conditions: definition.status?.conditions ?? [] } }, type)?.status === "True";
 
 const hasCondition = (conditions: readonly CustomResourceDefinitionCondition[], update: ConditionUpdate) =>
@@ -56,18 +56,19 @@ export function statusOf(
   };
   if (conflict) setCondition({ type: "NamesAccepted", status: "False", ...conflict });
   else setCondition({ type: "NamesAccepted", status: "True", reason: "NoConflicts", message: "no conflicts found" });
-  if (!isTrue(definition, "Established")) setCondition({ type: "Established", ...established(definition.spec, conflict !== undefined) });
-  const violations = notStructural(definition.spec);
+  if (!isCrdConditionTrue(definition, "Established"))
+    setCondition({ type: "Established", ...establishedCondition(definition.spec, conflict !== undefined) });
+  const violations = nonStructuralMessage(definition.spec);
   if (violations !== "") setCondition({ type: "NonStructuralSchema", status: "True", reason: "Violations", message: violations });
   else if (conditions.some((c) => c.type === "NonStructuralSchema"))
     conditions = conditions.filter((c) => c.type !== "NonStructuralSchema");
   const approval = approvalOf(definition.spec.group, definition.metadata.annotations);
-  if (approval) setCondition(conformance(approval));
+  if (approval) setCondition(approvalCondition(approval));
   if (deepEqual(accepted, status.acceptedNames) && conditions === status.conditions) return status;
   return { ...status, conditions, acceptedNames: accepted };
 }
 
-function established({ conversion }: CustomResourceDefinitionSpec, hasConflict: boolean): Omit<ConditionUpdate, "type"> {
+function establishedCondition({ conversion }: CustomResourceDefinitionSpec, hasConflict: boolean): Omit<ConditionUpdate, "type"> {
   const { caBundle } = conversion?.webhook?.clientConfig ?? {};
   if (hasConflict) return { status: "False", reason: "NotAccepted", message: "not all names are accepted" };
   if (caBundle && !hasCertificates(caBundle))
@@ -75,15 +76,15 @@ function established({ conversion }: CustomResourceDefinitionSpec, hasConflict: 
   return { status: "True", reason: "InitialNamesAccepted", message: "the initial names have been accepted" };
 }
 
-const conformance = ({ state, why }: Approval): ConditionUpdate => ({
+const approvalCondition = ({ state, message }: Approval): ConditionUpdate => ({
   type: "KubernetesAPIApprovalPolicyConformant",
   status: state === "Approved" ? "True" : "False",
   reason: `${state}Annotation`,
-  message: why,
+  message,
 });
 
 /** The message of the NonStructuralSchema condition. */
-function notStructural({ preserveUnknownFields, versions }: CustomResourceDefinitionSpec): string {
+function nonStructuralMessage({ preserveUnknownFields, versions }: CustomResourceDefinitionSpec): string {
   const errors = new Errors();
   if (preserveUnknownFields) errors.invalid("spec.preserveUnknownFields", true, "must be false");
   for (const [i, { schema }] of versions.entries())

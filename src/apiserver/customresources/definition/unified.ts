@@ -5,13 +5,13 @@ import type { CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, JSO
 
 type Common = Pick<CustomResourceDefinitionVersion, "schema" | "subresources" | "additionalPrinterColumns" | "selectableFields">;
 
-export interface Unified extends CustomResourceDefinitionSpec {
+export interface InternalCrdSpec extends CustomResourceDefinitionSpec {
   readonly common: Common;
 }
 
 const shared = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"] as const;
 
-export function unify(spec: CustomResourceDefinitionSpec): Unified {
+export function toInternalSpec(spec: CustomResourceDefinitionSpec): InternalCrdSpec {
   const { versions = [] } = spec;
   const common: Record<string, unknown> = {};
   const own = versions.map((version) => ({ ...version }));
@@ -24,5 +24,5 @@ export function unify(spec: CustomResourceDefinitionSpec): Unified {
 }
 
 /** Lists a CRD's schemas. A schema that all versions share appears once. */
-export const schemasOf = ({ common, versions }: Unified): JSONSchemaProps[] =>
+export const schemasOf = ({ common, versions }: InternalCrdSpec): JSONSchemaProps[] =>
   [common, ...versions].flatMap(({ schema }) => schema?.openAPIV3Schema ?? []);

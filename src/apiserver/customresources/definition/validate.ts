@@ -20,48 +20,48 @@ import { Errors, IMMUTABLE } from "../../../api/validation/errors.ts";
 import { checkService, checkUrl, hasCertificates } from "../../webhooks/address.ts";
 import { findField } from "../schema/field-path.ts";
 import { APPROVAL_ANNOTATION, approvalOf } from "./approval.ts";
-import { isUnpruned } from "./defaults.ts";
-import { hasLooseKeys, isLooseSet } from "./lists.ts";
-import { checkValidation, hasUnknownType, isStructural, type SchemaLeniency, unconvertible } from "./schema.ts";
-import { isTrue } from "./status.ts";
-import { schemasOf, type Unified, unify } from "./unified.ts";
+import { hasUnprunedDefault } from "./defaults.ts";
+import { hasInvalidListKeys, hasNonAtomicSetItems } from "./lists.ts";
+import { checkValidation, hasUnknownType, isStructural, type SchemaLeniency, structuralConversionError } from "./schema.ts";
+import { isCrdConditionTrue } from "./status.ts";
+import { type InternalCrdSpec, schemasOf, toInternalSpec } from "./unified.ts";
 import { someSchema } from "./walk.ts";
 
 /** Violations that are tolerated because the stored CRD has them. */
 interface Leniency extends SchemaLeniency {
-  readonly noSchema: boolean;
-  readonly reviewVersions: boolean;
-  readonly caBundle: boolean;
+  readonly allowMissingSchema: boolean;
+  readonly allowUnknownReviewVersions: boolean;
+  readonly allowInvalidCaBundle: boolean;
   /** Versions with an unchanged schema. "" is the shared schema. */
-  readonly unchanged: ReadonlySet<string>;
-  readonly manySelectable: ReadonlySet<string>;
+  readonly unchangedSchemaVersions: ReadonlySet<string>;
+  readonly versionsOverSelectableLimit: ReadonlySet<string>;
 }
 
 const strict: Leniency = {
-  types: false,
-  notStructural: false,
-  unprunedDefaults: false,
-  costs: false,
-  looseSets: false,
-  looseKeys: false,
-  noSchema: false,
-  reviewVersions: false,
-  caBundle: true,
-  unchanged: new Set(),
-  manySelectable: new Set(),
+  allowUnknownTypes: false,
+  allowNonStructural: false,
+  allowUnprunedDefaults: false,
+  skipRuleCostLimit: false,
+  allowNonAtomicSets: false,
+  allowInvalidListKeys: false,
+  allowMissingSchema: false,
+  allowUnknownReviewVersions: false,
+  allowInvalidCaBundle: true,
+  unchangedSchemaVersions: new Set(),
+  versionsOverSelectableLimit: new Set(),
 };
 
 const reviewVersions = ["v1", "v1beta1"];
 const MAX_SELECTABLE_FIELDS = 8;
 
-export function checkDefinition(definition: CustomResourceDefinition, old?: CustomResourceDefinition, gates?: FeatureGates): FieldError[] {
+export function validateCrd(definition: CustomResourceDefinition, old?: CustomResourceDefinition, gates?: FeatureGates): FieldError[] {
   const errors = new Errors(gates);
   const { metadata, spec, status = {} } = definition;
   const name = metadata.name ?? "";
   if (!old && name && name !== `${spec.names.plural}.${spec.group}`)
     errors.invalid("metadata.name", name, 'must be spec.names.plural+"."+spec.group');
-  const unified = unify(spec);
-  checkSpec(unified, errors, old ? leniencyFor(definition, old) : strict);
+  const internalSpec = toInternalSpec(spec);
+  checkSpec(internalSpec, errors, old ? leniencyFor(definition, old) : strict);
   if (old) checkChanges(definition, old, errors);
   if (status.acceptedNames) checkNames(status.acceptedNames, errors, "status.acceptedNames");
   checkStoredVersions(status.storedVersions ?? [], spec.versions ?? [], errors);
@@ -69,8 +69,8 @@ export function checkDefinition(definition: CustomResourceDefinition, old?: Cust
   const approvalPath = `metadata.annotations[${APPROVAL_ANNOTATION}]`;
   const before = old && approvalOf(spec.group, old.metadata.annotations);
   if (approval && approval.state !== before?.state) {
-    if (approval.state === "Missing") errors.required(approvalPath, approval.why);
-    if (approval.state === "Invalid") errors.invalid(approvalPath, metadata.annotations?.[APPROVAL_ANNOTATION], approval.why);
+    if (approval.state === "Missing") errors.required(approvalPath, approval.message);
+    if (approval.state === "Invalid") errors.invalid(approvalPath, metadata.annotations?.[APPROVAL_ANNOTATION], approval.message);
   }
   if (spec.preserveUnknownFields && !old?.spec.preserveUnknownFields) {
     const why = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";
@@ -80,21 +80,21 @@ export function checkDefinition(definition: CustomResourceDefinition, old?: Cust
 }
 
 /** Validates the accepted names in a status. */
-export function checkDefinitionStatus({ status = {} }: CustomResourceDefinition): FieldError[] {
+export function validateCrdStatus({ status = {} }: CustomResourceDefinition): FieldError[] {
   const errors = new Errors();
   if (status.acceptedNames) checkNames(status.acceptedNames, errors, "status.acceptedNames");
   return errors.list;
 }
 
 function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDefinition): Leniency {
-  const before = unify(old.spec);
+  const before = toInternalSpec(old.spec);
   const schemas = schemasOf(before);
   const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
   const versions = new Map(old.spec.versions.map((v) => [v.name, v]));
   const unchangedVersions = definition.spec.versions.filter(
     (v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema),
   );
-  const updated = unify(definition.spec);
+  const updated = toInternalSpec(definition.spec);
   const keepsTooManyFields = (next: readonly SelectableField[] = [], last: readonly SelectableField[] = []) =>
     last.length > MAX_SELECTABLE_FIELDS && deepEqual(next, last);
   const manySelectable = updated.versions.filter((v) =>
@@ -104,17 +104,17 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
   const bundle = webhook?.clientConfig?.caBundle;
   const reviews = reviewVersionsOf(webhook);
   return {
-    types: some(hasUnknownType),
-    notStructural: schemas.some((schema) => !isStructural(schema)),
-    unprunedDefaults: schemas.some((schema) => isStructural(schema) && someSchema(schema, isUnpruned)),
-    costs: false,
-    looseSets: some(isLooseSet),
-    looseKeys: some(hasLooseKeys),
-    noSchema: !before.common.schema?.openAPIV3Schema && before.versions.some((v) => !v.schema?.openAPIV3Schema),
-    reviewVersions: strategy !== undefined && reviews.length > 0 && !reviews.some((v) => reviewVersions.includes(v)),
-    caBundle: !isTrue(old, "Established") || (bundle ? !hasCertificates(bundle) : false),
-    unchanged: new Set(unchangedVersions.map((v) => v.name)),
-    manySelectable: new Set([
+    allowUnknownTypes: some(hasUnknownType),
+    allowNonStructural: schemas.some((schema) => !isStructural(schema)),
+    allowUnprunedDefaults: schemas.some((schema) => isStructural(schema) && someSchema(schema, hasUnprunedDefault)),
+    skipRuleCostLimit: false,
+    allowNonAtomicSets: some(hasNonAtomicSetItems),
+    allowInvalidListKeys: some(hasInvalidListKeys),
+    allowMissingSchema: !before.common.schema?.openAPIV3Schema && before.versions.some((v) => !v.schema?.openAPIV3Schema),
+    allowUnknownReviewVersions: strategy !== undefined && reviews.length > 0 && !reviews.some((v) => reviewVersions.includes(v)),
+    allowInvalidCaBundle: !isCrdConditionTrue(old, "Established") || (bundle ? !hasCertificates(bundle) : false),
+    unchangedSchemaVersions: new Set(unchangedVersions.map((v) => v.name)),
+    versionsOverSelectableLimit: new Set([
       ...manySelectable.map((v) => v.name),
       ...(keepsTooManyFields(updated.common.selectableFields, before.common.selectableFields) ? [""] : []),
     ]),
@@ -125,7 +125,7 @@ function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDef
   const checkImmutable = (field: string, value: unknown, before: unknown) => {
     if (value !== before) errors.invalid(`spec.${field}`, value, IMMUTABLE);
   };
-  if (isTrue(old, "Established")) {
+  if (isCrdConditionTrue(old, "Established")) {
     checkImmutable("scope", spec.scope, old.spec.scope);
     checkImmutable("names.kind", spec.names.kind, old.spec.names.kind);
   }
@@ -149,7 +149,7 @@ function checkStoredVersions(stored: readonly string[], versions: readonly Custo
       );
 }
 
-function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
+function checkSpec(spec: InternalCrdSpec, errors: Errors, lenient: Leniency): void {
   const { group, scope, versions, common, names, preserveUnknownFields: preservesUnknown = false } = spec;
   if (!group) errors.required("spec.group");
   else if (dns1123Subdomain(group).length > 0) errors.invalid("spec.group", group, dns1123Subdomain(group).join(","));
@@ -161,15 +161,22 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
   const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
   if (preservesUnknown && some((s) => s.default !== undefined && s.default !== null))
     errors.invalid("spec.preserveUnknownFields", true, "must be false in order to use defaults in the schema");
-  const structural = !preservesUnknown || !lenient.notStructural || some(hasDefaultOrExtension);
+  const structural = !preservesUnknown || !lenient.allowNonStructural || some(hasDefaultOrExtension);
   /** `name` is undefined for the fields that all versions share. Errors in a shared schema are reported under `spec.validation`. */
-  const checkVersionFields = (version: Unified["common"], name: string | undefined, at: string, hasStatus: boolean) => {
-    const unchanged = { ...lenient, costs: lenient.unchanged.has(name ?? versions[0]?.name ?? "") };
-    checkValidation(version.schema, errors, name === undefined ? `${at}validation` : `${at}schema`, hasStatus, structural, unchanged);
+  const checkVersionFields = (version: InternalCrdSpec["common"], name: string | undefined, at: string, hasStatus: boolean) => {
+    const versionLeniency = { ...lenient, skipRuleCostLimit: lenient.unchangedSchemaVersions.has(name ?? versions[0]?.name ?? "") };
+    checkValidation(version.schema, errors, name === undefined ? `${at}validation` : `${at}schema`, hasStatus, structural, versionLeniency);
     if (version.subresources) checkSubresources(version.subresources, errors, `${at}subresources`);
     for (const [i, column] of (version.additionalPrinterColumns ?? []).entries())
       checkColumn(column, errors, `${at}additionalPrinterColumns[${i}]`);
-    checkSelectable(version.selectableFields ?? [], version.schema, errors, at, name === undefined, lenient.manySelectable.has(name ?? ""));
+    checkSelectable(
+      version.selectableFields ?? [],
+      version.schema,
+      errors,
+      at,
+      name === undefined,
+      lenient.versionsOverSelectableLimit.has(name ?? ""),
+    );
   };
   const seen = new Set<string>();
   let repeated = false;
@@ -208,12 +215,16 @@ const hasDefaultOrExtension = (s: JSONSchemaProps): boolean =>
   s["x-kubernetes-list-type"] !== undefined ||
   (s["x-kubernetes-validations"]?.length ?? 0) > 0;
 
-function checkSchemasGiven({ versions, common, preserveUnknownFields }: Unified, errors: Errors, { noSchema }: Leniency): void {
+function checkSchemasGiven(
+  { versions, common, preserveUnknownFields }: InternalCrdSpec,
+  errors: Errors,
+  { allowMissingSchema }: Leniency,
+): void {
   if (common.schema?.openAPIV3Schema) return;
   for (const [i, { schema, served }] of versions.entries()) {
     if (schema?.openAPIV3Schema) continue;
     const at = `spec.versions[${i}].schema.openAPIV3Schema`;
-    if (!noSchema) errors.required(at);
+    if (!allowMissingSchema) errors.required(at);
     else if (!preserveUnknownFields && served) errors.required(at, "because otherwise all fields are pruned");
   }
 }
@@ -300,7 +311,7 @@ function checkSelectable(
       : "may only be set when `version.schema.openAPIV3Schema` is not included";
     return errors.invalid(at, "", why);
   }
-  const problem = schema && unconvertible(schema);
+  const problem = schema && structuralConversionError(schema);
   if (problem) errors.invalid(`${pathPrefix}schema.openAPIV3Schema`, "", problem);
   const seen = new Set<string>();
   for (const [i, { jsonPath }] of fields.entries()) {
@@ -356,10 +367,10 @@ function checkConversion(
     if ((url === undefined) === (service === undefined)) errors.required(client, "exactly one of url or service is required");
     else if (url !== undefined) checkUrl(url, errors, `${client}.url`);
     else checkService(service!, errors, `${client}.service`);
-    if (caBundle && !lenient.caBundle && !hasCertificates(caBundle))
+    if (caBundle && !lenient.allowInvalidCaBundle && !hasCertificates(caBundle))
       errors.invalid(`${client}.caBundle`, caBundle, "unable to load root certificates: unable to parse bytes as PEM block");
   }
-  checkReviewVersions(reviews, errors, `${at}.conversionReviewVersions`, lenient.reviewVersions);
+  checkReviewVersions(reviews, errors, `${at}.conversionReviewVersions`, lenient.allowUnknownReviewVersions);
 }
 
 function checkReviewVersions(versions: readonly string[], errors: Errors, at: string, allowsUnknownVersions: boolean): void {

@@ -2,8 +2,8 @@
 import { defaultGates, type FeatureGates } from "../../../api/features/gates.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { itemsOf } from "../schema/fields.ts";
-import { checkedFormat } from "../schema/formats.ts";
-import { schemasOf, unify } from "./unified.ts";
+import { enforcedFormat } from "../schema/formats.ts";
+import { schemasOf, toInternalSpec } from "./unified.ts";
 import { someSchema } from "./walk.ts";
 
 function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): string[] {
@@ -11,14 +11,14 @@ function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): st
   const sets = new Set<string>();
   const visit = (schema: JSONSchemaProps) => {
     const { type, format } = schema;
-    if (format && (type === "string" || gates.has("CRDNumericFormats")) && !checkedFormat(schema, gates))
+    if (format && (type === "string" || gates.has("CRDNumericFormats")) && !enforcedFormat(schema, gates))
       formats.push(`unrecognized format ${JSON.stringify(format)}`);
     const items = schema["x-kubernetes-list-type"] === "set" ? itemsOf(schema)?.type : undefined;
     if ((items === "object" || items === "array") && gates.has("CRDSetItemsWarning"))
       sets.add(`x-kubernetes-list-type: set for items of type "${items}" is not supported by server-side apply or CEL validation rules`);
     return false;
   };
-  for (const schema of schemasOf(unify(spec))) someSchema(schema, visit);
+  for (const schema of schemasOf(toInternalSpec(spec))) someSchema(schema, visit);
   return [...formats, ...[...sets].sort()];
 }
 

@@ -3,15 +3,15 @@ import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import {
-  ALSO_SERVED,
+  ALSO_SERVED_AS_ANNOTATION,
+  CALICO_V1_GROUP,
+  CALICO_V3_GROUP,
+  convertToCalicoGroup,
   crdNameInOtherGroup,
-  IGNORED_FIELD,
-  nameIn,
-  objectIn,
-  STORED_IN,
+  IGNORED_FIELD_DESCRIPTION,
+  nameInCalicoGroup,
+  STORAGE_GROUP_ANNOTATION,
   unpackMetadata,
-  V1_GROUP,
-  V3_GROUP,
 } from "../../../api/rules/calico-groups.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { Strategy } from "../../registry/registry.ts";
@@ -19,17 +19,22 @@ import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
 
 /** Returns the API group under which a CRD's objects are stored. */
 export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>
-  (crdNameInOtherGroup(metadata.name!) && metadata.annotations?.[STORED_IN]) || spec.group;
+  (crdNameInOtherGroup(metadata.name!) && metadata.annotations?.[STORAGE_GROUP_ANNOTATION]) || spec.group;
 
-export const isShared = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
-  crdNameInOtherGroup(name!) !== undefined && (ALSO_SERVED in annotations || STORED_IN in annotations);
+export const sharesCalicoStorage = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
+  crdNameInOtherGroup(name!) !== undefined && (ALSO_SERVED_AS_ANNOTATION in annotations || STORAGE_GROUP_ANNOTATION in annotations);
 
 /** Synthesizes a crd.projectcalico.org/v1 CRD from a projectcalico.org/v3 CRD. It is used while no real v1 CRD exists. */
-export function impliedTwin(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
+export function synthesizeV1Crd(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
   const { metadata, spec } = definition;
-  if (spec.group !== V3_GROUP || !metadata.annotations?.[ALSO_SERVED]) return undefined;
-  const kind = nameIn(V1_GROUP, spec.names.kind);
-  const names = { kind, listKind: `${kind}List`, singular: kind.toLowerCase(), plural: nameIn(V1_GROUP, spec.names.plural) };
+  if (spec.group !== CALICO_V3_GROUP || !metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION]) return undefined;
+  const kind = nameInCalicoGroup(CALICO_V1_GROUP, spec.names.kind);
+  const names = {
+    kind,
+    listKind: `${kind}List`,
+    singular: kind.toLowerCase(),
+    plural: nameInCalicoGroup(CALICO_V1_GROUP, spec.names.plural),
+  };
   const version = { ...spec.versions.find((v) => v.storage)!, name: "v1" };
   if (kind === "BlockAffinity") {
     version.schema = copy(version.schema);
@@ -40,8 +45,12 @@ export function impliedTwin(definition: CustomResourceDefinition): CustomResourc
   if (kind === "CalicoNodeStatus") delete version.subresources;
   return {
     ...definition,
-    metadata: { ...metadata, name: crdNameInOtherGroup(metadata.name!)!, annotations: { [STORED_IN]: storageGroupOf(definition) } },
-    spec: { ...spec, group: V1_GROUP, names, versions: [version] },
+    metadata: {
+      ...metadata,
+      name: crdNameInOtherGroup(metadata.name!)!,
+      annotations: { [STORAGE_GROUP_ANNOTATION]: storageGroupOf(definition) },
+    },
+    spec: { ...spec, group: CALICO_V1_GROUP, names, versions: [version] },
     status: { acceptedNames: names },
   };
 }
@@ -50,11 +59,11 @@ function prepare(object: KubeObject): void {
   object.metadata = unpackMetadata(object.metadata);
 }
 
-export function sharedStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
+export function sharedStorageStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
   const { group } = definition.spec;
   const convertLocally = (stored: KubeObject): KubeObject => {
     // Objects stored before the two groups shared storage still keep their labels in Calico's metadata annotation.
-    const object = copy({ ...objectIn(group, stored), metadata: unpackMetadata(stored.metadata) }) as KubeObject;
+    const object = copy({ ...convertToCalicoGroup(group, stored), metadata: unpackMetadata(stored.metadata) }) as KubeObject;
     object.metadata.generation ??= 1;
     if (schema) {
       prune(object as unknown as Json, schema);
@@ -64,18 +73,18 @@ export function sharedStrategy(definition: CustomResourceDefinition, schema: JSO
     return deepEqual(object, stored) ? stored : deepFreeze(object);
   };
   return {
-    versions: { convertLocally, toStorage: (object) => objectIn(storageGroupOf(definition), object) as MutableObject },
+    versions: { convertLocally, toStorage: (object) => convertToCalicoGroup(storageGroupOf(definition), object) as MutableObject },
     prepareCreate: prepare,
     prepareUpdate: prepare,
   };
 }
 
 /** Returns a warning for each field that the write sets or changes but that kubun ignores. */
-export function ignoredFields(schema: JSONSchemaProps | undefined, value: unknown, old: unknown, path = ""): string[] {
+export function ignoredFieldWarnings(schema: JSONSchemaProps | undefined, value: unknown, old: unknown, path = ""): string[] {
   if (value === undefined || value === null || !schema || deepEqual(value, old)) return [];
-  if (schema.description === IGNORED_FIELD) return [`${path}: accepted, but has no effect in kubun`];
+  if (schema.description === IGNORED_FIELD_DESCRIPTION) return [`${path}: accepted, but has no effect in kubun`];
   const at = (parent: unknown, name: string) => (parent as Record<string, unknown> | undefined)?.[name];
   return Object.entries(schema.properties ?? {}).flatMap(([name, inner]) =>
-    ignoredFields(inner, at(value, name), at(old, name), path ? `${path}.${name}` : name),
+    ignoredFieldWarnings(inner, at(value, name), at(old, name), path ? `${path}.${name}` : name),
   );
 }

@@ -2,7 +2,7 @@
 import type { CustomResourceColumnDefinition } from "../../../api/gen/apiextensions/v1.ts";
 import { type Path, PathError, parsePath } from "../../../api/jsonpath.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { type Cell, type Column, name, nameColumn, type Printer, since } from "../../../api/printers/column.ts";
+import { type Cell, type Column, name, nameColumn, type Printer, timeSince } from "../../../api/printers/column.ts";
 
 const ageColumn: CustomResourceColumnDefinition = {
   name: "Age",
@@ -62,7 +62,7 @@ function cellOf(type: string, path: Path, object: KubeObject): Cell {
   if (type === "number") return typeof value === "number" ? value : null;
   if (type === "boolean") return typeof value === "boolean" ? value : null;
   if (type !== "date" || typeof value !== "string") return null;
-  return Number.isNaN(Date.parse(value)) ? "<invalid>" : since(value);
+  return Number.isNaN(Date.parse(value)) ? "<invalid>" : timeSince(value);
 }
 
 function textOf(value: unknown): string {

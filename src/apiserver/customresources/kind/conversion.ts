@@ -3,7 +3,7 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type { ConversionReview, CustomResourceDefinition, WebhookConversion } from "../../../api/gen/apiextensions/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../../api/object.ts";
-import { unknown } from "../../../api/status.ts";
+import { unknownError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../../api/validation/meta.ts";
 
@@ -27,10 +27,10 @@ export class Converter {
     const { apiVersion = "", kind = "" } = objects[0]!;
     const what = `conversion webhook for ${apiVersion}, Kind=${kind}`;
     const fail = (why: string): never => {
-      throw unknown(`${what} ${why}`);
+      throw unknownError(`${what} ${why}`);
     };
     const review = this.#webhook.conversionReviewVersions.find((v) => versions.includes(v));
-    if (!review) throw unknown("no supported conversion review versions");
+    if (!review) throw unknownError("no supported conversion review versions");
     const version = `apiextensions.k8s.io/${review}`;
     const uid = crypto.randomUUID();
     const request = { kind: "ConversionReview", apiVersion: version, request: { uid, desiredAPIVersion, objects: [...objects] } };

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { documentOf } from "./document.ts";
+import { buildOpenApiSchema } from "./document.ts";
 
 const text = { type: "string" };
 
 /** What OpenAPI says of spec. */
 function published(spec: JSONSchemaProps, dialect: 2 | 3): unknown {
-  const { properties } = documentOf({ type: "object", properties: { spec } }, dialect);
+  const { properties } = buildOpenApiSchema({ type: "object", properties: { spec } }, dialect);
   return (properties as Record<string, unknown>).spec;
 }
 
@@ -38,11 +38,11 @@ test("embedded resources have apiVersion, kind and metadata", () => {
 });
 
 test("a kind that preserves unknown fields lists none, or kubectl would reject the others", () => {
-  expect(documentOf(undefined, 2)).toEqual({ type: "object" });
+  expect(buildOpenApiSchema(undefined, 2)).toEqual({ type: "object" });
 });
 
 test("selectable fields are published", () => {
   const selectable = { "x-kubernetes-selectable-fields": [{ fieldPath: "spec.a" }] };
-  expect(documentOf({ type: "object" }, 3, ["spec.a"])).toMatchObject(selectable);
-  expect(documentOf({ type: "object" }, 2, ["spec.a"])).not.toMatchObject(selectable);
+  expect(buildOpenApiSchema({ type: "object" }, 3, ["spec.a"])).toMatchObject(selectable);
+  expect(buildOpenApiSchema({ type: "object" }, 2, ["spec.a"])).not.toMatchObject(selectable);
 });

@@ -1,6 +1,6 @@
 // Builds the published OpenAPI schema of a custom resource, without the features that kubectl cannot handle.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { type Dialect, reference, typeMeta } from "../../../api/openapi/schemas.ts";
+import { type Dialect, schemaRef, typeMeta } from "../../../api/openapi/schemas.ts";
 import { messageSchema } from "../../../api/schema.ts";
 import { itemsOf } from "../schema/fields.ts";
 
@@ -9,7 +9,7 @@ type Document = Record<string, unknown>;
 const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 
 function resourceFields(dialect: Dialect): Document {
-  const metadata = reference(objectMeta, dialect);
+  const metadata = schemaRef(objectMeta, dialect);
   // Upstream's conformance suite looks for the first words of this description.
   const description = "Standard object's metadata, such as its name and its labels.";
   return { ...typeMeta, metadata: dialect === 3 ? { allOf: [metadata], description } : { ...metadata, description } };
@@ -20,7 +20,7 @@ function resourceFields(dialect: Dialect): Document {
  * @param schema undefined if the CRD preserves all unknown fields
  * @param selectable the field paths that can be used in field selectors
  */
-export function documentOf(schema: JSONSchemaProps | undefined, dialect: Dialect, selectable: readonly string[] = []): Document {
+export function buildOpenApiSchema(schema: JSONSchemaProps | undefined, dialect: Dialect, selectable: readonly string[] = []): Document {
   const document = describe(schema, dialect);
   if (dialect === 3 && selectable.length > 0) document["x-kubernetes-selectable-fields"] = selectable.map((fieldPath) => ({ fieldPath }));
   return document;
@@ -29,7 +29,7 @@ export function documentOf(schema: JSONSchemaProps | undefined, dialect: Dialect
 function describe(schema: JSONSchemaProps | undefined, dialect: Dialect): Document {
   // If the schema listed any property, kubectl would reject all unlisted ones.
   if (!schema || (dialect === 2 && schema["x-kubernetes-preserve-unknown-fields"])) return { type: "object" };
-  const { properties = {}, ...rest } = published(schema, dialect) as { properties?: Document };
+  const { properties = {}, ...rest } = toOpenApi(schema, dialect) as { properties?: Document };
   return { ...rest, properties: { ...properties, ...resourceFields(dialect) } };
 }
 
@@ -66,22 +66,22 @@ const publishedKeywords = [
   "x-kubernetes-validations",
 ] as const satisfies readonly (keyof JSONSchemaProps)[];
 
-function published(schema: JSONSchemaProps, dialect: Dialect): Document {
+function toOpenApi(schema: JSONSchemaProps, dialect: Dialect): Document {
   const document: Document = {};
   for (const name of publishedKeywords) if (schema[name] !== undefined) document[name] = schema[name];
   const { nullable, properties, additionalProperties } = schema;
   const items = itemsOf(schema);
   const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
   const omitsSubschemas = dialect === 2 && (nullable || preservesUnknown);
-  if (items && !omitsSubschemas) document.items = published(items, dialect);
+  if (items && !omitsSubschemas) document.items = toOpenApi(items, dialect);
   if (properties && !omitsSubschemas && Object.keys(properties).length > 0) document.properties = convertProperties(properties, dialect);
-  if (typeof additionalProperties === "object") document.additionalProperties = published(additionalProperties, dialect);
+  if (typeof additionalProperties === "object") document.additionalProperties = toOpenApi(additionalProperties, dialect);
   else if (additionalProperties !== undefined) document.additionalProperties = additionalProperties;
   if (dialect === 3) {
     if (nullable) document.nullable = true;
     for (const name of ["allOf", "anyOf", "oneOf"] as const)
-      if (schema[name]) document[name] = schema[name].map((s) => published(s, dialect));
-    if (schema.not) document.not = published(schema.not, dialect);
+      if (schema[name]) document[name] = schema[name].map((s) => toOpenApi(s, dialect));
+    if (schema.not) document.not = toOpenApi(schema.not, dialect);
     if (schema["x-kubernetes-int-or-string"]) document.anyOf ??= [{ type: "integer" }, { type: "string" }];
   } else {
     if (nullable || (document.type === "array" && !document.items) || (preservesUnknown && document.type === "object"))
@@ -98,4 +98,4 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
 }
 
 const convertProperties = (properties: Readonly<Record<string, JSONSchemaProps>>, dialect: Dialect): Document =>
-  Object.fromEntries(Object.entries(properties).map(([name, schema]) => [name, published(schema, dialect)]));
+  Object.fromEntries(Object.entries(properties).map(([name, schema]) => [name, toOpenApi(schema, dialect)]));

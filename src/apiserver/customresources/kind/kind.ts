@@ -11,22 +11,22 @@ import type {
 } from "../../../api/gen/apiextensions/v1.ts";
 import { definedKind, type Kind } from "../../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { nameIn } from "../../../api/rules/calico-groups.ts";
+import { nameInCalicoGroup } from "../../../api/rules/calico-groups.ts";
 import { forbidden } from "../../../api/status.ts";
-import { isQualified } from "../../../api/validation/meta.ts";
+import { isQualifiedFinalizer } from "../../../api/validation/meta.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { someSchema } from "../definition/walk.ts";
 import { fillDefaults, type Json } from "../schema/fields.ts";
-import { compileRules, type Rules } from "../schema/rules.ts";
-import { ignoredFields, isShared, sharedStrategy, storageGroupOf } from "./calico.ts";
+import { type CelRuleTree, compileRules } from "../schema/rules.ts";
+import { ignoredFieldWarnings, sharedStorageStrategy, sharesCalicoStorage, storageGroupOf } from "./calico.ts";
 import { tableOf } from "./columns.ts";
 import type { SendReview } from "./conversion.ts";
 import { valueAt } from "./paths.ts";
-import { scaleOf } from "./scale.ts";
+import { customScaleSubresource } from "./scale.ts";
 import { schemaOfVersion } from "./schema.ts";
-import { shapeOf } from "./shape.ts";
-import { checkObject } from "./validate.ts";
-import { versionsOf } from "./versions.ts";
+import { buildMessageSchema } from "./shape.ts";
+import { validateCustomResource } from "./validate.ts";
+import { createVersionConverter } from "./versions.ts";
 
 export interface CustomKind {
   readonly info: Kind;
@@ -34,7 +34,7 @@ export interface CustomKind {
 }
 
 /** The server functions that custom kinds depend on. */
-export interface Host {
+export interface CustomKindDependencies {
   /** Whether the CRD is being deleted. */
   isTerminating(): boolean;
   readonly sendReview: SendReview;
@@ -42,7 +42,7 @@ export interface Host {
 }
 
 /** Builds the kinds of a CRD. Its names must have been accepted. */
-export function kindsOf(definition: CustomResourceDefinition, host: Host): CustomKind[] {
+export function kindsOf(definition: CustomResourceDefinition, host: CustomKindDependencies): CustomKind[] {
   const { versions } = definition.spec;
   const served = versions.filter((v) => v.served);
   // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
@@ -63,7 +63,7 @@ export function kindsOf(definition: CustomResourceDefinition, host: Host): Custo
 function kindOf(
   definition: CustomResourceDefinition,
   version: CustomResourceDefinitionVersion,
-  host: Host,
+  host: CustomKindDependencies,
   inVersion: Kind["inVersion"],
 ): CustomKind {
   const { spec, status } = definition;
@@ -72,7 +72,7 @@ function kindOf(
   const schema = schemaOfVersion(spec, version);
   const { subresources = {}, selectableFields = [] } = version;
   const selectable = selectableFields.map(({ jsonPath }) => jsonPath.replace(/^\./, ""));
-  let rules: { compiled: Rules | undefined } | undefined;
+  let rules: { compiled: CelRuleTree | undefined } | undefined;
   const checks = {
     schema,
     scale: subresources.scale,
@@ -83,7 +83,7 @@ function kindOf(
     },
   };
   const resource = { group, resource: plural };
-  const shared = isShared(definition);
+  const shared = sharesCalicoStorage(definition);
   const storageGroup = storageGroupOf(definition);
   const info = definedKind(
     {
@@ -98,38 +98,40 @@ function kindOf(
       categories,
       storageVersion: spec.versions.find((v) => v.storage)?.name,
       subresources: (["scale", "status"] as const).filter((name) => subresources[name]),
-      schema: shapeOf(`${group.split(".").reverse().join(".")}.${version.name}.${kind}`, schema, selectable, () =>
+      schema: buildMessageSchema(`${group.split(".").reverse().join(".")}.${version.name}.${kind}`, schema, selectable, () =>
         host.gates.has("CRDExamplesPublished") ? schema : withoutExamples(schema),
       ),
     },
     {
-      statusKeeps: "metadata",
+      statusUpdatePreserves: "metadata",
       resetFields: host.gates.has("CRDStatusResetFields") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
       inVersion,
-      ...(shared ? { collection: `${storageGroup}/${nameIn(storageGroup, plural)}` } : {}),
+      ...(shared ? { collection: `${storageGroup}/${nameInCalicoGroup(storageGroup, plural)}` } : {}),
       defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),
       warnings: ({ metadata }, old) =>
-        (metadata.finalizers ?? []).filter((name) => !isQualified(name) && !old?.metadata.finalizers?.includes(name)).map(unqualified),
+        (metadata.finalizers ?? [])
+          .filter((name) => !isQualifiedFinalizer(name) && !old?.metadata.finalizers?.includes(name))
+          .map(unqualifiedFinalizerWarning),
       table: tableOf(version.additionalPrinterColumns),
       ...(version.deprecated ? { deprecated: version.deprecationWarning ?? deprecation(spec, version.name) } : {}),
     },
   );
   const strategy: Strategy = {
-    versions: versionsOf(definition, version.name, host.sendReview),
-    ...(shared ? sharedStrategy(definition, schema) : {}),
+    versions: createVersionConverter(definition, version.name, host.sendReview),
+    ...(shared ? sharedStorageStrategy(definition, schema) : {}),
     validate(object, old, subresource, context, gates) {
-      const { errors, warnings } = checkObject(checks, object, old, subresource, gates);
+      const { errors, warnings } = validateCustomResource(checks, object, old, subresource, gates);
       for (const text of warnings) context.warn?.(text);
-      if (shared && !subresource) for (const text of ignoredFields(schema, object, old)) context.warn?.(text);
+      if (shared && !subresource) for (const text of ignoredFieldWarnings(schema, object, old)) context.warn?.(text);
       return errors;
     },
-    guard({ object, old }) {
+    authorizeWrite({ object, old }) {
       if (!old && host.isTerminating())
         throw forbidden(resource, object.metadata.name ?? "", "create not allowed while custom resource definition is terminating");
     },
-    ...(subresources.scale ? { subresources: { scale: scaleOf(subresources.scale) as never } } : {}),
+    ...(subresources.scale ? { subresources: { scale: customScaleSubresource(subresources.scale) as never } } : {}),
   };
   return { info, strategy };
 }
@@ -146,7 +148,7 @@ function withoutExamples(schema: JSONSchemaProps | undefined): JSONSchemaProps |
   return stripped;
 }
 
-const unqualified = (finalizer: string) =>
+const unqualifiedFinalizerWarning = (finalizer: string) =>
   `metadata.finalizers: ${JSON.stringify(finalizer)}: prefer a domain-qualified finalizer name${finalizer.includes(".") ? " including a path (/)" : ""} to avoid accidental conflicts with other finalizer writers`;
 
 const fieldAt = (path: string) => (object: KubeObject) => {

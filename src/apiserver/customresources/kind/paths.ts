@@ -4,16 +4,16 @@ import type { KubeObject } from "../../../api/object.ts";
 
 type Object = Record<string, unknown>;
 
-export const namesOf = (path: string): string[] => path.replace(/^\./, "").split(".");
+export const pathSegments = (path: string): string[] => path.replace(/^\./, "").split(".");
 
 /** The value at a path, or undefined. */
 export function valueAt(object: KubeObject, path: string): unknown {
   let value: unknown = object;
-  for (const name of namesOf(path)) value = typeof value === "object" && value !== null ? (value as Object)[name] : undefined;
+  for (const name of pathSegments(path)) value = typeof value === "object" && value !== null ? (value as Object)[name] : undefined;
   return value;
 }
 
-interface Found<T> {
+interface FieldLookup<T> {
   /** Zero or empty if the field is missing. */
   readonly value: T;
   readonly missing?: true;
@@ -28,16 +28,16 @@ const goType = (value: unknown): string => {
 };
 const mismatch = (path: string, value: unknown, expected: string) => {
   const shown = typeof value === "string" ? value : JSON.stringify(value);
-  return `.${namesOf(path).join(".")} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
+  return `.${pathSegments(path).join(".")} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
 };
 
-export function integerAt(object: KubeObject, path: string): Found<number> {
+export function integerAt(object: KubeObject, path: string): FieldLookup<number> {
   const value = valueAt(object, path);
   if (value === undefined) return { value: 0, missing: true };
   return Number.isInteger(value) ? { value: value as number } : { value: 0, error: mismatch(path, value, "int64") };
 }
 
-export function textAt(object: KubeObject, path: string): Found<string> {
+export function textAt(object: KubeObject, path: string): FieldLookup<string> {
   const value = valueAt(object, path);
   if (value === undefined) return { value: "", missing: true };
   return typeof value === "string" ? { value } : { value: "", error: mismatch(path, value, "string") };
@@ -45,7 +45,7 @@ export function textAt(object: KubeObject, path: string): Found<string> {
 
 /** Sets a field, creating its parents as needed. */
 export function setAt(object: Mutable<KubeObject>, path: string, value: unknown): void {
-  const names = namesOf(path);
+  const names = pathSegments(path);
   const last = names.pop()!;
   let holder = object as unknown as Object;
   for (const name of names) {

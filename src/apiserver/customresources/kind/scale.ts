@@ -3,25 +3,29 @@ import type { CustomResourceSubresourceScale } from "../../../api/gen/apiextensi
 import type * as autoscaling from "../../../api/gen/autoscaling/v1.ts";
 import { badRequest, internalError } from "../../../api/status.ts";
 import type { Subresource } from "../../registry/registry.ts";
-import { scaleBy } from "../../subresources/scale.ts";
-import { integerAt, namesOf, setAt, textAt } from "./paths.ts";
+import { scaleSubresource } from "../../subresources/scale.ts";
+import { integerAt, pathSegments, setAt, textAt } from "./paths.ts";
 
 /** Upstream's sentinel for a missing replicas field, visible to patches and webhooks. A Scale cannot distinguish 0 from unset. */
 const UNSET = -(2 ** 31);
 
-export function scaleOf({
+export function customScaleSubresource({
   specReplicasPath: path,
   statusReplicasPath,
   labelSelectorPath,
 }: CustomResourceSubresourceScale): Subresource<autoscaling.Scale> {
-  const scale = scaleBy({
-    path: namesOf(path),
+  const scale = scaleSubresource({
+    path: pathSegments(path),
     read(object) {
       const [specReplicas, statusReplicas] = [integerAt(object, path), integerAt(object, statusReplicasPath)];
       const selector = labelSelectorPath ? textAt(object, labelSelectorPath) : { value: "" };
       const error = specReplicas.error ?? statusReplicas.error ?? selector.error;
       if (error) throw internalError(error);
-      return { wanted: specReplicas.missing ? UNSET : specReplicas.value, present: statusReplicas.value, selector: selector.value };
+      return {
+        specReplicas: specReplicas.missing ? UNSET : specReplicas.value,
+        statusReplicas: statusReplicas.value,
+        selector: selector.value,
+      };
     },
     write(object, specReplicas) {
       if (specReplicas === UNSET) throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);

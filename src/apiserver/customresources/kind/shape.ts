@@ -9,8 +9,8 @@ import { MAX_STRICT_ERRORS } from "../../../api/limits.ts";
 import { type MergeType, type Scalar, type StructType, untyped } from "../../../api/merge-type.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../api/schema.ts";
 import { someSchema } from "../definition/walk.ts";
-import { dropNulls, itemsOf, type Json, prune, schemaOf } from "../schema/fields.ts";
-import { documentOf } from "./document.ts";
+import { dropNulls, fieldSchemaOf, itemsOf, type Json, prune } from "../schema/fields.ts";
+import { buildOpenApiSchema } from "./document.ts";
 
 type Object = { [name: string]: Json };
 
@@ -24,60 +24,61 @@ const resource = new MessageSchema("Object", () => ({ kind: true, fields: [metad
  * @param schema undefined if the CRD preserves all unknown fields
  * @param selectable the field paths that can be used in field selectors
  */
-export function shapeOf(
+export function buildMessageSchema(
   name: string,
   schema: JSONSchemaProps | undefined,
   selectable: readonly string[] = [],
-  published: () => JSONSchemaProps | undefined = () => schema,
+  getPublishedSchema: () => JSONSchemaProps | undefined = () => schema,
 ): MessageSchema {
-  let embeds: boolean | undefined;
+  let hasEmbeddedResources: boolean | undefined;
   // The schema is built on first use, because a cluster has many CRDs and uses few at a time.
   return new MessageSchema(name, () => ({
     kind: true,
     fields: [metadata],
-    own: {
+    customShape: {
       decode: (value: unknown, options: DecodeOptions) => {
-        embeds ??= schema !== undefined && someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
-        return decode(value, schema, embeds, options);
+        hasEmbeddedResources ??= schema !== undefined && someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
+        return decode(value, schema, hasEmbeddedResources, options);
       },
-      merge: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
-      document: (dialect: 2 | 3) => documentOf(published(), dialect, selectable),
+      mergeType: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
+      openApiSchema: (dialect: 2 | 3) => buildOpenApiSchema(getPublishedSchema(), dialect, selectable),
     },
   }));
 }
 
-/** @param embeds the schema has an embedded resource somewhere */
+/** @param hasEmbeddedResources the schema has an embedded resource somewhere */
 function decode(
   value: unknown,
   schema: JSONSchemaProps | undefined,
-  embeds: boolean,
-  { duplicates = [], keepsNulls }: DecodeOptions,
+  hasEmbeddedResources: boolean,
+  { duplicates = [], preserveNulls }: DecodeOptions,
 ): Decoded {
   const object = copy(value) as Object;
-  refuseInexact(object, schema, "");
-  const unknown = [...decodeMeta(object, "")];
+  rejectUnsafeIntegers(object, schema, "");
+  const unknownFields = [...decodeMeta(object, "")];
   if (schema) {
-    unknown.push(...prune(object, schema).map(unknownField));
-    if (!keepsNulls) dropNulls(object, schema);
-    if (embeds) unknown.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
+    unknownFields.push(...prune(object, schema).map(unknownField));
+    if (!preserveNulls) dropNulls(object, schema);
+    if (hasEmbeddedResources) unknownFields.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
   }
-  return { object, unknown, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
+  return { object, unknownFields, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
 }
 
 const MAX_EXACT_INTEGER = Number.MAX_SAFE_INTEGER;
 const INT64_LIMIT = 2 ** 63;
 
 /** Throws a DecodeError for an integer that has already lost precision. */
-function refuseInexact(value: Json | undefined, schema: JSONSchemaProps | undefined, at: string): void {
+function rejectUnsafeIntegers(value: Json | undefined, schema: JSONSchemaProps | undefined, at: string): void {
   if (typeof value === "number") {
     const size = Math.abs(value);
     if (size <= MAX_EXACT_INTEGER || size >= INT64_LIMIT || !Number.isInteger(value) || schema?.type === "number") return;
     throw new DecodeError(`number in field ${at} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`);
   }
-  if (Array.isArray(value)) for (const [i, item] of value.entries()) refuseInexact(item, itemsOf(schema), `${at}[${i}]`);
+  if (Array.isArray(value)) for (const [i, item] of value.entries()) rejectUnsafeIntegers(item, itemsOf(schema), `${at}[${i}]`);
   else if (isObject(value))
     for (const name in value)
-      if (typeof value[name] !== "string") refuseInexact(value[name], schemaOf(schema, name), at === "" ? name : `${at}.${name}`);
+      if (typeof value[name] !== "string")
+        rejectUnsafeIntegers(value[name], fieldSchemaOf(schema, name), at === "" ? name : `${at}.${name}`);
 }
 
 const unknownField = (path: string) => `unknown field "${path}"`;
@@ -85,10 +86,10 @@ const unknownField = (path: string) => `unknown field "${path}"`;
 /** Decodes an object's metadata as ObjectMeta, and returns its unknown fields. Throws a DecodeError. */
 function decodeMeta(object: Object, at: string): string[] {
   if (!Object.hasOwn(object, "metadata")) return [];
-  const { object: decoded, unknown } = decodeJson(resource, { metadata: object.metadata });
+  const { object: decoded, unknownFields } = decodeJson(resource, { metadata: object.metadata });
   if (decoded.metadata === undefined) delete object.metadata;
   else object.metadata = decoded.metadata as Json;
-  return unknown.map((text) => text.replace('"metadata', `"${at}metadata`));
+  return unknownFields.map((text) => text.replace('"metadata', `"${at}metadata`));
 }
 
 function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: string): string[] {
@@ -97,7 +98,7 @@ function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: st
   if (!isObject(value)) return [];
   const own = schema["x-kubernetes-embedded-resource"] ? decodeMeta(value, `${at}.`) : [];
   const below = Object.entries(value).flatMap(([name, field]) =>
-    decodeEmbedded(field, schemaOf(schema, name), at === "" ? name : `${at}.${name}`),
+    decodeEmbedded(field, fieldSchemaOf(schema, name), at === "" ? name : `${at}.${name}`),
   );
   return [...own, ...below];
 }
@@ -108,13 +109,13 @@ const scalars: Readonly<Record<string, Scalar>> = { string: "string", integer: "
 
 /**
  * Derives the merge type of an object for server-side apply.
- * @param isWithinOpen whether an enclosing schema preserves unknown fields. Apply then accepts them here, and they are pruned later.
+ * @param parentPreservesUnknown whether an enclosing schema preserves unknown fields. Apply then accepts them here, and they are pruned later.
  */
-function structOf(schema: JSONSchemaProps, isResource: boolean, isWithinOpen = false): StructType {
+function structOf(schema: JSONSchemaProps, isResource: boolean, parentPreservesUnknown = false): StructType {
   const fields = new Map<string, MergeType | undefined>();
   if (isResource) fields.set("apiVersion", leaf).set("kind", leaf).set("metadata", mergeTypeOf(objectMeta));
-  const isOpen = isWithinOpen || schema["x-kubernetes-preserve-unknown-fields"] === true;
-  const unknown = isOpen || !(schema.properties || isResource) ? untyped : undefined;
+  const preservesUnknown = parentPreservesUnknown || schema["x-kubernetes-preserve-unknown-fields"] === true;
+  const unknown = preservesUnknown || !(schema.properties || isResource) ? untyped : undefined;
   return {
     kind: "struct",
     field(name) {
@@ -122,29 +123,29 @@ function structOf(schema: JSONSchemaProps, isResource: boolean, isWithinOpen = f
         const known = schema.properties && Object.hasOwn(schema.properties, name) ? schema.properties[name] : undefined;
         // Do not cache unknown field names, or clients could grow the cache without bound.
         if (!known) return unknown;
-        fields.set(name, typeOf(known, isOpen));
+        fields.set(name, typeOf(known, preservesUnknown));
       }
       return fields.get(name);
     },
   };
 }
 
-function typeOf(schema: JSONSchemaProps, isWithinOpen: boolean): MergeType {
+function typeOf(schema: JSONSchemaProps, parentPreservesUnknown: boolean): MergeType {
   const { type, additionalProperties } = schema;
-  const isOpen = isWithinOpen || schema["x-kubernetes-preserve-unknown-fields"] === true;
+  const preservesUnknown = parentPreservesUnknown || schema["x-kubernetes-preserve-unknown-fields"] === true;
   if (schema["x-kubernetes-int-or-string"]) return leaf;
-  if (type === "array") return listOf(schema, isOpen);
+  if (type === "array") return listOf(schema, preservesUnknown);
   if (type === "string" && schema.format && schema.format !== "byte") return { kind: "leaf", scalar: "any scalar" };
   if (type !== "object") return type ? { kind: "leaf", scalar: scalars[type] } : untyped;
-  const inside: MergeType = additionalProperties
-    ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, isOpen) : untyped }
-    : structOf(schema, schema["x-kubernetes-embedded-resource"] === true, isOpen);
-  return schema["x-kubernetes-map-type"] === "atomic" ? { kind: "leaf", inside } : inside;
+  const underlying: MergeType = additionalProperties
+    ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, preservesUnknown) : untyped }
+    : structOf(schema, schema["x-kubernetes-embedded-resource"] === true, preservesUnknown);
+  return schema["x-kubernetes-map-type"] === "atomic" ? { kind: "leaf", underlying } : underlying;
 }
 
-function listOf(schema: JSONSchemaProps, isOpen: boolean): MergeType {
+function listOf(schema: JSONSchemaProps, preservesUnknown: boolean): MergeType {
   const items = itemsOf(schema);
-  const element = items ? typeOf(items, isOpen) : untyped;
+  const element = items ? typeOf(items, preservesUnknown) : untyped;
   if (schema["x-kubernetes-list-type"] === "set") return { kind: "set", element };
   if (schema["x-kubernetes-list-type"] !== "map" || !items) return { kind: "leaf", element };
   const keys = [...(schema["x-kubernetes-list-map-keys"] ?? [])].sort();

@@ -6,21 +6,21 @@ import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { checkSchema } from "../schema/check.ts";
-import { accepts } from "../schema/compiled.ts";
+import { passesFastValidation } from "../schema/compiled.ts";
 import { checkEmbedded } from "../schema/embedded.ts";
 import type { Json } from "../schema/fields.ts";
 import { checkLists } from "../schema/lists.ts";
-import { checkRules, type Rules } from "../schema/rules.ts";
+import { type CelRuleTree, checkRules } from "../schema/rules.ts";
 import { integerAt, textAt } from "./paths.ts";
 
-export interface Checks {
+export interface CustomResourceValidators {
   /** Undefined if the version has no structural schema to validate against. */
   readonly schema: JSONSchemaProps | undefined;
-  readonly rules: Rules | undefined;
+  readonly rules: CelRuleTree | undefined;
   readonly scale: CustomResourceSubresourceScale | undefined;
 }
 
-export interface Verdict {
+export interface ValidationResult {
   readonly errors: readonly FieldError[];
   readonly warnings: readonly string[];
 }
@@ -35,19 +35,19 @@ const blocking: ReadonlySet<FieldError["reason"]> = new Set([
 ]);
 
 /** Validates a create or update of the main resource ("") or of a subresource. */
-export function checkObject(
-  checks: Checks,
+export function validateCustomResource(
+  checks: CustomResourceValidators,
   object: KubeObject,
   old: KubeObject | undefined,
   subresource = "",
   gates?: FeatureGates,
-): Verdict {
+): ValidationResult {
   const { schema, scale } = checks;
   const errors = new Errors(gates);
   const value = object as unknown as { [name: string]: Json };
   const before = old as unknown as { [name: string]: Json } | undefined;
   // Undefined if the compiled fast path accepts the object, which skips the slower checks that report errors.
-  const schemaToCheck = schema && accepts(value, schema, errors.gates) ? undefined : schema;
+  const schemaToCheck = schema && passesFastValidation(value, schema, errors.gates) ? undefined : schema;
   if (schemaToCheck && subresource === "status") {
     const { status } = schemaToCheck.properties ?? {};
     if (status && value.status !== undefined)

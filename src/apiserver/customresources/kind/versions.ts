@@ -3,12 +3,12 @@ import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { MutableObject } from "../../model/object.ts";
-import type { Versions } from "../../registry/versions.ts";
+import type { VersionConverter } from "../../registry/versions.ts";
 import { dropNulls, fillDefaults, isNormalized, type Json, prune } from "../schema/fields.ts";
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
-export function versionsOf(definition: CustomResourceDefinition, version: string, sendReview: SendReview): Versions {
+export function createVersionConverter(definition: CustomResourceDefinition, version: string, sendReview: SendReview): VersionConverter {
   const { spec } = definition;
   const schemas = new Map(spec.versions.map((v) => [`${spec.group}/${v.name}`, schemaOfVersion(spec, v)]));
   const served = `${spec.group}/${version}`;

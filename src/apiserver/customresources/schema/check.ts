@@ -1,18 +1,18 @@
 // Validates a value against a CRD's schema, with the errors of kube-openapi. Validation ratchets: an update may keep
 // invalid values unchanged.
 
-import { regex } from "../../../api/cel/library/regex.ts";
+import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
 import { deepEqual, isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_CAUSES } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
-import { itemsOf, type Json, schemaOf } from "./fields.ts";
-import { checkedFormat, hasFormat, isInRange } from "./formats.ts";
+import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
+import { enforcedFormat, hasFormat, isInRange } from "./formats.ts";
 
 /** The correlated old value in an update. */
-export interface Before {
+export interface CorrelatedOldValue {
   readonly value: Json;
 }
 
@@ -27,32 +27,32 @@ interface SchemaError {
 
 /** A schema's errors and match count. If no anyOf or oneOf branch is valid, the errors of the branch with most matches are reported. */
 class Result {
-  found: SchemaError[] = [];
+  errors: SchemaError[] = [];
   matches = 0;
 
   add(path: string, message: string, report?: SchemaError["report"]): void {
-    this.#keep({ path, message, report: report ?? ((errors, at) => errors.invalid(at, "", message)) });
+    this.#addError({ path, message, report: report ?? ((errors, at) => errors.invalid(at, "", message)) });
   }
   /** Keeps one more error than a Status lists, so that the Status can say that it is truncated. */
-  #keep(found: SchemaError): void {
-    if (this.found.length <= MAX_CAUSES && !this.found.some((f) => f.message === found.message)) this.found.push(found);
+  #addError(found: SchemaError): void {
+    if (this.errors.length <= MAX_CAUSES && !this.errors.some((f) => f.message === found.message)) this.errors.push(found);
   }
   /** Adds an error whose path upstream includes only in the message. */
   addWithoutPath(message: string): void {
     this.add("", message, (errors, at) => errors.invalid(at || "<nil>", "", message));
   }
-  merge({ found, matches }: Result): void {
-    for (const f of found) this.#keep(f);
+  merge({ errors, matches }: Result): void {
+    for (const f of errors) this.#addError(f);
     this.matches += matches;
   }
   get valid(): boolean {
-    return this.found.length === 0;
+    return this.errors.length === 0;
   }
 }
 
 /** @param at the path of the value. As upstream, it prefixes each error's field path but not the path inside the message. */
-export function checkSchema(value: Json, schema: JSONSchemaProps, errors: Errors, before?: Before, at = ""): void {
-  for (const { path, report } of new Checker(errors.gates).check(value, schema, "", before).found)
+export function checkSchema(value: Json, schema: JSONSchemaProps, errors: Errors, before?: CorrelatedOldValue, at = ""): void {
+  for (const { path, report } of new Checker(errors.gates).check(value, schema, "", before).errors)
     report(errors, [at, path.replace(/^\./, "")].filter(Boolean).join("."));
 }
 
@@ -81,27 +81,27 @@ class Checker {
     this.#gates = gates;
   }
 
-  check(value: Json, schema: JSONSchemaProps, path: string, before?: Before): Result {
+  check(value: Json, schema: JSONSchemaProps, path: string, before?: CorrelatedOldValue): Result {
     const result = new Result();
-    this.#type(value, schema, path, result);
+    this.#checkType(value, schema, path, result);
     if (value === null) {
-      this.#enum(value, schema, path, result);
+      this.#checkEnum(value, schema, path, result);
       return isUnchanged(value, before, schema) ? new Result() : result;
     }
-    if (schema.anyOf || schema.oneOf || schema.allOf || schema.not) result.merge(this.#alternatives(value, schema, path));
+    if (schema.anyOf || schema.oneOf || schema.allOf || schema.not) result.merge(this.#checkCombinators(value, schema, path));
     result.matches++;
-    if (typeof value === "string") this.#text(value, schema, path, result);
-    if (numeric(value)) this.#number(value, schema, path, result);
-    if (Array.isArray(value)) this.#list(value, schema, path, result, before);
-    this.#enum(value, schema, path, result);
-    if (isObject(value)) this.#object(value, schema, path, result, before);
+    if (typeof value === "string") this.#checkString(value, schema, path, result);
+    if (numeric(value)) this.#checkNumber(value, schema, path, result);
+    if (Array.isArray(value)) this.#checkArray(value, schema, path, result, before);
+    this.#checkEnum(value, schema, path, result);
+    if (isObject(value)) this.#checkObject(value, schema, path, result, before);
     result.matches++;
     return !result.valid && isUnchanged(value, before, schema) ? new Result() : result;
   }
 
-  #type(value: Json, schema: JSONSchemaProps, path: string, result: Result): void {
+  #checkType(value: Json, schema: JSONSchemaProps, path: string, result: Result): void {
     const types = typesOf(schema);
-    const format = checkedFormat(schema, this.#gates);
+    const format = enforcedFormat(schema, this.#gates);
     if (types.length === 0 && !format) return;
     result.matches++;
     const actual = typeOf(value);
@@ -119,7 +119,7 @@ class Checker {
     result.add(path, message, (errors, at) => errors.typeInvalid(at, given, message.replace(/^\./, "")));
   }
 
-  #enum(value: Json, { enum: allowed }: JSONSchemaProps, path: string, result: Result): void {
+  #checkEnum(value: Json, { enum: allowed }: JSONSchemaProps, path: string, result: Result): void {
     result.matches++;
     // Upstream truncates a fraction before comparing it with an integer.
     const truncated = typeof value === "number" ? Math.trunc(value) : value;
@@ -130,7 +130,7 @@ class Checker {
     );
   }
 
-  #text(value: string, schema: JSONSchemaProps, path: string, result: Result): void {
+  #checkString(value: string, schema: JSONSchemaProps, path: string, result: Result): void {
     const { maxLength, minLength, pattern } = schema;
     const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
     result.matches++;
@@ -141,8 +141,8 @@ class Checker {
       const message = `${path} in body should be at least ${minLength} chars long`;
       if (this.#gates.has("CRDTooShortErrors")) result.add(path, message, (errors, at) => errors.tooShort(at, minLength));
       else invalid(message);
-    } else if (pattern && !regex(pattern).matcher(value).find()) invalid(`${path} in body should match '${pattern}'`);
-    const format = checkedFormat(schema, this.#gates);
+    } else if (pattern && !compileRegex(pattern).matcher(value).find()) invalid(`${path} in body should match '${pattern}'`);
+    const format = enforcedFormat(schema, this.#gates);
     if (!format || schema.type === "integer" || schema.type === "number") return;
     result.matches++;
     if (!hasFormat(value, format)) {
@@ -151,11 +151,11 @@ class Checker {
     }
   }
 
-  #number(value: number, schema: JSONSchemaProps, path: string, result: Result): void {
+  #checkNumber(value: number, schema: JSONSchemaProps, path: string, result: Result): void {
     const { multipleOf, maximum, exclusiveMaximum, minimum, exclusiveMinimum } = schema;
     const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
     result.matches++;
-    const format = checkedFormat(schema, this.#gates);
+    const format = enforcedFormat(schema, this.#gates);
     // A bound that does not fit the format makes every value invalid.
     if (format)
       for (const [what, n] of Object.entries({
@@ -181,7 +181,7 @@ class Checker {
     );
   }
 
-  #list(value: Json[], schema: JSONSchemaProps, path: string, result: Result, before?: Before): void {
+  #checkArray(value: Json[], schema: JSONSchemaProps, path: string, result: Result, before?: CorrelatedOldValue): void {
     const { minItems, maxItems, uniqueItems } = schema;
     const items = itemsOf(schema);
     const found = before && correlateOldItems(schema, before.value);
@@ -194,7 +194,7 @@ class Checker {
     result.matches += 2;
   }
 
-  #object(value: Object, schema: JSONSchemaProps, path: string, result: Result, before?: Before): void {
+  #checkObject(value: Object, schema: JSONSchemaProps, path: string, result: Result, before?: CorrelatedOldValue): void {
     const { minProperties, maxProperties, properties = {}, additionalProperties, required = [] } = schema;
     const size = Object.keys(value).length;
     if (minProperties !== undefined && size < minProperties) this.#tooFew(size, minProperties, "properties", path, result);
@@ -204,7 +204,7 @@ class Checker {
       );
     const old = isObject(before?.value) ? before.value : undefined;
     // kind and apiVersion do not ratchet, because conversion hides changes to them.
-    const oldValueOf = (name: string): Before | undefined =>
+    const oldValueOf = (name: string): CorrelatedOldValue | undefined =>
       old && Object.hasOwn(old, name) && !(path === "" && (name === "kind" || name === "apiVersion")) ? { value: old[name]! } : undefined;
     if (typeof additionalProperties === "object")
       for (const name in value)
@@ -220,7 +220,7 @@ class Checker {
   }
 
   /** Checks allOf, anyOf, oneOf and not. */
-  #alternatives(value: Json, { anyOf = [], oneOf = [], allOf = [], not }: JSONSchemaProps, path: string): Result {
+  #checkCombinators(value: Json, { anyOf = [], oneOf = [], allOf = [], not }: JSONSchemaProps, path: string): Result {
     const result = new Result();
     const check = (schema: JSONSchemaProps) => this.check(value, schema, path);
     const best = (results: readonly Result[]) => results.reduce((a, b) => (b.matches > a.matches ? b : a));
@@ -254,7 +254,7 @@ class Checker {
 }
 
 /** Whether an update left a value unchanged. Only values that the schema describes can be compared. */
-export function isUnchanged(value: Json, before: Before | undefined, schema: JSONSchemaProps | undefined): boolean {
+export function isUnchanged(value: Json, before: CorrelatedOldValue | undefined, schema: JSONSchemaProps | undefined): boolean {
   if (!before || !schema) return false;
   const old = before.value;
   if (Array.isArray(value)) {
@@ -265,12 +265,12 @@ export function isUnchanged(value: Json, before: Before | undefined, schema: JSO
   if (!isObject(value)) return deepEqual(value, old);
   if (!isObject(old) || Object.keys(value).length !== Object.keys(old).length) return false;
   return Object.entries(value).every(
-    ([name, field]) => Object.hasOwn(old, name) && isUnchanged(field, { value: old[name]! }, schemaOf(schema, name)),
+    ([name, field]) => Object.hasOwn(old, name) && isUnchanged(field, { value: old[name]! }, fieldSchemaOf(schema, name)),
   );
 }
 
 /** Correlates list elements with their old values. Only map lists can be correlated. */
-export function correlateOldItems(schema: JSONSchemaProps, old: Json): ((item: Json) => Before | undefined) | undefined {
+export function correlateOldItems(schema: JSONSchemaProps, old: Json): ((item: Json) => CorrelatedOldValue | undefined) | undefined {
   if (schema["x-kubernetes-list-type"] !== "map" || !Array.isArray(old)) return undefined;
   const keys = schema["x-kubernetes-list-map-keys"] ?? [];
   /** Returns undefined for an item that lacks one of its keys. */

@@ -4,9 +4,9 @@ import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { rounds, seeded } from "../../../testing/seed.ts";
 import { checkSchema } from "./check.ts";
-import { accepts } from "./compiled.ts";
+import { passesFastValidation } from "./compiled.ts";
 import { checkEmbedded } from "./embedded.ts";
-import { itemsOf, type Json, schemaOf } from "./fields.ts";
+import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 import { checkLists } from "./lists.ts";
 
 const random = seeded();
@@ -58,7 +58,8 @@ function anySchema(depth: number): JSONSchemaProps {
 function valueFor(schema: JSONSchemaProps | undefined): Json {
   if (!schema?.type || random() < 0.1) return pick<Json>([null, true, [], {}, pick(texts), pick(numbers)]);
   if (schema.type === "array") return some(() => valueFor(itemsOf(schema)));
-  if (schema.type === "object") return Object.fromEntries(some(() => pick(names)).map((name) => [name, valueFor(schemaOf(schema, name))]));
+  if (schema.type === "object")
+    return Object.fromEntries(some(() => pick(names)).map((name) => [name, valueFor(fieldSchemaOf(schema, name))]));
   return pick<Json>(schema.type === "string" ? texts : schema.type === "boolean" ? [true, false] : numbers);
 }
 
@@ -74,7 +75,7 @@ test("a compiled schema accepts nothing in which the checks find an error, and n
       checkEmbedded(value, schema, errors, "");
       checkLists(value, schema, errors);
       if (errors.list.length === 0) valid++;
-      if (!accepts(value, schema, gates)) continue;
+      if (!passesFastValidation(value, schema, gates)) continue;
       accepted++;
       expect({ schema, value, errors: errors.list }).toEqual({ schema, value, errors: [] });
     }

@@ -1,7 +1,7 @@
 // Compiles a schema to closures, as a fast path for valid values.
 // The closures build no paths or messages. Errors come from check.ts, lists.ts and embedded.ts,
 // which also handle schemas with rare keywords.
-import { regex } from "../../../api/cel/library/regex.ts";
+import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
@@ -10,7 +10,7 @@ import { Errors } from "../../../api/validation/errors.ts";
 import { checkSchema } from "./check.ts";
 import { checkEmbedded } from "./embedded.ts";
 import { itemsOf, type Json } from "./fields.ts";
-import { checkedFormat, hasFormat, isInRange } from "./formats.ts";
+import { enforcedFormat, hasFormat, isInRange } from "./formats.ts";
 import { checkLists } from "./lists.ts";
 
 type Accepts = (value: Json) => boolean;
@@ -23,7 +23,7 @@ const compiled = new WeakMap<JSONSchemaProps, { gates: FeatureGates; accepts: Ac
  * Returns true only if checkSchema, checkLists and checkEmbedded would find no error. If it returns false, the value may still
  * be valid, and the caller must run those checks. The compiled schema is cached, so the schema must not change afterwards.
  */
-export function accepts(value: Json, schema: JSONSchemaProps, gates: FeatureGates): boolean {
+export function passesFastValidation(value: Json, schema: JSONSchemaProps, gates: FeatureGates): boolean {
   if (compiled.get(schema)?.gates !== gates) compiled.set(schema, { gates, accepts: compileSchema(schema, gates) });
   return compiled.get(schema)!.accepts(value);
 }
@@ -60,20 +60,20 @@ const interpreted: Compile = (schema, gates) => (value) => {
 
 const compileString: Compile = (schema, gates) => {
   const { enum: allowed, pattern, minLength = 0, maxLength = Infinity } = schema;
-  const format = checkedFormat(schema, gates);
+  const format = enforcedFormat(schema, gates);
   const hasLength = (length: number) => length >= minLength && length <= maxLength;
   const isBounded = minLength > 0 || maxLength < Infinity;
   return (value) =>
     typeof value === "string" &&
     (!isBounded || hasLength(runeCount(value))) &&
     (!allowed || allowed.includes(value)) &&
-    (!pattern || regex(pattern).matcher(value).find()) &&
+    (!pattern || compileRegex(pattern).matcher(value).find()) &&
     (!format || hasFormat(value, format));
 };
 
 const compileNumber: Compile = (schema, gates) => {
   const { type, minimum, maximum } = schema;
-  const format = checkedFormat(schema, gates);
+  const format = enforcedFormat(schema, gates);
   const fitsFormat = (n: number | undefined) => !format || n === undefined || isInRange(n, type, format);
   if (!fitsFormat(minimum) || !fitsFormat(maximum)) return interpreted(schema, gates);
   return (value) =>

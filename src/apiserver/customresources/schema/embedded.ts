@@ -6,7 +6,7 @@ import { dns1035Label, pathSegment } from "../../../api/names.ts";
 import { parseApiVersion } from "../../../api/object.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateObjectMeta } from "../../../api/validation/meta.ts";
-import { itemsOf, type Json, schemaOf } from "./fields.ts";
+import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 
 /** An embedded resource needs a valid apiVersion, kind and metadata. */
 export function checkEmbedded(value: Json, schema: JSONSchemaProps | undefined, errors: Errors, at: string): void {
@@ -20,7 +20,7 @@ export function checkEmbedded(value: Json, schema: JSONSchemaProps | undefined, 
     const field = value[name]!;
     if (typeof field !== "object") continue;
     const isProperty = schema.properties && Object.hasOwn(schema.properties, name);
-    checkEmbedded(field, schemaOf(schema, name), errors, isProperty ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`);
+    checkEmbedded(field, fieldSchemaOf(schema, name), errors, isProperty ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`);
   }
 }
 
@@ -48,7 +48,7 @@ function checkResource(value: { [name: string]: Json }, errors: Errors, at: stri
   }
   if (!isObject(metadata)) return;
   const metadataErrors = new Errors(errors.gates);
-  const rules = { namespaced: !!metadata.namespace, anyFinalizer: true, nameErrors: pathSegment };
+  const rules = { namespaced: !!metadata.namespace, allowUnqualifiedFinalizers: true, nameErrors: pathSegment };
   validateObjectMeta(rules, { ...metadata, name: (metadata.name as string) || "unnamed" }, metadataErrors);
   for (const error of metadataErrors.list) errors.list.push({ ...error, field: `${at}.${error.field}` });
 }

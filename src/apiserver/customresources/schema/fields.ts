@@ -10,7 +10,7 @@ export type Json = null | boolean | number | string | Json[] | { [name: string]:
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);
 
 /** The schema of a field, if it has one. */
-export function schemaOf(schema: JSONSchemaProps | undefined, name: string): JSONSchemaProps | undefined {
+export function fieldSchemaOf(schema: JSONSchemaProps | undefined, name: string): JSONSchemaProps | undefined {
   const { properties, additionalProperties } = schema ?? {};
   if (properties && Object.hasOwn(properties, name)) return properties[name];
   return typeof additionalProperties === "object" ? additionalProperties : undefined;
@@ -37,7 +37,7 @@ function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: stri
   if (!isObject(value)) return;
   for (const name in value) {
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;
-    const fieldSchema = schemaOf(schema, name);
+    const fieldSchema = fieldSchemaOf(schema, name);
     const at = child(path, name);
     if (fieldSchema || schema?.additionalProperties === true) pruneValue(value[name]!, fieldSchema, at, removed);
     else if (!preservesUnknown) {
@@ -56,7 +56,7 @@ export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): voi
   else if (isObject(value))
     for (const name in value) {
       const field = value[name]!;
-      const fieldSchema = schemaOf(schema, name);
+      const fieldSchema = fieldSchemaOf(schema, name);
       if (isUnwantedNull(field, fieldSchema) && fieldSchema!.default === undefined) delete value[name];
       else dropNulls(field, fieldSchema);
     }
@@ -92,7 +92,7 @@ function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (sche
     if (!Object.hasOwn(value, name) || isUnwantedNull(value[name], property)) value[name] = defaultOf(property);
   }
   for (const name of Object.keys(value)) {
-    const fieldSchema = schemaOf(schema, name);
+    const fieldSchema = fieldSchemaOf(schema, name);
     if (isUnwantedNull(value[name], fieldSchema) && fieldSchema!.default !== undefined) value[name] = defaultOf(fieldSchema!);
     fill(value[name]!, fieldSchema, defaultOf);
   }
@@ -110,7 +110,7 @@ function isValueNormalized(value: Json, schema: JSONSchemaProps | undefined, isI
   for (const name in properties) if (properties[name]!.default !== undefined && !Object.hasOwn(value, name)) return false;
   const hasMeta = isResource || schema?.["x-kubernetes-embedded-resource"] === true;
   for (const name in value) {
-    const fieldSchema = schemaOf(schema, name);
+    const fieldSchema = fieldSchemaOf(schema, name);
     const isMeta = hasMeta && metaFields.has(name);
     if (fieldSchema || isMeta || schema?.additionalProperties === true) {
       if (!isValueNormalized(value[name]!, fieldSchema, isMeta)) return false;

@@ -126,7 +126,7 @@ export const isInRange = (n: number | bigint, type: string | undefined, format: 
   ranges.get(`${type}/${format}`)?.(n) ?? true;
 
 /** The format of a schema, if values are validated against it. Numeric formats are validated from 1.36 on. */
-export function checkedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
+export function enforcedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
   if (!format) return undefined;
   const isText = !type || type === "string" || !gates.has("CRDNumericFormats");
   return (isText ? isKnownFormat(format) : ranges.has(`${type}/${format}`)) ? format : undefined;

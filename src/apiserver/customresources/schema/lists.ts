@@ -1,7 +1,7 @@
 // Checks that set and map lists have no duplicates.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
-import { itemsOf, type Json, schemaOf } from "./fields.ts";
+import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 
 export function checkLists(value: Json, schema: JSONSchemaProps | undefined, errors: Errors, at = ""): void {
   if (!schema || typeof value !== "object" || value === null) return;
@@ -11,11 +11,11 @@ export function checkLists(value: Json, schema: JSONSchemaProps | undefined, err
       if (typeof field !== "object") continue;
       const isProperty = schema.properties && Object.hasOwn(schema.properties, name);
       const path = isProperty ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`;
-      checkLists(field, schemaOf(schema, name), errors, path);
+      checkLists(field, fieldSchemaOf(schema, name), errors, path);
     }
     return;
   }
-  if (schema["x-kubernetes-list-type"] === "set") for (const i of repeated(value)) errors.duplicate(`${at}[${i}]`, value[i]);
+  if (schema["x-kubernetes-list-type"] === "set") for (const i of duplicateIndexes(value)) errors.duplicate(`${at}[${i}]`, value[i]);
   if (schema["x-kubernetes-list-type"] === "map") checkKeys(value, schema["x-kubernetes-list-map-keys"] ?? [], errors, at);
   for (const [i, item] of value.entries()) checkLists(item, itemsOf(schema), errors, `${at}[${i}]`);
 }
@@ -27,11 +27,11 @@ function checkKeys(items: readonly Json[], keys: readonly string[], errors: Erro
     const object = (item ?? {}) as { [name: string]: Json };
     return Object.fromEntries(keys.flatMap((key) => (Object.hasOwn(object, key) ? [[key, object[key]!]] : [])));
   });
-  for (const i of repeated(identities)) errors.duplicate(`${at}[${i}]`, identities[i]);
+  for (const i of duplicateIndexes(identities)) errors.duplicate(`${at}[${i}]`, identities[i]);
 }
 
 /** The index of each value's second occurrence. Later ones are not reported. */
-function repeated(values: readonly Json[]): number[] {
+function duplicateIndexes(values: readonly Json[]): number[] {
   const seen = new Map<string, number>();
   return values.flatMap((value, i) => {
     const text = JSON.stringify(value);

@@ -1,62 +1,62 @@
 // Compiles and evaluates a CRD's CEL validation rules (x-kubernetes-validations).
 
 import {
-  asResource,
-  CALL_LIMIT,
   CelError,
-  type Compiled,
+  type CompiledExpression,
   CostExceeded,
+  CostTracker,
   compileExpression,
   fromJson,
-  Meter,
-  OBJECT_LIMIT,
   Optional,
+  PER_CALL_COST_LIMIT,
+  PER_OBJECT_COST_BUDGET,
   type Schema,
   typeOfSchema,
   types,
   type Value,
+  withTypeAndObjectMeta,
 } from "../../../api/cel/mod.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { celMetrics, secondsSince } from "../../model/admission-metrics.ts";
-import { type Before, correlateOldItems, isUnchanged } from "./check.ts";
+import { type CorrelatedOldValue, correlateOldItems, isUnchanged } from "./check.ts";
 import { findField } from "./field-path.ts";
 import { itemsOf, type Json } from "./fields.ts";
 
 interface Rule {
   readonly rule: ValidationRule;
   /** A rule that an earlier release accepted may no longer compile. */
-  readonly compiled: Compiled | { readonly error: string };
-  readonly message?: Compiled;
+  readonly compiled: CompiledExpression | { readonly error: string };
+  readonly message?: CompiledExpression;
 }
 
 /** The rules of a schema node and its descendants. */
-export interface Rules {
+export interface CelRuleTree {
   readonly schema: JSONSchemaProps;
-  readonly own: readonly Rule[];
-  readonly items?: Rules;
-  readonly values?: Rules;
-  readonly properties: ReadonlyMap<string, Rules>;
+  readonly nodeRules: readonly Rule[];
+  readonly items?: CelRuleTree;
+  readonly values?: CelRuleTree;
+  readonly properties: ReadonlyMap<string, CelRuleTree>;
   readonly isRoot: boolean;
 }
 
 /** Compiles the rules of a schema and its descendants. Returns undefined if there are none. */
-export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false): Rules | undefined {
+export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false): CelRuleTree | undefined {
   if (!schema) return undefined;
   const rules = (schema["x-kubernetes-validations"] ?? []).filter(({ rule }) => rule.trim() !== "");
   const type = rules.length > 0 ? typeOfSchema(schema as Schema, isRoot || schema["x-kubernetes-embedded-resource"] === true) : undefined;
-  const own = type ? rules.map((rule) => compileRule(rule, type)) : [];
-  const properties = new Map<string, Rules>();
+  const nodeRules = type ? rules.map((rule) => compileRule(rule, type)) : [];
+  const properties = new Map<string, CelRuleTree>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     const child = compileRules(property);
     if (child) properties.set(name, child);
   }
   const items = compileRules(itemsOf(schema));
   const values = typeof schema.additionalProperties === "object" ? compileRules(schema.additionalProperties) : undefined;
-  if (own.length === 0 && properties.size === 0 && !items && !values) return undefined;
-  return { schema, own, properties, isRoot, ...(items && { items }), ...(values && { values }) };
+  if (nodeRules.length === 0 && properties.size === 0 && !items && !values) return undefined;
+  return { schema, nodeRules, properties, isRoot, ...(items && { items }), ...(values && { values }) };
 }
 
 export function compileRule(rule: ValidationRule, self: types.Type): Rule {
@@ -69,32 +69,32 @@ export function compileRule(rule: ValidationRule, self: types.Type): Rule {
 }
 
 /** Stops evaluation when the cost budget is exhausted. */
-class Exhausted extends Error {}
+class CostBudgetExhausted extends Error {}
 
-export interface Outcome {
+export interface RuleResults {
   readonly errors: readonly FieldError[];
   /** Rule failures that validation ratcheting downgraded to warnings, because the update did not change the value. */
   readonly warnings: readonly string[];
 }
 
-export function checkRules(object: Json, rules: Rules | undefined, old?: Json): Outcome {
-  const [run, started] = [new Run(), performance.now()];
+export function checkRules(object: Json, rules: CelRuleTree | undefined, old?: Json): RuleResults {
+  const [run, started] = [new RuleEvaluator(), performance.now()];
   try {
     if (rules) run.check(object, rules, "", old === undefined ? undefined : { value: old }, false);
   } catch (e) {
-    if (!(e instanceof Exhausted)) throw e;
+    if (!(e instanceof CostBudgetExhausted)) throw e;
   }
   celMetrics.evaluation.observe(secondsSince(started));
   return { errors: run.errors.list, warnings: run.warnings };
 }
 
-class Run {
+class RuleEvaluator {
   readonly errors = new Errors();
   readonly warnings: string[] = [];
-  #remainingBudget = OBJECT_LIMIT;
+  #remainingBudget = PER_OBJECT_COST_BUDGET;
 
   /** @param unchanged whether an enclosing value is unchanged */
-  check(value: Json, rules: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
+  check(value: Json, rules: CelRuleTree, at: string, before: CorrelatedOldValue | undefined, unchanged: boolean): void {
     if (value === null) return;
     const same = before ? isUnchanged(value, before, rules.schema) : unchanged;
     this.#checkOwnRules(value, rules, at, before, same);
@@ -105,27 +105,34 @@ class Run {
     }
     if (!isObject(value)) return;
     const old = isObject(before?.value) ? before.value : undefined;
-    const oldValueOf = (name: string): Before | undefined => (old && Object.hasOwn(old, name) ? { value: old[name]! } : undefined);
+    const oldValueOf = (name: string): CorrelatedOldValue | undefined =>
+      old && Object.hasOwn(old, name) ? { value: old[name]! } : undefined;
     if (rules.values)
       for (const [name, field] of Object.entries(value)) this.check(field, rules.values, `${at}[${name}]`, oldValueOf(name), same);
     for (const [name, child] of rules.properties)
       if (Object.hasOwn(value, name)) this.check(value[name]!, child, at === "" ? name : `${at}.${name}`, oldValueOf(name), same);
   }
 
-  #checkOwnRules(value: Json, { own, schema, isRoot }: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
-    if (own.length === 0) return;
+  #checkOwnRules(
+    value: Json,
+    { nodeRules, schema, isRoot }: CelRuleTree,
+    at: string,
+    before: CorrelatedOldValue | undefined,
+    unchanged: boolean,
+  ): void {
+    if (nodeRules.length === 0) return;
     const field = at === "" ? "<nil>" : at;
     const type = schema.type ?? "";
-    const selfSchema = (isRoot ? asResource(schema as Schema) : schema) as Schema;
+    const selfSchema = (isRoot ? withTypeAndObjectMeta(schema as Schema) : schema) as Schema;
     const self = lazy(() => fromJson(value, selfSchema));
     // A missing or null old value has no oldSelf.
     const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, selfSchema)) : undefined;
-    for (const { rule, compiled, message } of own) {
+    for (const { rule, compiled, message } of nodeRules) {
       if ("error" in compiled) {
         this.errors.invalid(field, type, `rule compile error: ${compiled.error}`);
         continue;
       }
-      const isTransition = compiled.uses.has("oldSelf");
+      const isTransition = compiled.usedVariables.has("oldSelf");
       if (isTransition && !oldSelf && !rule.optionalOldSelf) continue;
       const variables = (name: string): Value | undefined => {
         if (name === "self") return self();
@@ -135,7 +142,8 @@ class Run {
       const trimmed = rule.message?.trim() || rule.rule.trim();
       const result = this.#evaluate(compiled, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
-      const why = (message && this.#message(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
+      const why =
+        (message && this.#evaluateMessage(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const child = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
       const errorPath = child && "path" in child ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}` : field;
       const found = failure(errorPath, value, why, rule.reason);
@@ -145,21 +153,21 @@ class Run {
     }
   }
 
-  #exhausted(field: string, type: string, why: string): never {
+  #abortEvaluation(field: string, type: string, why: string): never {
     this.errors.invalid(field, type, why);
-    throw new Exhausted();
+    throw new CostBudgetExhausted();
   }
 
   /** Records an error and returns undefined if evaluation fails. */
   #evaluate(
-    { program }: Compiled,
+    { program }: CompiledExpression,
     variables: (name: string) => Value | undefined,
     field: string,
     type: string,
     rule: string,
   ): Value | undefined {
     const abortNotice = "no further validation rules will be run";
-    const meter = new Meter(CALL_LIMIT);
+    const meter = new CostTracker(PER_CALL_COST_LIMIT);
     let result: Value | undefined;
     let error: Error | undefined;
     try {
@@ -168,12 +176,12 @@ class Run {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
       error = e;
     }
-    if (meter.spent > this.#remainingBudget)
-      this.#exhausted(field, type, `validation failed due to running out of cost budget, ${abortNotice}`);
-    this.#remainingBudget -= meter.spent;
+    if (meter.actualCost > this.#remainingBudget)
+      this.#abortEvaluation(field, type, `validation failed due to running out of cost budget, ${abortNotice}`);
+    this.#remainingBudget -= meter.actualCost;
     if (!error) return result;
     if (error instanceof CostExceeded)
-      this.#exhausted(field, type, `'${error.message}': ${abortNotice} due to call cost exceeds limit for rule: ${rule}`);
+      this.#abortEvaluation(field, type, `'${error.message}': ${abortNotice} due to call cost exceeds limit for rule: ${rule}`);
     if (error.message.startsWith("no such overload"))
       this.errors.invalid(
         field,
@@ -185,8 +193,8 @@ class Run {
   }
 
   /** Returns undefined unless the expression yields a valid message. */
-  #message({ program }: Compiled, variables: (name: string) => Value | undefined): string | undefined {
-    const meter = new Meter(CALL_LIMIT);
+  #evaluateMessage({ program }: CompiledExpression, variables: (name: string) => Value | undefined): string | undefined {
+    const meter = new CostTracker(PER_CALL_COST_LIMIT);
     try {
       const text = program(variables, meter);
       const trimmed = typeof text === "string" ? text.trim() : "";
@@ -195,7 +203,7 @@ class Run {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
       return undefined;
     } finally {
-      this.#remainingBudget -= meter.spent;
+      this.#remainingBudget -= meter.actualCost;
     }
   }
 }

@@ -1,6 +1,6 @@
 // Checks that a CRD's schema is structural: every field has a type outside allOf, anyOf, oneOf and not. Pruning,
 // defaulting and OpenAPI depend on that.
-import { regex } from "../../../api/cel/library/regex.ts";
+import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { CelError } from "../../../api/cel/mod.ts";
 import { deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
@@ -13,11 +13,11 @@ const intOrString: readonly JSONSchemaProps[] = [{ type: "integer" }, { type: "s
 const isIntOrString = (alternatives: readonly JSONSchemaProps[] | undefined) => deepEqual(alternatives, intOrString);
 
 export function checkStructural(schema: JSONSchemaProps, errors: Errors, at: string): void {
-  const own = new Errors();
-  checkLevel(schema, own, at, "root");
-  checkComplete(schema, schema, own, at);
-  own.list.sort((a, b) => (`${a.field}: ${a.message}` < `${b.field}: ${b.message}` ? -1 : 1));
-  errors.list.push(...own.list);
+  const structuralErrors = new Errors();
+  checkLevel(schema, structuralErrors, at, "root");
+  checkComplete(schema, schema, structuralErrors, at);
+  structuralErrors.list.sort((a, b) => (`${a.field}: ${a.message}` < `${b.field}: ${b.message}` ? -1 : 1));
+  errors.list.push(...structuralErrors.list);
 }
 
 const needsType: Readonly<Record<Level, string>> = {
@@ -83,7 +83,7 @@ function checkValues(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
   if (schema.not) checkNested(schema.not, errors, `${at}.not`);
   if (!schema.pattern) return;
   try {
-    regex(schema.pattern);
+    compileRegex(schema.pattern);
   } catch (e) {
     if (!(e instanceof CelError)) throw e;
     errors.invalid(`${at}.pattern`, schema.pattern, `must be a valid regular expression, but isn't: ${e.message}`);
@@ -91,7 +91,7 @@ function checkValues(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
 }
 
 /** Keywords that are forbidden inside allOf, anyOf, oneOf and not, with the wording of their errors. */
-const structural = {
+const forbiddenNestedKeywords = {
   type: "empty",
   additionalProperties: "undefined",
   default: "undefined",
@@ -112,8 +112,8 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
   const items = itemsOf(schema);
   if (items) checkNested(items, errors, `${at}.items`);
   for (const [name, property] of Object.entries(schema.properties ?? {})) checkNested(property, errors, `${at}.properties[${name}]`);
-  for (const [field, wanted] of Object.entries(structural)) {
-    const value = schema[field as keyof typeof structural];
+  for (const [field, wanted] of Object.entries(forbiddenNestedKeywords)) {
+    const value = schema[field as keyof typeof forbiddenNestedKeywords];
     const isSet =
       wanted === "undefined"
         ? value !== undefined && (value !== false || field === "default")

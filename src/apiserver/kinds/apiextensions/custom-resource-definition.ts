@@ -2,7 +2,7 @@ import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import { defaultGates } from "../../../api/features/gates.ts";
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition as rules } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
-import { ALSO_SERVED, crdNameInOtherGroup, STORED_IN } from "../../../api/rules/calico-groups.ts";
+import { ALSO_SERVED_AS_ANNOTATION, crdNameInOtherGroup, STORAGE_GROUP_ANNOTATION } from "../../../api/rules/calico-groups.ts";
 import { timestamp } from "../../../api/rules/time.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { Strategy } from "../../registry/registry.ts";
@@ -18,22 +18,31 @@ function recordStoredVersion({ spec, status }: Definition): Definition["status"]
   return stored === undefined || before.includes(stored) ? status : { ...status, storedVersions: [...before, stored] };
 }
 
-/** Sets or removes the STORED_IN annotation of a Calico CRD. The server owns this annotation, so a client's value is overwritten. */
+/** Sets or removes the STORAGE_GROUP_ANNOTATION of a Calico CRD. The server owns this annotation, so a client's value is overwritten. */
 function setStoredIn({ metadata }: Definition, group: string | undefined): void {
-  if (!crdNameInOtherGroup(metadata.name ?? "") || metadata.annotations?.[STORED_IN] === group) return;
-  const { [STORED_IN]: _, ...others } = metadata.annotations ?? {};
-  metadata.annotations = group ? { ...others, [STORED_IN]: group } : others;
+  if (!crdNameInOtherGroup(metadata.name ?? "") || metadata.annotations?.[STORAGE_GROUP_ANNOTATION] === group) return;
+  const { [STORAGE_GROUP_ANNOTATION]: _, ...others } = metadata.annotations ?? {};
+  metadata.annotations = group ? { ...others, [STORAGE_GROUP_ANNOTATION]: group } : others;
 }
 
 /** The group that stores a new CRD's objects, if it shares them with Calico's other group. */
-function sharedStorage(definition: Definition, twin: Definition | undefined): string | undefined {
-  if (!twin || ![definition, twin].some(({ metadata }) => metadata.annotations?.[ALSO_SERVED] || metadata.annotations?.[STORED_IN]))
+function sharedStorage(definition: Definition, counterpart: Definition | undefined): string | undefined {
+  if (
+    !counterpart ||
+    ![definition, counterpart].some(
+      ({ metadata }) => metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION] || metadata.annotations?.[STORAGE_GROUP_ANNOTATION],
+    )
+  )
     return undefined;
-  if (twin.metadata.deletionTimestamp) {
+  if (counterpart.metadata.deletionTimestamp) {
     const resource = { group: "apiextensions.k8s.io", resource: "customresourcedefinitions" };
-    throw forbidden(resource, definition.metadata.name!, `it would share the objects of ${twin.metadata.name}, which is being deleted`);
+    throw forbidden(
+      resource,
+      definition.metadata.name!,
+      `it would share the objects of ${counterpart.metadata.name}, which is being deleted`,
+    );
   }
-  return twin.metadata.annotations?.[STORED_IN] ?? twin.spec.group;
+  return counterpart.metadata.annotations?.[STORAGE_GROUP_ANNOTATION] ?? counterpart.spec.group;
 }
 
 export const customResourceDefinition: Strategy<Definition> = {
@@ -51,23 +60,23 @@ export const customResourceDefinition: Strategy<Definition> = {
   },
   prepareUpdate(next, old) {
     next.status = recordStoredVersion(next);
-    setStoredIn(next, old.metadata.annotations?.[STORED_IN]);
+    setStoredIn(next, old.metadata.annotations?.[STORAGE_GROUP_ANNOTATION]);
   },
-  hook: (parts) => ({
+  allocationHook: (parts) => ({
     async create(definition) {
-      const twin = crdNameInOtherGroup(definition.metadata.name!);
-      if (twin) setStoredIn(definition, sharedStorage(definition, parts.definitionOf(twin)));
+      const counterpart = crdNameInOtherGroup(definition.metadata.name!);
+      if (counterpart) setStoredIn(definition, sharedStorage(definition, parts.getCrd(counterpart)));
       return { settle: async () => {} };
     },
   }),
   async validate(definition, old, subresource, { warn }, gates) {
     // Imported lazily, so that clusters without CRDs never load this code.
-    const [{ checkDefinition, checkDefinitionStatus }, { schemaWarnings }] = await Promise.all([
+    const [{ validateCrd, validateCrdStatus }, { schemaWarnings }] = await Promise.all([
       import("../../customresources/definition/validate.ts"),
       import("../../customresources/definition/warnings.ts"),
     ]);
-    if (subresource === "status") return checkDefinitionStatus(definition);
-    const errors = checkDefinition(definition, old, gates);
+    if (subresource === "status") return validateCrdStatus(definition);
+    const errors = validateCrd(definition, old, gates);
     if (warn && errors.length === 0) for (const text of schemaWarnings(definition, old, gates)) warn(text);
     return errors;
   },

@@ -7,7 +7,7 @@ import type { Strategy } from "../../registry/registry.ts";
 
 export const podCertificateRequest: Strategy<certificates.PodCertificateRequest> = {
   /** Only the request's signer may change the status. */
-  async guardStatus({ object, old, context: { user } }, { escalation }) {
+  async authorizeStatusWrite({ object, old, context: { user } }, { escalation }) {
     const { metadata, spec, status } = old!;
     if (deepEqual(object.status ?? {}, status ?? {}) || (await isAllowedForSigner(escalation.allowed, user, "sign", spec.signerName)))
       return;

@@ -1,7 +1,7 @@
 // Copies a pod's AppArmor annotations to the securityContext fields, which are what the kubelet reads.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
-import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, profileOf } from "../../../api/rules/apparmor.ts";
+import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, appArmorProfileFromAnnotation } from "../../../api/rules/apparmor.ts";
 import type { RequestContext } from "../../model/request.ts";
 
 export function copyAppArmorAnnotations({ metadata: { annotations }, spec }: core.Pod, { warn }: RequestContext): void {
@@ -9,7 +9,7 @@ export function copyAppArmorAnnotations({ metadata: { annotations }, spec }: cor
   for (const list of ["initContainers", "containers"] as const)
     spec[list]?.forEach((container, i) => {
       const key = APP_ARMOR_ANNOTATION + container.name;
-      const appArmorProfile = profileOf(annotations[key] ?? "");
+      const appArmorProfile = appArmorProfileFromAnnotation(annotations[key] ?? "");
       if (annotations[key] === undefined || container.securityContext?.appArmorProfile) return;
       if (appArmorProfile && deepEqual(appArmorProfile, spec.securityContext?.appArmorProfile)) return;
       warn?.(`metadata.annotations[${key}]: ${APP_ARMOR_DEPRECATION}`);

@@ -42,7 +42,7 @@ function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: F
 }
 
 /** Keeps observedGeneration values that an older client omits. */
-function keepObserved(next: core.PodStatus, old: core.PodStatus): void {
+function preserveObservedGeneration(next: core.PodStatus, old: core.PodStatus): void {
   if (!next.observedGeneration && old.observedGeneration) next.observedGeneration = old.observedGeneration;
   if (!next.conditions || !old.conditions?.some((c) => c.observedGeneration)) return;
   const byType = Map.groupBy(old.conditions, ({ type }) => type);
@@ -81,7 +81,7 @@ export const pod: Strategy<core.Pod> = {
     next.metadata.deletionTimestamp = old.metadata.deletionTimestamp;
     next.metadata.ownerReferences = old.metadata.ownerReferences;
     next.status = { ...next.status, qosClass: next.status?.qosClass ?? old.status?.qosClass };
-    keepObserved(next.status, old.status ?? {});
+    preserveObservedGeneration(next.status, old.status ?? {});
   },
   /** A pod that never ran is deleted at once (podStrategy.CheckGracefulDelete). */
   gracePeriod(p, requested) {

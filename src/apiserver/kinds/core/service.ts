@@ -2,9 +2,9 @@
 
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
-import { hasHealthCheck, isExternal } from "../../../api/kinds/core/service.ts";
+import { isExternallyAccessible, needsHealthCheck } from "../../../api/kinds/core/service.ts";
 import type { Strategy } from "../../registry/registry.ts";
-import { wantsPorts } from "../../services/port-plan.ts";
+import { needsNodePorts } from "../../services/port-plan.ts";
 
 type Spec = core.ServiceSpec;
 
@@ -22,14 +22,14 @@ function keepAllocated(spec: Spec, before: Spec): void {
   }
   const ports = spec.ports ?? [];
   const oldPorts = before.ports ?? [];
-  if (wantsPorts(spec) && wantsPorts(before)) {
+  if (needsNodePorts(spec) && needsNodePorts(before)) {
     const used = new Set(ports.map((p) => p.nodePort).filter(Boolean));
     for (const p of ports) {
       const oldPort = oldPorts.find((b) => b.name === p.name);
       if (!p.nodePort && oldPort?.nodePort && !used.has(oldPort.nodePort)) p.nodePort = oldPort.nodePort;
     }
   }
-  if (hasHealthCheck(spec) && hasHealthCheck(before)) spec.healthCheckNodePort ??= before.healthCheckNodePort;
+  if (needsHealthCheck(spec) && needsHealthCheck(before)) spec.healthCheckNodePort ??= before.healthCheckNodePort;
 }
 
 /** Drops the fields that the new type does not allow, unless the client changed them too (dropTypeDependentFields). */
@@ -39,10 +39,10 @@ function dropTypeDependent(spec: Spec, before: Spec): void {
   };
   const isLoadBalancer = (s: Spec) => s.type === "LoadBalancer";
   for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) drop(field, (s) => s.type !== "ExternalName");
-  drop("externalTrafficPolicy", isExternal);
+  drop("externalTrafficPolicy", isExternallyAccessible);
   drop("allocateLoadBalancerNodePorts", isLoadBalancer);
   drop("loadBalancerClass", isLoadBalancer);
-  drop("healthCheckNodePort", hasHealthCheck);
+  drop("healthCheckNodePort", needsHealthCheck);
   const oldNodePorts = new Set(before.ports?.map(({ nodePort }) => nodePort));
   if (allowsNodePorts(before) && !allowsNodePorts(spec) && spec.ports?.every(({ nodePort }) => !nodePort || oldNodePorts.has(nodePort)))
     for (const port of spec.ports) delete port.nodePort;
@@ -57,5 +57,5 @@ export const service: Strategy<core.Service> = {
     dropTypeDependent(next.spec, old.spec);
     if (next.spec.type !== "LoadBalancer" && next.status?.loadBalancer?.ingress) next.status = { ...next.status, loadBalancer: {} };
   },
-  hook: ({ services }) => services,
+  allocationHook: ({ services }) => services,
 };

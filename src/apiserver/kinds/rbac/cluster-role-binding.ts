@@ -3,5 +3,5 @@ import { guardBindings } from "../../auth/escalation.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const clusterRoleBinding: Strategy<rbac.ClusterRoleBinding> = {
-  guard: guardBindings("clusterrolebindings"),
+  authorizeWrite: guardBindings("clusterrolebindings"),
 };

@@ -3,5 +3,5 @@ import { guardRoles } from "../../auth/escalation.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const clusterRole: Strategy<rbac.ClusterRole> = {
-  guard: guardRoles("clusterroles"),
+  authorizeWrite: guardRoles("clusterroles"),
 };

@@ -3,5 +3,5 @@ import { guardBindings } from "../../auth/escalation.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const roleBinding: Strategy<rbac.RoleBinding> = {
-  guard: guardBindings("rolebindings"),
+  authorizeWrite: guardBindings("rolebindings"),
 };

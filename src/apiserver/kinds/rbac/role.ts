@@ -3,5 +3,5 @@ import { guardRoles } from "../../auth/escalation.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const role: Strategy<rbac.Role> = {
-  guard: guardRoles("roles"),
+  authorizeWrite: guardRoles("roles"),
 };

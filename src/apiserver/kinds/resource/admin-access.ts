@@ -2,7 +2,7 @@
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import type { Parts } from "../../registry/hook.ts";
+import type { StrategyDependencies } from "../../registry/hook.ts";
 
 const LABEL = "resource.kubernetes.io/admin-access";
 
@@ -11,8 +11,8 @@ interface Namespaced {
 }
 
 /** Returns an error unless the namespace has the label. `at` is the field that requests admin access, if any. */
-function check({ metadata }: Namespaced, at: string | undefined, { labelsOf }: Parts): FieldError[] {
-  if (at === undefined || labelsOf(metadata.namespace ?? "")?.[LABEL] === "true") return [];
+function check({ metadata }: Namespaced, at: string | undefined, { getNamespaceLabels }: StrategyDependencies): FieldError[] {
+  if (at === undefined || getNamespaceLabels(metadata.namespace ?? "")?.[LABEL] === "true") return [];
   const errors = new Errors();
   errors.forbidden(at, `admin access to devices requires the \`${LABEL}: true\` label on the containing namespace`);
   return errors.list;
@@ -23,7 +23,11 @@ const adminAccessField = (list: readonly ({ adminAccess?: boolean } | undefined)
   return i < 0 ? undefined : `${field}[${i}].adminAccess`;
 };
 
-export const checkRequests = (object: Namespaced, devices: resource.DeviceClaim | undefined, parts: Parts): FieldError[] =>
+export const checkAdminAccessRequests = (
+  object: Namespaced,
+  devices: resource.DeviceClaim | undefined,
+  parts: StrategyDependencies,
+): FieldError[] =>
   check(
     object,
     adminAccessField(
@@ -33,7 +37,11 @@ export const checkRequests = (object: Namespaced, devices: resource.DeviceClaim 
     parts,
   );
 
-export function checkResults(claim: resource.ResourceClaim, old: resource.ResourceClaim, parts: Parts): FieldError[] {
+export function checkAdminAccessResults(
+  claim: resource.ResourceClaim,
+  old: resource.ResourceClaim,
+  parts: StrategyDependencies,
+): FieldError[] {
   const adminAccessPath = (c: resource.ResourceClaim) =>
     adminAccessField(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
   return adminAccessPath(old) === undefined ? check(claim, adminAccessPath(claim), parts) : [];

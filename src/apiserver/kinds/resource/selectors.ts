@@ -18,7 +18,7 @@ export function checkSelectors(
 }
 
 async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]> {
-  const { compileSelector, isTooCostly } = await import("../../../api/cel/devices.ts");
+  const { compileSelector, exceedsCostLimit } = await import("../../../api/cel/devices.ts");
   const errors = new Errors();
   for (const [list, field] of fields)
     (list ?? []).forEach(({ cel }, i) => {
@@ -26,7 +26,7 @@ async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]
       const at = `${field}[${i}].cel.expression`;
       const compiled = compileSelector(cel.expression);
       if ("error" in compiled) errors.invalid(at, cel.expression, compiled.error);
-      else if (isTooCostly(compiled)) errors.forbidden(at, "too complex, exceeds cost limit");
+      else if (exceedsCostLimit(compiled)) errors.forbidden(at, "too complex, exceeds cost limit");
     });
   return errors.list;
 }

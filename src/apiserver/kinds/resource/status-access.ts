@@ -4,7 +4,7 @@ import type * as resource from "../../../api/gen/resource/v1.ts";
 import { invalid } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { forbiddenFor } from "../../auth/rbac.ts";
-import type { Allowed, Attributes, UserInfo } from "../../model/request.ts";
+import type { Attributes, AuthorizationCheck, UserInfo } from "../../model/request.ts";
 
 type Status = resource.ResourceClaimStatus;
 
@@ -28,7 +28,7 @@ export async function checkStatusAccess(
   { metadata, status: next = {} }: resource.ResourceClaim,
   old: Status,
   { user, verb }: Pick<Attributes, "user" | "verb">,
-  allowed: Allowed,
+  allowed: AuthorizationCheck,
 ): Promise<void> {
   const errors = new Errors();
   /** Returns the denial message, or undefined if any of the verbs is allowed. */

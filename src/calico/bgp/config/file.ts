@@ -1,6 +1,6 @@
 // Parses resources from YAML documents or lists, for use without a cluster.
 import { parseDocuments } from "../../../api/config/documents.ts";
-import { conform, type Shape } from "../../../api/config/shape.ts";
+import { type Shape, validateShape } from "../../../api/config/shape.ts";
 import { listOf, type Resources } from "./resources.ts";
 
 interface Item {
@@ -28,7 +28,7 @@ const itemShape: Shape = {
 export function parseResources(text: string): Resources {
   const found = Object.fromEntries(Object.values(listOf).map((list) => [list, []])) as unknown as Record<keyof Resources, Item[]>;
   const add = (value: unknown) => {
-    const item = conform<Item>(value, itemShape, "ignore");
+    const item = validateShape<Item>(value, itemShape, "ignore");
     const { kind = "", items } = item;
     const list = listOf[kind];
     if (list) found[list].push(item);

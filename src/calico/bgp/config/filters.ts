@@ -1,5 +1,5 @@
 // Converts BGPFilters and the default policies to filter rules.
-import { type Network, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
+import { addressBits, type Network, parseNetwork } from "../../../api/rules/ip.ts";
 import { type Family, IPV4, names } from "../model/family.ts";
 import type { CommunityValue, Operation, Rule } from "../policy/filter.ts";
 import { parseAs } from "./node.ts";
@@ -23,7 +23,7 @@ function operation({ addCommunity, prependASPath, setPriority }: NonNullable<Fil
 
 function rule(r: FilterRule): Rule {
   const range = r.cidr ? parseNetwork(r.cidr) : undefined;
-  const { min = range?.prefix ?? 0, max = range ? widthOf(range.family) : 0 } = r.prefixLength ?? {};
+  const { min = range?.prefix ?? 0, max = range ? addressBits(range.family) : 0 } = r.prefixLength ?? {};
   const [community] = r.communities?.values ?? [];
   return {
     accept: r.action !== "Reject",
@@ -46,7 +46,7 @@ export function rulesOf({ spec = {} }: BgpFilter, family: Family, direction: "im
 
 const rangeRule = (range: Network, accept: boolean): Rule => ({
   accept,
-  network: { range, operator: "In", lengths: [range.prefix, widthOf(range.family)] },
+  network: { range, operator: "In", lengths: [range.prefix, addressBits(range.family)] },
   operations: [],
 });
 
@@ -84,6 +84,6 @@ export function communitiesFor(network: Network, { spec = {} }: BgpConfiguration
 }
 
 const sharesPrefix = (outer: Network, inner: Network): boolean => {
-  const host = BigInt(widthOf(outer.family) - outer.prefix);
+  const host = BigInt(addressBits(outer.family) - outer.prefix);
   return inner.base >> host === outer.base >> host;
 };

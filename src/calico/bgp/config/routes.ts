@@ -1,5 +1,5 @@
 // Computes the routes that a node originates: its pod networks and Service addresses.
-import { contains, formatNetwork, type Network, parseAddress, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
+import { addressBits, contains, formatNetwork, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import { Origin } from "../model/attributes.ts";
 import type { OwnRoute } from "../speaker/config.ts";
 import { communitiesFor } from "./filters.ts";
@@ -40,7 +40,7 @@ export const serviceNetworks = ({ spec = {} }: BgpConfiguration): ServiceNetwork
  * Whether a range is a single address. It is then only advertised while a Service has that address, and with externalTrafficPolicy Local
  * only by nodes with its endpoints.
  */
-const isSingleAddress = ({ family, prefix }: Network): boolean => prefix === widthOf(family);
+const isSingleAddress = ({ family, prefix }: Network): boolean => prefix === addressBits(family);
 
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;
 
@@ -85,7 +85,7 @@ export function ownRoutes(resources: Resources, node: BgpNode, configuration: Bg
   ];
   const hostRoutes = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
-    return { family: address.family, base: address.value, prefix: widthOf(address.family) };
+    return { family: address.family, base: address.value, prefix: addressBits(address.family) };
   });
   const services = EXCLUDE_FROM_LB_LABEL in node.labels ? [] : [...rangeRoutes, ...hostRoutes];
   const found = new Map<string, OwnRoute>();

@@ -1,5 +1,5 @@
 // Builds the output of `calicoctl node status` from that of `show protocols`.
-import { boxed } from "../../../platform/text-table.ts";
+import { formatBorderedTable } from "../../../platform/text-table.ts";
 
 interface Row {
   address: string;
@@ -32,7 +32,7 @@ export function nodeStatus(lines: readonly string[]): string {
   const peers = peersOf(lines);
   const part = (version: 4 | 6) => {
     const rows = peers.filter(({ address }) => /^\d+\./.test(address) === (version === 4));
-    return rows.length === 0 ? `No IPv${version} peers found.` : boxed(header, rows.map(cellsOf), "left");
+    return rows.length === 0 ? `No IPv${version} peers found.` : formatBorderedTable(header, rows.map(cellsOf), "left");
   };
   return ["Calico process is running.", "", "IPv4 BGP status", part(4), "", "IPv6 BGP status", part(6), "", ""].join("\n");
 }

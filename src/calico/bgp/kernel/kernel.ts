@@ -46,13 +46,13 @@ export class Kernel implements Disposable {
 
   /** Subscribes to other programs' route changes. */
   events(): RouteEvents {
-    return new RouteEvents(this.#netlink.port);
+    return new RouteEvents(this.#netlink.portId);
   }
 
   /** Reloads the interface names. */
   readLinks(): void {
     const links = new Map<number, string>();
-    this.#netlink.list({ type: RTM_GETLINK, flags: 0, body: new Uint8Array(16) }, ({ body }) => {
+    this.#netlink.dump({ type: RTM_GETLINK, flags: 0, body: new Uint8Array(16) }, ({ body }) => {
       const { index, name } = decodeLink(body);
       links.set(index, name);
     });
@@ -99,7 +99,7 @@ export class Kernel implements Disposable {
   }
 
   #forEachRoute(family: Family, visit: (route: KernelRoute) => void, protocol = this.#protocol): void {
-    this.#netlink.list({ type: RTM_GETROUTE, flags: 0, body: encodeRouteDump(family, protocol) }, ({ body }) => {
+    this.#netlink.dump({ type: RTM_GETROUTE, flags: 0, body: encodeRouteDump(family, protocol) }, ({ body }) => {
       const route = decodeRoute(body);
       if (route?.protocol === protocol && route.table === RT_TABLE_MAIN) visit(route);
     });
@@ -147,7 +147,7 @@ export class Kernel implements Disposable {
       if (after) add(RTM_NEWROUTE, NLM_F_CREATE | (isReplacement ? NLM_F_REPLACE : NLM_F_EXCL), after);
       if (before && !isReplacement) add(RTM_DELROUTE, 0, before);
     }
-    const failed = this.#netlink.change(requests);
+    const failed = this.#netlink.applyBatch(requests);
     return [...failed]
       .filter(([i, errno]) => requests[i]!.type === RTM_NEWROUTE || errno !== ESRCH)
       .map(([i, errno]) => ({ change: origins[i]!, errno }));

@@ -1,6 +1,6 @@
 // Converts Calico's resources (projectcalico.org/v3) to the calculation graph's model.
 import type { KubeObject } from "../../../api/object.ts";
-import { formatAddress, type Network, networkOf, parseAddress, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
+import { addressBits, formatAddress, type Network, networkOf, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import { and, type Labels, type Selector } from "../model/selector.ts";
 import { parseSelector } from "../model/selector-text.ts";
 import {
@@ -96,7 +96,7 @@ const parseAccountSelector = (text: string): Selector => parseSelector(text, { p
 /** Parses a CIDR such as "10.0.0.0/8", or a single IP address. */
 export function network(text: string): Network {
   const address = parseAddress(text);
-  return address ? networkOf(address, widthOf(address.family)) : parseNetwork(text);
+  return address ? networkOf(address, addressBits(address.family)) : parseNetwork(text);
 }
 
 const MAX_PORT = 65_535;

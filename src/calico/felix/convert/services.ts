@@ -1,12 +1,12 @@
 // Endpoints of Services, for rules that name a Service.
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
-import { serviceOf } from "../../../api/rules/endpoint-slices.ts";
+import { serviceKeyOf } from "../../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { type Member, type Policy, protocols, SERVICE, servicePort } from "../model/types.ts";
 
 /** Returns undefined for a slice without a Service. */
 export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefined {
-  const service = serviceOf(slice);
+  const service = serviceKeyOf(slice);
   if (!service) return undefined;
   return {
     labels: [{ [SERVICE]: service }],

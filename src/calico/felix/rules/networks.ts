@@ -1,5 +1,5 @@
 // Normalizes networks and ranges for nftables sets, whose elements must not overlap.
-import { type Family, formatNetwork, type Network, widthOf } from "../../../api/rules/ip.ts";
+import { addressBits, type Family, formatNetwork, type Network } from "../../../api/rules/ip.ts";
 
 /** Returns a family's networks sorted by address, omitting each network that is contained in another network of the list. */
 export function outermost(networks: readonly Network[], family: Family): Network[] {
@@ -11,14 +11,14 @@ export function outermost(networks: readonly Network[], family: Family): Network
   for (const network of sorted) {
     if (network.base <= end) continue;
     found.push(network);
-    end = network.base + (1n << BigInt(widthOf(family) - network.prefix)) - 1n;
+    end = network.base + (1n << BigInt(addressBits(family) - network.prefix)) - 1n;
   }
   return found;
 }
 
 /** Omits the prefix length of a single address, as nft does. */
 export const networkText = (network: Network): string =>
-  network.prefix === widthOf(network.family) ? formatNetwork(network).split("/")[0]! : formatNetwork(network);
+  network.prefix === addressBits(network.family) ? formatNetwork(network).split("/")[0]! : formatNetwork(network);
 
 export interface Range {
   readonly first: number;

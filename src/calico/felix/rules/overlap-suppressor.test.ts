@@ -1,14 +1,16 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { type Family, type Network, networkOf, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
+import { addressBits, type Family, type Network, networkOf, parseNetwork } from "../../../api/rules/ip.ts";
 import { networkText, outermost } from "./networks.ts";
 import { OverlapSuppressor } from "./overlap-suppressor.ts";
 
 /** Few bits vary, so that networks are often nested. */
 const network = (family: Family): fc.Arbitrary<Network> =>
   fc
-    .tuple(fc.integer({ min: 0, max: 15 }), fc.constantFrom(0, 1, 2, 3, 4, widthOf(family) - 1, widthOf(family)), fc.boolean())
-    .map(([bits, prefix, last]) => networkOf({ family, value: (BigInt(bits) << BigInt(widthOf(family) - 4)) | (last ? 1n : 0n) }, prefix));
+    .tuple(fc.integer({ min: 0, max: 15 }), fc.constantFrom(0, 1, 2, 3, 4, addressBits(family) - 1, addressBits(family)), fc.boolean())
+    .map(([bits, prefix, last]) =>
+      networkOf({ family, value: (BigInt(bits) << BigInt(addressBits(family) - 4)) | (last ? 1n : 0n) }, prefix),
+    );
 
 test("the uncovered networks are reported as networks are added and removed", () => {
   for (const family of ["IPv4", "IPv6"] as const)

@@ -1,5 +1,5 @@
 // Incrementally tracks which CIDRs of a set are not contained in a larger CIDR, because nftables interval sets reject overlaps.
-import { type Family, type Network, widthOf } from "../../../api/rules/ip.ts";
+import { addressBits, type Family, type Network } from "../../../api/rules/ip.ts";
 import { networkText } from "./networks.ts";
 
 /** A node of a binary trie: an added network, or a branching point. */
@@ -113,7 +113,7 @@ export class OverlapSuppressor {
     }
     const shared = commonPrefixLength(words, next.words, Math.min(network.prefix, next.network.prefix));
     if (shared === next.network.prefix) return next;
-    const host = BigInt(widthOf(this.#family) - shared);
+    const host = BigInt(addressBits(this.#family) - shared);
     const created = this.#node({ family: this.#family, base: (network.base >> host) << host, prefix: shared });
     created.children[bitOf(next.words, shared)] = next;
     from.children[side] = created;

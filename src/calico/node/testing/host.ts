@@ -2,7 +2,7 @@
 // the crd.projectcalico.org CRDs, and prints the result.
 
 import { formatAddress } from "../../../api/rules/ip.ts";
-import { impliedTwin } from "../../../apiserver/customresources/kind/calico.ts";
+import { synthesizeV1Crd } from "../../../apiserver/customresources/kind/calico.ts";
 import { builtin, nodes, resource } from "../../../client/resources.ts";
 import { run } from "../../../platform/process.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
@@ -28,7 +28,7 @@ for (const line of [
 await using server = await startApiServer();
 const direct = server.api.transport({ name: "admin", groups: ["system:masters"] });
 for (const definition of allDefinitions) {
-  const twin = impliedTwin(definition as never);
+  const twin = synthesizeV1Crd(definition as never);
   if (!twin) continue;
   const { apiVersion, kind, metadata, spec } = twin;
   await direct.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), {

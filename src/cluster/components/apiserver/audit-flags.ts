@@ -114,7 +114,7 @@ async function webhookOptions(o: Settings<typeof auditFlags>, path: string): Pro
     bufferSize: o["audit-webhook-batch-buffer-size"],
     batchSize: o["audit-webhook-mode"] === "batch" ? o["audit-webhook-batch-max-size"] : 1,
     batchBytes: o["audit-webhook-truncate-enabled"] ? o["audit-webhook-truncate-max-batch-size"] : Number.POSITIVE_INFINITY,
-    wait: o["audit-webhook-batch-max-wait"],
+    maxBatchWait: o["audit-webhook-batch-max-wait"],
     strict: o["audit-webhook-mode"] === "blocking-strict",
   };
 }

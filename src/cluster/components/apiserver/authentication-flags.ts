@@ -60,12 +60,12 @@ function issuerOf(o: Values, certificateAuthority: string | undefined) {
 
 /**
  * Returns undefined if no external authenticator is configured. Throws a UsageError for invalid settings.
- * @param own this server's own token issuers
+ * @param serviceAccountIssuers this server's own token issuers
  * @param read reads the file that a flag names
  */
 export async function openAuthentication(
   o: Values,
-  own: readonly string[],
+  serviceAccountIssuers: readonly string[],
   read: (flag: string, path: string) => string,
   hasAnonymousFlag: boolean,
 ): Promise<Authentication | undefined> {
@@ -84,7 +84,7 @@ export async function openAuthentication(
     ...(path ? { path } : {}),
     jwt: issuer ? [issuer] : [],
     ...webhookOptions,
-    own,
+    serviceAccountIssuers,
   }).catch(rethrowForFlag(path ? "authentication-config" : "oidc-issuer-url"));
   if (hasAnonymousFlag && authentication.allowsAnonymous("/") !== undefined)
     throw new UsageError("--anonymous-auth flag cannot be set when anonymous field is configured in authentication configuration file");

@@ -103,7 +103,7 @@ export async function openAccessControl(
     anonymous: o["anonymous-auth"],
     enabledAdmission: enabled,
     disabledAdmission: disabled,
-    configuredAdmission: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig, gates),
+    admissionConfig: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig, gates),
     encryption: await openEncryption(o),
     authentication: await openAuthentication(o, o["service-account-issuer"], readFlagFile, given.has("anonymous-auth")),
     authorization: await openAuthorization(o, modes, given),

@@ -2,8 +2,8 @@
 // flags. They are parsed and validated by the tables that the component's own command uses.
 
 import { type Features, featuresOf } from "../../../api/features/gates.ts";
-import type { GivenGates } from "../../../api/features/option.ts";
-import { nearest } from "../../../api/options/nearest.ts";
+import type { GateOverrides } from "../../../api/features/option.ts";
+import { closestMatch } from "../../../api/options/nearest.ts";
 import { flagsByField, flagsOf, type Options, type Settings, settingsOf } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { splitPair } from "../../model/setting-values.ts";
@@ -68,7 +68,7 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<
   const values: Record<string, unknown> = {};
   for (const [name, written] of args.map(splitArgument)) {
     if (!Object.hasOwn(table, name)) {
-      const suggestion = nearest(name, Object.keys(table));
+      const suggestion = closestMatch(name, Object.keys(table));
       throw new UsageError(
         `unknown flag ${JSON.stringify(name)} (${suggestion ? `did you mean ${suggestion}?` : `see 'kubun ${c.name} --help'`})`,
       );
@@ -133,7 +133,7 @@ export async function resolveArguments<F extends Options, S extends Options>(
   for (const flag of ["kubernetes-version", "emulated-version"])
     if (overrides[flag] && overrides[flag] !== versionOf(cluster))
       throw new UsageError(`--${flag}=${values[flag]}: the cluster sets it; use --kubernetes-version of 'kubun up'`);
-  const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GivenGates) };
+  const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GateOverrides) };
   const features = { ...featuresOf(cluster), featureGates };
   if (overrides["feature-gates"]) (await gateWarnings([c.name], features)).forEach(warn);
   const set = Object.fromEntries(Object.entries(overrides).filter(([name]) => !(name in c.managed)));

@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { optionalText, takesBooleans } from "../../../api/options/option.ts";
-import { dashed, type Options } from "../../../api/options/settings.ts";
+import { kebabCase, type Options } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
@@ -113,7 +113,7 @@ export async function readConfig(file: string | undefined, configKind: ConfigKin
 /** @param source names the configuration in messages */
 export function flagsOfConfig(config: object, configKind: ConfigKind, flags: Options, source: string): ConfigFlags {
   const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !configKind.own?.includes(name)));
-  const flagOf = (path: string) => configKind.flags[path] ?? dashed(path.replaceAll(".", "-"));
+  const flagOf = (path: string) => configKind.flags[path] ?? kebabCase(path.replaceAll(".", "-"));
   const values = new Map<string, string>();
   const warnings: string[] = [];
   for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {

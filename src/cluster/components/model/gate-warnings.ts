@@ -29,7 +29,7 @@ export async function gateWarnings(components: readonly string[], features: Feat
   }
   // Imported lazily because it loads every API type.
   const { unusedGates } = await import("../../../api/features/unused.ts");
-  const unusedWarnings = unusedGates(components, gates.changed).map((name) =>
+  const unusedWarnings = unusedGates(components, gates.nonDefaultGates).map((name) =>
     unenforced[name] && gates.allEnabled(name)
       ? notEnforced(`feature gate ${name}`, unenforced[name])
       : `Ignoring feature gate ${name}: it has no effect on this component`,

@@ -18,7 +18,7 @@ export const PROBE_TIMEOUT = 5000;
 
 /** Throws EACCES unless this user may read the cluster's keys. */
 export function adminApi(dir: DataDir, cluster: ClusterFile, servers: readonly string[], timeout = TIMEOUT): HttpTransport & Disposable {
-  const pool = new ServerPool({ servers, accepts: (generation) => generation === (cluster.generation ?? 0) });
+  const pool = new ServerPool({ servers, acceptsGeneration: (generation) => generation === (cluster.generation ?? 0) });
   const { caPem: ca, certPem: cert, keyPem: key } = adminAccess(dir, { ...cluster, server: pool.current });
   const api = new HttpTransport(
     { server: pool.current, ca, cert, key, tlsServerName: "kubernetes.default.svc" },

@@ -2,7 +2,7 @@
 // This prevents split brain: after a restore or a recovery, the old machines would keep running with the same CA and nodes.
 
 import { UsageError } from "../../../api/options/usage-error.ts";
-import { generationOf } from "../../../api/rules/generation.ts";
+import { clusterGenerationOf } from "../../../api/rules/generation.ts";
 import type { Component, ComponentStatus } from "../../../platform/component.ts";
 import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { readText } from "../../../platform/files.ts";
@@ -26,7 +26,7 @@ export async function fetchGeneration(server: string, ca: string, timeout = PROB
   const tls = { ...tlsTrustOptions(ca), serverName: "kubernetes.default.svc" };
   const response = await directFetch(`${server}/version`, { tls, signal: AbortSignal.timeout(timeout) });
   await response.arrayBuffer();
-  return generationOf(response);
+  return clusterGenerationOf(response);
 }
 
 /**
@@ -89,7 +89,7 @@ export class Fence implements Component {
 
   notReady(): undefined {}
 
-  async rows(): Promise<ComponentStatus[]> {
+  async childStatuses(): Promise<ComponentStatus[]> {
     return [];
   }
 

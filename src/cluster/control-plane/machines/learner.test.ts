@@ -35,7 +35,7 @@ async function joinBeside(learnerProblem: string | undefined): Promise<[string, 
       outcome = text;
     });
   while (outcome === undefined) {
-    clock.advance(clock.next ?? 0);
+    clock.advance(clock.nextTimerDelay ?? 0);
     await new Promise((resolve) => setImmediate(resolve));
   }
   return [outcome, (clock.elapsed() - began) / 1000];

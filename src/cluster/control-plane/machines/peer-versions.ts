@@ -2,7 +2,7 @@
 
 import { logger } from "../../../platform/log.ts";
 import { canConnect } from "../../../platform/runtime/can-connect.ts";
-import { startFetch } from "../../../platform/runtime/start-fetch.ts";
+import { startFetchThread } from "../../../platform/runtime/start-fetch.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import type { PeerVersions } from "../../model/upgrade.ts";
@@ -43,7 +43,7 @@ export async function askPeers(servers: readonly string[], access: PeerAccess): 
 }
 
 export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<Peers> {
-  await startFetch();
+  await startFetchThread();
   return askPeers(storedServers(dir.file(SERVERS_FILE)), {
     async version(server, timeout) {
       using api = adminApi(dir, cluster, [server], timeout);

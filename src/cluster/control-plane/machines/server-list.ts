@@ -54,7 +54,7 @@ export class ServerList {
     this.#stored = readJson<ServersFile>(file) ?? { members: [], seed };
     this.pool = new ServerPool({
       servers: [...this.#local, ...serversOf(this.#stored)],
-      accepts: (generation, server) =>
+      acceptsGeneration: (generation, server) =>
         origin.local === undefined ? this.#advanceTo(generation, server) : generation === origin.generation,
     });
   }

@@ -72,7 +72,7 @@ class Machine {
 /** Opens a store as `up` does, writes a key, and then opens its peer ports while it runs. */
 async function firstMachine(): Promise<Machine> {
   const machine = new Machine("a");
-  const alone = new Store({ dataDir: machine.dir.file("etcd"), name: "kubun", unattended: true, ...timing });
+  const alone = new Store({ dataDir: machine.dir.file("etcd"), name: "kubun", autoMaintenance: true, ...timing });
   await alone.start();
   await alone.client().txn([], [{ type: "put", key: Buffer.from("/before"), value: Buffer.from("v") }]);
   await machine.start(alone);

@@ -9,7 +9,7 @@ import type { Component } from "../../../platform/component.ts";
 import { logger } from "../../../platform/log.ts";
 import type { TlsClientOptions } from "../../../rpc/model/types.ts";
 import { Store, type StoreNetwork, type StoreOptions } from "../../../store/mod.ts";
-import { REMOVED } from "../../../store/peer/identity.ts";
+import { MEMBER_REMOVED_MESSAGE } from "../../../store/peer/identity.ts";
 import { Pki } from "../../certificates/pki.ts";
 import type { Certificate, Renewal } from "../../certificates/renewal.ts";
 import { freePort } from "../../machine/free-port.ts";
@@ -150,7 +150,7 @@ export class StoreMember implements Component {
     const { dir, name, timing } = this.#options;
     const { joining } = readMembership(dir)!;
     const dataDir = dir.file("etcd");
-    const options: StoreOptions = { ...timing, ...this.#network, dataDir, unattended: true };
+    const options: StoreOptions = { ...timing, ...this.#network, dataDir, autoMaintenance: true };
     if (joining) {
       const members = this.#remote(joining.endpoints);
       const peerUrl = this.#network.peerUrls[0]!;
@@ -173,7 +173,7 @@ export class StoreMember implements Component {
     this.#stop.signal.throwIfAborted();
     this.#store = new Store(options);
     await this.#store.start().catch((error: Error) => {
-      throw error.message === REMOVED ? new UsageError(wasRemoved()) : error;
+      throw error.message === MEMBER_REMOVED_MESSAGE ? new UsageError(wasRemoved()) : error;
     });
   }
 

@@ -3,7 +3,7 @@ import { createWriteStream, mkdtempSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { MediaType } from "../../../api/rules/image-manifest.ts";
-import { normalise, parseReference } from "../../../api/rules/image-reference.ts";
+import { normalizeReference, parseReference } from "../../../api/rules/image-reference.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import type { Base, ExportedImage } from "../../../runtime/build/archive.ts";
 import { ownPlatform } from "../../../runtime/build/arguments.ts";
@@ -52,16 +52,16 @@ async function findInEngine(name: string, platform: string, scratch: string): Pr
   const image = await inspectImage(name, enginePrograms());
   if ("problems" in image || !matchesPlatform(image.architecture, platform)) return undefined;
   // Engines also match by ID, and Podman matches the same name in any registry. Podman names a local build of app:1 localhost/app:1.
-  const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalise).includes(normalise(name));
+  const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalizeReference).includes(normalizeReference(name));
   if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
   return { id: image.id, holder: image.program.name as Engine, export: () => exportFromEngine(image, scratch) };
 }
 
 async function findInCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
   const nodes = await cluster();
-  const found = await nodes?.find(normalise(name));
+  const found = await nodes?.find(normalizeReference(name));
   if (found === undefined || !matchesPlatform(found.architecture, platform)) return undefined;
-  return { id: found.id, holder: "cluster", export: () => nodes!.export(normalise(name), { dir: scratch }) };
+  return { id: found.id, holder: "cluster", export: () => nodes!.export(normalizeReference(name), { dir: scratch }) };
 }
 
 const findLocally = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
@@ -72,7 +72,7 @@ export async function findBase(name: string, platform: string, sources: BaseSour
   const [found, nodes] = [await findLocally(name, platform, sources), await sources.cluster()];
   const { domain } = parseReference(name);
   // The builder knows nothing of the nodes' mirrors, and its localhost may not be the machine's.
-  const needsNodePull = isBuiltIn(normalise(name)) || isLoopback(domain) || isConfigured(domain);
+  const needsNodePull = isBuiltIn(normalizeReference(name)) || isLoopback(domain) || isConfigured(domain);
   if (found !== undefined || nodes === undefined || !needsNodePull || platform !== ownPlatform) return found;
   const pulled = sources.watch(name, nodes, nodes.pullBase(name));
   // If this pull fails, the builder tries again and reports the error.

@@ -1,7 +1,7 @@
 // Builds with Buildah, or with Podman, which contains it and takes the same commands.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { normalise, parseReference } from "../../../api/rules/image-reference.ts";
+import { normalizeReference, parseReference } from "../../../api/rules/image-reference.ts";
 import { cgroups } from "../../../platform/linux/cgroup.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
@@ -100,7 +100,7 @@ export class Buildah implements Builder {
   async provide({ name, platform, local }: BaseImage, { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">): Promise<string> {
     if (local !== undefined) return await this.#copy(local, scratch);
     // Buildah would search different registries than Docker does for a short name, so pass the fully qualified name.
-    const full = normalise(name);
+    const full = normalizeReference(name);
     // Docker and the nodes speak plain HTTP to a registry on this machine.
     const insecure = isLoopback(parseReference(name).domain) ? ["--tls-verify=false"] : [];
     if (insecure.length === 0 && !flags.some(([flag]) => flag === "pull")) return full;

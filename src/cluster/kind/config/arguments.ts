@@ -1,6 +1,6 @@
 // Translates the components' flags and configuration fields one at a time, so that an error names its place in kind's file.
 import { isIP, isIPv6 } from "node:net";
-import { controlPlaneGates } from "../../../api/features/option.ts";
+import { controlPlaneGatesOption } from "../../../api/features/option.ts";
 import { metricsPorts } from "../../../api/rules/metrics-ports.ts";
 import { type ComponentFlags, expandConfig, resolveArguments, splitArgument } from "../../components/model/arguments.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
@@ -51,7 +51,7 @@ export async function translateArgument(
   const [, why] = ignored.find(([pattern]) => pattern.test(flag)) ?? [];
   if (why) return void draft.warn(place, `ignored: ${why}`);
 
-  if (flag === "feature-gates") checkGates(controlPlaneGates.parse(value), draft);
+  if (flag === "feature-gates") checkGates(controlPlaneGatesOption.parse(value), draft);
   if (flag === "runtime-config") await checkApis(value, draft);
   const port = component.name === "proxy" && isIP(value) !== 0 && defaultPorts[flag];
   const argument = port ? `${flag}=${isIPv6(value) ? `[${value}]` : value}:${port}` : written;

@@ -1,5 +1,5 @@
 // Translates the registry settings of `containerdConfigPatches` to the hosts.toml files that the nodes' runtime reads.
-import { conform } from "../../../api/config/shape.ts";
+import { validateShape } from "../../../api/config/shape.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { parseToml } from "../../../platform/runtime/toml.ts";
@@ -39,7 +39,7 @@ function changesOf(config: KindConfig, draft: Draft): Change[] {
 const urlOf = (endpoint: string): URL => new URL(endpoint.includes("://") ? endpoint : `https://${endpoint}`);
 
 function reachableEndpoints(domain: string, { value, place }: Change, draft: Draft): string[] {
-  return conform<string[]>(value, ["string"], "reject").filter((endpoint) => {
+  return validateShape<string[]>(value, ["string"], "reject").filter((endpoint) => {
     const { hostname } = urlOf(endpoint);
     if (/[.:]|^localhost$/.test(hostname)) return true;
     const outcome = isLoopback(domain) ? `nodes pull from this machine's ${domain}` : "it must resolve by DNS";

@@ -1,8 +1,8 @@
 // Translates `featureGates` and `runtimeConfig`. Enabling a feature that kubun lacks is an error here, although `up` only warns,
 // because a test suite whose kind configuration enables a feature depends on that feature.
 import { gatesOf } from "../../../api/features/gates.ts";
-import type { GivenGates } from "../../../api/features/option.ts";
-import { unimplemented } from "../../../api/features/table.ts";
+import type { GateOverrides } from "../../../api/features/option.ts";
+import { unimplementedGates } from "../../../api/features/table.ts";
 import { missingApis, runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
 import type { Draft } from "./draft.ts";
 import { withFieldPath } from "./field-error.ts";
@@ -13,9 +13,9 @@ const pairs = (map: object): string =>
     .map((pair) => pair.join("="))
     .join();
 
-export function checkGates(given: GivenGates, { values }: Draft): void {
-  const { changed } = gatesOf({ ...values, featureGates: { ...values.featureGates, ...given } });
-  const missing = changed.filter((gate) => given[gate] && unimplemented.has(gate));
+export function checkGates(given: GateOverrides, { values }: Draft): void {
+  const { nonDefaultGates } = gatesOf({ ...values, featureGates: { ...values.featureGates, ...given } });
+  const missing = nonDefaultGates.filter((gate) => given[gate] && unimplementedGates.has(gate));
   if (missing.length > 0) throw new Error(`kubun does not implement ${missing.join(", ")}`);
 }
 

@@ -1,5 +1,5 @@
 // Translates what patches change in kubeadm's configuration. Import it lazily: it loads every component's flags.
-import { conform } from "../../../api/config/shape.ts";
+import { validateShape } from "../../../api/config/shape.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { managerFlags } from "../../components/controller-manager.ts";
 import { kubeletFlags } from "../../components/kubelet.ts";
@@ -35,7 +35,7 @@ const addonsByPhase: Readonly<Record<string, readonly string[]>> = {
   "addon/kube-proxy": ["kube-proxy"],
 };
 
-const strings = (value: unknown): string[] => conform(value, ["string"], "reject");
+const strings = (value: unknown): string[] => validateShape(value, ["string"], "reject");
 const splitList = (value: unknown): string[] =>
   String(value)
     .split(",")
@@ -52,7 +52,7 @@ function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, 
     const section = change.path[0] as keyof typeof controlPlane;
     const [flags, key] = controlPlane[section];
     const { extraVolumes } = document.value[section] as Json;
-    const volumes = conform<ExtraVolume[]>(extraVolumes ?? [], [{ hostPath: "string", mountPath: "string" }], "ignore");
+    const volumes = validateShape<ExtraVolume[]>(extraVolumes ?? [], [{ hostPath: "string", mountPath: "string" }], "ignore");
     for (const written of argumentsOf(change)) {
       const argument = await translateArgument(flags, written, change.place, draft);
       for (const mapped of mapPaths(flags, argument ? [argument] : [], (path, use) => machinePath(path, use, { ...files, volumes })))
@@ -91,7 +91,7 @@ function nodeRules(node: Registration, draft: Draft): Rule[] {
     );
   }
   function setTaints({ value }: Change): void {
-    const taints = conform<Json[]>(value, [{ key: "string", value: "string", effect: "string" }], "reject");
+    const taints = validateShape<Json[]>(value, [{ key: "string", value: "string", effect: "string" }], "reject");
     node.taints = taints.map(({ key = "", value: text, effect }) => `${key}${text ? `=${text}` : ""}:${effect}`);
   }
   function skipPhases({ value, place }: Change): void {

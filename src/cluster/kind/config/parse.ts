@@ -1,5 +1,5 @@
 // Parses kind's configuration file. Import it lazily: the YAML parser is large.
-import { conform, type Fields, type Shape } from "../../../api/config/shape.ts";
+import { type Fields, type Shape, validateShape } from "../../../api/config/shape.ts";
 import { parseTree } from "../../../api/config/syntax-tree.ts";
 import { isObject } from "../../../api/equal.ts";
 import { FieldError } from "./field-error.ts";
@@ -64,5 +64,5 @@ export function parseKindConfig(text: string): KindConfig {
   const { apiVersion = "", kind = "", ...fields } = document.toJS() ?? {};
   if (apiVersion !== KIND_API_VERSION) throw new FieldError("apiVersion", `must be ${KIND_API_VERSION}, not ${JSON.stringify(apiVersion)}`);
   if (kind !== "Cluster") throw new FieldError("kind", `must be Cluster, not ${JSON.stringify(kind)}`);
-  return conform<KindConfig>(coerceScalars(fields, clusterShape), clusterShape, "reject");
+  return validateShape<KindConfig>(coerceScalars(fields, clusterShape), clusterShape, "reject");
 }

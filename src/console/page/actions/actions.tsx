@@ -26,9 +26,9 @@ export interface Action {
   verb: string;
   keys?: readonly string[];
   appliesTo(kind: Kind): boolean;
-  needs: Permission;
+  requiredPermission: Permission;
   Dialog: ActionDialog;
-  isOffered?(object: KubeObject): boolean;
+  isVisible?(object: KubeObject): boolean;
   /** Returns why the action is currently disabled, if it is. */
   disabledReason?(object: KubeObject): string | undefined;
 }
@@ -42,21 +42,27 @@ const oneOf =
 
 const rollout = {
   appliesTo: oneOf("deployments.apps", "statefulsets.apps", "daemonsets.apps"),
-  needs: patchPermission,
+  requiredPermission: patchPermission,
   disabledReason: (object: KubeObject) => (isSet(object, "paused") ? "The rollout is paused; resume it first." : undefined),
 };
 
 /** An action that sets or clears a flag of `spec`. */
-function setFlagAction(id: string, flag: Flag, value: boolean, texts: { verb: string; effect: string; done: string }): Action {
+function setFlagAction(id: string, flag: Flag, value: boolean, texts: { verb: string; effect: string; successMessage: string }): Action {
   function Dialog(action: ActionProps) {
-    const run = () => patch(objectPath(action), { type: "merge", body: { spec: { [flag]: value } } }).then(() => texts.done);
+    const run = () => patch(objectPath(action), { type: "merge", body: { spec: { [flag]: value } } }).then(() => texts.successMessage);
     return (
       <Confirm action={action} run={run}>
         <p>{texts.effect}</p>
       </Confirm>
     );
   }
-  return { verb: texts.verb, appliesTo: oneOf(id), needs: patchPermission, Dialog, isOffered: (object) => isSet(object, flag) !== value };
+  return {
+    verb: texts.verb,
+    appliesTo: oneOf(id),
+    requiredPermission: patchPermission,
+    Dialog,
+    isVisible: (object) => isSet(object, flag) !== value,
+  };
 }
 
 const isFinishedPod = (object: KubeObject): boolean => isFinished(object as core.Pod);
@@ -68,7 +74,7 @@ const actions: readonly Action[] = [
   {
     verb: "Scale",
     appliesTo: ({ subresources }) => subresources.includes("scale"),
-    needs: { verb: "patch", subresource: "scale" },
+    requiredPermission: { verb: "patch", subresource: "scale" },
     Dialog: Scale,
   },
   { verb: "Restart", ...rollout, Dialog: Restart },
@@ -76,64 +82,70 @@ const actions: readonly Action[] = [
   setFlagAction("deployments.apps", "paused", false, {
     verb: "Resume",
     effect: "Changes to the pod template are rolled out again.",
-    done: "Resumed.",
+    successMessage: "Resumed.",
   }),
   {
     verb: "Trigger",
     appliesTo: oneOf("cronjobs.batch"),
-    needs: { verb: "create", on: { group: "batch", resource: "jobs" } },
+    requiredPermission: { verb: "create", otherResource: { group: "batch", resource: "jobs" } },
     Dialog: Trigger,
   },
   setFlagAction("cronjobs.batch", "suspend", true, {
     verb: "Suspend",
     effect: "No new Jobs are scheduled. Running Jobs continue.",
-    done: "Suspended.",
+    successMessage: "Suspended.",
   }),
   setFlagAction("cronjobs.batch", "suspend", false, {
     verb: "Resume",
     effect: "Jobs are scheduled again. A missed run may start at once.",
-    done: "Resumed.",
+    successMessage: "Resumed.",
   }),
   setFlagAction("nodes", "unschedulable", true, {
     verb: "Cordon",
     effect: "No new pods are scheduled on the node. Its pods keep running.",
-    done: "Cordoned.",
+    successMessage: "Cordoned.",
   }),
   setFlagAction("nodes", "unschedulable", false, {
     verb: "Uncordon",
     effect: "New pods can be scheduled on the node again.",
-    done: "Uncordoned.",
+    successMessage: "Uncordoned.",
   }),
   {
     verb: "Drain",
     appliesTo: oneOf("nodes"),
-    needs: { verb: "create", subresource: "eviction", on: { group: "", resource: "pods" } },
+    requiredPermission: { verb: "create", subresource: "eviction", otherResource: { group: "", resource: "pods" } },
     Dialog: Drain,
   },
   {
     verb: "Debug",
     appliesTo: oneOf("pods"),
-    needs: { verb: "patch", subresource: "ephemeralcontainers" },
+    requiredPermission: { verb: "patch", subresource: "ephemeralcontainers" },
     Dialog: Debug,
-    isOffered: (object) => !isFinishedPod(object),
+    isVisible: (object) => !isFinishedPod(object),
   },
   {
     verb: "Port forward",
     keys: ["F"],
     appliesTo: oneOf("pods", "services"),
-    needs: { verb: "create", subresource: "portforward", on: { group: "", resource: "pods" } },
+    requiredPermission: { verb: "create", subresource: "portforward", otherResource: { group: "", resource: "pods" } },
     Dialog: Forward,
-    isOffered: (object) => !isFinishedPod(object),
+    isVisible: (object) => !isFinishedPod(object),
     disabledReason: () => (hasLocalSession() ? undefined : "Port forwarding needs the command kubun console."),
   },
-  { verb: "Delete", keys: deleteKeys, appliesTo: ({ verbs }) => verbs.includes("delete"), needs: { verb: "delete" }, Dialog: Delete },
+  {
+    verb: "Delete",
+    keys: deleteKeys,
+    appliesTo: ({ verbs }) => verbs.includes("delete"),
+    requiredPermission: { verb: "delete" },
+    Dialog: Delete,
+  },
 ];
 
 export const actionForKey = (kind: Kind, key: string): Action | undefined =>
   actions.find(({ keys, appliesTo }) => keys?.includes(key) && appliesTo(kind));
 
 /** Shows the action's dialog, and afterwards its result. */
-export function Running({ action, close, kind, object }: TabProps & { action: Action; close(): void }) {
+export function OpenActionDialog({ action, close, kind, object }: TabProps & { action: Action; close(): void }) {
   const done = (text?: string) => {
     if (text) toast.set({ text });
     close();
@@ -142,26 +154,26 @@ export function Running({ action, close, kind, object }: TabProps & { action: Ac
 }
 
 /** A button for each action on the object. Their keys work while no dialog is open. */
-export function ActionButtons({ kind, object, choose }: TabProps & { choose(action: Action): void }) {
+export function ActionButtons({ kind, object, onSelect }: TabProps & { onSelect(action: Action): void }) {
   const applicable = actions.filter(({ appliesTo }) => appliesTo(kind));
-  const forbidden = usePermissions(
+  const forbiddenReason = usePermissions(
     kind,
-    applicable.map(({ needs }) => needs),
+    applicable.map(({ requiredPermission }) => requiredPermission),
     object.metadata.namespace,
     object.metadata.name,
   );
-  const offered = applicable.filter(({ isOffered }) => isOffered?.(object) ?? true);
-  const disabledReason = (action: Action) => forbidden(action.needs) ?? action.disabledReason?.(object);
+  const visibleActions = applicable.filter(({ isVisible }) => isVisible?.(object) ?? true);
+  const disabledReason = (action: Action) => forbiddenReason(action.requiredPermission) ?? action.disabledReason?.(object);
   useKeys((key) => {
-    const action = offered.find(({ keys }) => keys?.includes(key));
+    const action = visibleActions.find(({ keys }) => keys?.includes(key));
     const text = action && disabledReason(action);
     if (text) toast.set({ text });
-    else if (action) choose(action);
+    else if (action) onSelect(action);
     return action !== undefined;
   });
   return (
     <>
-      {offered.map((action) => (
+      {visibleActions.map((action) => (
         <button
           key={action.verb}
           type="button"
@@ -169,7 +181,7 @@ export function ActionButtons({ kind, object, choose }: TabProps & { choose(acti
           disabled={disabledReason(action) !== undefined}
           title={disabledReason(action)}
           data-key={action.keys && keyLabel(action.keys[0]!)}
-          onClick={() => choose(action)}
+          onClick={() => onSelect(action)}
         >
           {action.verb}
         </button>
@@ -182,8 +194,8 @@ export function Actions(props: TabProps) {
   const [open, setOpen] = useState<Action>();
   return (
     <div class="actions">
-      <ActionButtons {...props} choose={setOpen} />
-      {open && <Running {...props} action={open} close={() => setOpen(undefined)} />}
+      <ActionButtons {...props} onSelect={setOpen} />
+      {open && <OpenActionDialog {...props} action={open} close={() => setOpen(undefined)} />}
     </div>
   );
 }

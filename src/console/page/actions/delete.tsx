@@ -39,7 +39,7 @@ async function removeAll(kind: Kind, targets: readonly Target[], signal: AbortSi
 }
 
 export function DeleteAll({ kind, targets: initialTargets, close }: Pick<ActionProps, "kind" | "close"> & { targets: readonly Target[] }) {
-  // The list goes on changing behind the dialog, which deletes exactly what it showed when it opened.
+  // Snapshot the targets when the dialog opens, so that live updates of the list cannot change what is deleted.
   const [targets] = useState(initialTargets);
   const { namespace, name } = targets[0]!;
   const isOneNamespace = targets.every((target) => target.namespace === namespace);

@@ -14,12 +14,12 @@ interface Props {
   subject?: string | undefined;
   /** Resolves with a message for the user. The signal aborts when the dialog is closed. */
   run(signal: AbortSignal): Promise<string>;
-  isBlocked?: boolean;
+  isSubmitDisabled?: boolean;
   isDestructive?: boolean;
   children: ComponentChildren;
 }
 
-export function Confirm({ action: { verb, kind, object, close }, subject, run, isBlocked, isDestructive, children }: Props) {
+export function Confirm({ action: { verb, kind, object, close }, subject, run, isSubmitDisabled, isDestructive, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [controller] = useState(() => new AbortController());
   const [isRunning, setRunning] = useState(false);
@@ -57,7 +57,7 @@ export function Confirm({ action: { verb, kind, object, close }, subject, run, i
           <button type="button" onClick={() => dialog.current!.close()}>
             Cancel
           </button>
-          <button type="submit" class={isDestructive ? "danger" : "main"} disabled={isRunning || isBlocked}>
+          <button type="submit" class={isDestructive ? "danger" : "main"} disabled={isRunning || isSubmitDisabled}>
             {verb}
           </button>
         </div>

@@ -6,7 +6,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { type ApiError, getJson, pause, sendJson } from "../client/api.ts";
 import { list, useLoaded } from "../client/objects.ts";
 import { type DrainOptions, drainStep } from "../model/drain-plan.ts";
-import { count } from "../model/text.ts";
+import { pluralize } from "../model/text.ts";
 import { Alert, Table } from "../ui/parts.tsx";
 import { type ActionProps, objectPath, patch } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
@@ -84,7 +84,7 @@ export function Drain(action: ActionProps) {
     );
     const failures = results.flatMap((result) => (result.status === "rejected" ? [(result.reason as Error).message] : []));
     if (failures.length > 0) throw new Error(failures.join("\n"));
-    return `Drained: ${count(toEvict.length, "pod")} evicted.`;
+    return `Drained: ${pluralize(toEvict.length, "pod")} evicted.`;
   };
   const option = (name: keyof DrainOptions, text: string) => (
     <label>
@@ -98,7 +98,7 @@ export function Drain(action: ActionProps) {
     </label>
   );
   return (
-    <Confirm action={action} run={run} isDestructive isBlocked={!nodePods || plan.some(({ step }) => step.action === "block")}>
+    <Confirm action={action} run={run} isDestructive isSubmitDisabled={!nodePods || plan.some(({ step }) => step.action === "block")}>
       <p>
         The node is cordoned and its pods are evicted, respecting PodDisruptionBudgets. Cancel stops the drain and leaves the node cordoned.
       </p>

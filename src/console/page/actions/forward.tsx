@@ -5,7 +5,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import { startForward } from "../client/forwards.ts";
 import { list } from "../client/objects.ts";
-import { readyEndpoints, SERVICE_NAME } from "../model/endpoints.ts";
+import { readyEndpoints, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
 import type { ActionProps } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
@@ -16,7 +16,7 @@ async function backendOf({ metadata, spec }: core.Service, number: number): Prom
   const servicePort = spec?.ports?.find((one) => one.port === number && isTcp(one));
   if (!servicePort) throw new Error(`The Service has no TCP port ${number}.`);
   const path = `/apis/discovery.k8s.io/v1/namespaces/${metadata.namespace}/endpointslices`;
-  for (const slice of await list<discovery.EndpointSlice>(path, { labelSelector: `${SERVICE_NAME}=${metadata.name}` })) {
+  for (const slice of await list<discovery.EndpointSlice>(path, { labelSelector: `${SERVICE_NAME_LABEL}=${metadata.name}` })) {
     const port = slice.ports?.find(({ name = "" }) => name === (servicePort.name ?? ""))?.port;
     const pod = readyEndpoints(slice).find(({ targetRef }) => targetRef?.kind === "Pod")?.targetRef?.name;
     if (port && pod) return { pod, port };

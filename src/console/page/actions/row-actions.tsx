@@ -7,7 +7,7 @@ import type { Row } from "../client/watch-table.ts";
 import type { Kind } from "../model/kind.ts";
 import { keyLabel, keyName } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";
-import { type Action, ActionButtons, Running } from "./actions.tsx";
+import { type Action, ActionButtons, OpenActionDialog } from "./actions.tsx";
 import { shortcutsOf } from "./shortcuts.ts";
 
 interface Props {
@@ -17,7 +17,7 @@ interface Props {
   close(): void;
 }
 
-function Menu({ kind, row, object, choose, close }: Omit<Props, "action"> & { object: KubeObject; choose(action: Action): void }) {
+function Menu({ kind, row, object, onSelect, close }: Omit<Props, "action"> & { object: KubeObject; onSelect(action: Action): void }) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current!.showModal(), []);
   const onKeyDown = (event: KeyboardEvent) => {
@@ -35,7 +35,7 @@ function Menu({ kind, row, object, choose, close }: Omit<Props, "action"> & { ob
           {title}
         </a>
       ))}
-      <ActionButtons kind={kind} object={object} choose={choose} />
+      <ActionButtons kind={kind} object={object} onSelect={onSelect} />
       <button type="button" onClick={close}>
         Cancel
       </button>
@@ -55,8 +55,8 @@ export function RowActions({ kind, row, action: initialAction, close }: Props) {
   }, [disabledReason]);
   if (!object || disabledReason) return null;
   return action ? (
-    <Running kind={kind} object={object} action={action} close={close} />
+    <OpenActionDialog kind={kind} object={object} action={action} close={close} />
   ) : (
-    <Menu kind={kind} row={row} object={object} choose={setAction} close={close} />
+    <Menu kind={kind} row={row} object={object} onSelect={setAction} close={close} />
   );
 }

@@ -8,8 +8,8 @@ import { getJson, sendJson } from "../client/api.ts";
 import { useLoaded } from "../client/objects.ts";
 import { useRevisions } from "../client/workloads.ts";
 import { restartPatch } from "../model/rollout.ts";
-import { count } from "../model/text.ts";
-import { Alert, ago } from "../ui/parts.tsx";
+import { pluralize } from "../model/text.ts";
+import { Alert, timeAgo } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import { type ActionProps, objectPath, patch } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
@@ -21,7 +21,7 @@ export function Scale(action: ActionProps) {
   const text = typed ?? (scale ? String(scale.spec?.replicas ?? 0) : "");
   const run = async () => {
     await patch(path, { type: "merge", body: { spec: { replicas: Number(text) } } });
-    return `Scaled to ${count(Number(text), "replica")}.`;
+    return `Scaled to ${pluralize(Number(text), "replica")}.`;
   };
   return (
     <Confirm action={action} run={run}>
@@ -52,23 +52,23 @@ export function RollBack(action: ActionProps) {
   const [selectedNumber, setSelectedNumber] = useState<number>();
   const revision = selectedNumber === undefined ? earlier[0] : earlier.find(({ number }) => number === selectedNumber);
   const run = async () => {
-    await patch(objectPath(action), revision!.undo);
+    await patch(objectPath(action), revision!.undoPatch);
     return `Rolled back to revision ${revision!.number}.`;
   };
   return (
-    <Confirm action={action} run={run} isBlocked={!revision}>
+    <Confirm action={action} run={run} isSubmitDisabled={!revision}>
       <Alert of={problem} />
       {value && earlier.length === 0 && <p>There is no earlier revision.</p>}
       {earlier.length > 0 && (
         <fieldset class="options">
           <legend>The current revision is {value![0]!.number}. Return to:</legend>
-          {earlier.map(({ number, images, cause, record }) => (
+          {earlier.map(({ number, images, changeCause, record }) => (
             <label key={number}>
               <input type="radio" name="revision" checked={number === revision?.number} onChange={() => setSelectedNumber(number)} />
               <span>
-                Revision {number} <small>{ago(record.metadata.creationTimestamp)}</small>
+                Revision {number} <small>{timeAgo(record.metadata.creationTimestamp)}</small>
                 <code>{images.join(", ")}</code>
-                <small>{cause}</small>
+                <small>{changeCause}</small>
               </span>
             </label>
           ))}

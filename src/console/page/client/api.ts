@@ -2,7 +2,7 @@
 
 import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../../protocol.ts";
 import { parseWarnings } from "../model/text.ts";
-import { Shared } from "./shared.ts";
+import { SharedState } from "./shared.ts";
 
 interface Cause {
   field?: string;
@@ -24,7 +24,7 @@ export class ApiError extends Error {
   }
 }
 
-export interface Options {
+export interface RequestOptions {
   method?: string;
   accept?: string;
   type?: string;
@@ -46,7 +46,7 @@ const SESSION_KEY = "kubun-session";
 export const token = {
   get: (): string | null => localStorage.getItem(SESSION_KEY) ?? sessionStorage.getItem(TOKEN_KEY),
   set: (value: string): void => sessionStorage.setItem(TOKEN_KEY, value),
-  forget(): void {
+  clear(): void {
     sessionStorage.removeItem(TOKEN_KEY);
     localStorage.removeItem(SESSION_KEY);
   },
@@ -56,7 +56,7 @@ export const token = {
 export const hasLocalSession = (): boolean => localStorage.getItem(SESSION_KEY) !== null;
 
 /** Exchanges a sign-in code of `kubun console` for a session. */
-export async function redeem(code: string): Promise<void> {
+export async function redeemSignInCode(code: string): Promise<void> {
   const response = await request(SESSION_PATH, { method: "POST", bearer: code });
   localStorage.setItem(SESSION_KEY, ((await response.json()) as { token: string }).token);
 }
@@ -64,7 +64,7 @@ export async function redeem(code: string): Promise<void> {
 export async function signOut(): Promise<void> {
   // Ignore errors: if `kubun console` has exited, the session is already invalid.
   if (hasLocalSession()) await request(SESSION_PATH, { method: "DELETE" }).catch(() => undefined);
-  token.forget();
+  token.clear();
 }
 
 /** Dispatched on the window when the server rejects the credentials. */
@@ -93,7 +93,7 @@ async function send(path: string, init: RequestInit & { method: string }): Promi
 }
 
 /** The server's warnings that the user has not dismissed. */
-export const warnings = new Shared<readonly string[]>([]);
+export const warnings = new SharedState<readonly string[]>([]);
 const seenGetWarnings = new Set<string>();
 
 /** Records a response's Warning headers. A warning from a GET is shown only once, because views poll the same objects. */
@@ -107,7 +107,7 @@ function collectWarnings({ headers }: Response, method: string): void {
 /** Throws an ApiError for an error response, or if the server is unreachable. */
 export async function request(
   path: string,
-  { method = "GET", accept = "application/json", type, body, signal, bearer = token.get() }: Options = {},
+  { method = "GET", accept = "application/json", type, body, signal, bearer = token.get() }: RequestOptions = {},
 ): Promise<Response> {
   const headers: Record<string, string> = { accept };
   if (bearer) headers.authorization = `Bearer ${bearer}`;
@@ -140,7 +140,10 @@ async function throwIfError(response: Response): Promise<Response> {
 export const maxStreams = (): number => (location.protocol === "http:" && !hasLocalSession() ? 3 : 50);
 
 /** A GET whose response stays open: a watch or a log. Throws as `request` does. */
-export async function stream(path: string, { accept = "application/json", signal }: Pick<Options, "accept" | "signal">): Promise<Response> {
+export async function stream(
+  path: string,
+  { accept = "application/json", signal }: Pick<RequestOptions, "accept" | "signal">,
+): Promise<Response> {
   if (!hasLocalSession()) return request(path, { accept, signal });
   signal?.throwIfAborted();
   const socket = openSocket(path, STREAM_PROTOCOL);
@@ -171,13 +174,13 @@ export async function stream(path: string, { accept = "application/json", signal
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Returns the parsed response. Without `pretty=false`, the API server indents JSON for browsers. */
-export async function getJson<T>(path: string, options?: Options): Promise<T> {
+export async function getJson<T>(path: string, options?: RequestOptions): Promise<T> {
   const response = await request(`${path}${path.includes("?") ? "&" : "?"}pretty=false`, options);
   return response.json() as Promise<T>;
 }
 
 /** Sends an object as JSON, and returns the parsed response. */
-export const sendJson = <T>(method: string, path: string, body: unknown, options?: Options): Promise<T> =>
+export const sendJson = <T>(method: string, path: string, body: unknown, options?: RequestOptions): Promise<T> =>
   getJson<T>(path, { method, type: "application/json", body: JSON.stringify(body), ...options });
 
 /** Parses a response body of newline-delimited JSON, and yields one value per line. */

@@ -1,11 +1,11 @@
 // Which cluster the page shows.
-import { type ClusterFacts, FACTS_PATH } from "../../protocol.ts";
+import { CLUSTER_INFO_PATH, type ClusterInfo } from "../../protocol.ts";
 import { getJson } from "./api.ts";
 
 /** Information about the cluster, loaded before the first view renders. The name defaults to the server's address. */
-export const cluster: ClusterFacts & { name: string } = { name: location.host };
+export const cluster: ClusterInfo & { name: string } = { name: location.host };
 
 export async function loadClusterFacts(): Promise<void> {
-  const facts = await getJson<ClusterFacts>(FACTS_PATH).catch((): ClusterFacts => ({}));
+  const facts = await getJson<ClusterInfo>(CLUSTER_INFO_PATH).catch((): ClusterInfo => ({}));
   Object.assign(cluster, facts);
 }

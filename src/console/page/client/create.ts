@@ -5,7 +5,7 @@ import { type Manifest, type Problem, parseManifests, problemsOf } from "../mode
 import { ApiError, getJson, pause } from "./api.ts";
 import { discover } from "./discover.ts";
 
-export interface Created {
+export interface CreatedObject {
   kind: Kind;
   namespace: string | undefined;
   name: string;
@@ -13,8 +13,8 @@ export interface Created {
   source: string;
 }
 
-export interface Outcome {
-  created: readonly Created[];
+export interface CreateResult {
+  created: readonly CreatedObject[];
   problems: readonly Problem[];
 }
 
@@ -29,7 +29,7 @@ const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes
 
 const sourceOf = ({ text }: Manifest): string => text.trim();
 
-async function post(manifest: Manifest, kinds: readonly Kind[], defaultNamespace: string, dryRun: boolean): Promise<Created> {
+async function post(manifest: Manifest, kinds: readonly Kind[], defaultNamespace: string, dryRun: boolean): Promise<CreatedObject> {
   const { apiVersion, kind: name, namespace, text: body } = manifest;
   if (!apiVersion || !name) throw new ApiError(400, "apiVersion and kind must be set");
   const kind = kindOf(kinds, manifest);
@@ -52,14 +52,14 @@ export interface CreateOptions {
   namespace: string;
   dryRun: boolean;
   /** The objects that an earlier attempt created from this text. They are not sent again. */
-  created: readonly Created[];
+  created: readonly CreatedObject[];
 }
 
 /** Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created if any object is invalid. */
 export async function createAll(
   text: string,
   { kinds: cachedKinds, namespace, dryRun, created: alreadyCreated }: CreateOptions,
-): Promise<Outcome> {
+): Promise<CreateResult> {
   const { manifests: all, problems } = parseManifests(text);
   if (all.length === 0 && problems.length === 0) problems.push({ line: 1, message: "there is no object to create" });
   const manifests = all.filter((manifest) => !alreadyCreated.some(({ source }) => source === sourceOf(manifest)));

@@ -47,7 +47,7 @@ export async function discover(): Promise<Kind[]> {
   return [...kinds.values()];
 }
 
-export const Kinds = createContext<readonly Kind[]>([]);
+export const KindsContext = createContext<readonly Kind[]>([]);
 
 /** Returns the kinds that the cluster serves. */
-export const useKinds = (): readonly Kind[] => useContext(Kinds);
+export const useKinds = (): readonly Kind[] => useContext(KindsContext);

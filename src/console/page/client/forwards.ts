@@ -1,9 +1,9 @@
 // The port forwards that `kubun console` keeps open for the page.
 import { FORWARDS_PATH, type Forward, type ForwardRequest } from "../../protocol.ts";
 import { getJson, hasLocalSession, sendJson } from "./api.ts";
-import { Shared } from "./shared.ts";
+import { SharedState } from "./shared.ts";
 
-export const forwards = new Shared<readonly Forward[]>([]);
+export const forwards = new SharedState<readonly Forward[]>([]);
 
 export async function loadForwards(): Promise<void> {
   if (hasLocalSession()) forwards.set(await getJson<Forward[]>(FORWARDS_PATH));

@@ -17,7 +17,7 @@ export interface Changes {
   gaps: { from?: string; to: string }[];
   hasMore: boolean;
   /** The number of changes that the search read, and the users who made them. */
-  searched: number;
+  searchedCount: number;
   users: Set<string>;
 }
 
@@ -33,11 +33,11 @@ export async function listChanges(
   query: ChangesQuery,
   limit: number,
   signal: AbortSignal,
-  keep?: (change: ChangeJson) => boolean,
+  predicate?: (change: ChangeJson) => boolean,
 ): Promise<Changes> {
-  const result: Changes = { changes: [], gaps: [], hasMore: true, searched: 0, users: new Set() };
-  for (let next = query.continue; result.hasMore && result.changes.length < limit && result.searched < limit * SEARCH_FACTOR; ) {
-    const body = JSON.stringify({ ...query, limit: keep ? SEARCH_PAGE : limit - result.changes.length, continue: next });
+  const result: Changes = { changes: [], gaps: [], hasMore: true, searchedCount: 0, users: new Set() };
+  for (let next = query.continue; result.hasMore && result.changes.length < limit && result.searchedCount < limit * SEARCH_FACTOR; ) {
+    const body = JSON.stringify({ ...query, limit: predicate ? SEARCH_PAGE : limit - result.changes.length, continue: next });
     const response = await request("/kubun.cluster.v1.ObjectHistory/ListChanges", {
       method: "POST",
       type: "application/json",
@@ -45,12 +45,14 @@ export async function listChanges(
       signal,
     });
     const { changes = [], gaps = [], continue: continueToken } = (await response.json()) as Partial<Changes> & { continue?: string };
-    result.changes.push(...(keep ? changes.filter(keep) : changes));
+    result.changes.push(...(predicate ? changes.filter(predicate) : changes));
     result.gaps.push(...gaps);
-    result.searched += changes.length;
+    result.searchedCount += changes.length;
     for (const { user } of changes) if (user) result.users.add(user);
     next = continueToken;
     result.hasMore = next !== undefined;
   }
-  return keep && result.changes.length > limit ? { ...result, changes: result.changes.slice(0, limit), gaps: [], hasMore: true } : result;
+  return predicate && result.changes.length > limit
+    ? { ...result, changes: result.changes.slice(0, limit), gaps: [], hasMore: true }
+    : result;
 }

@@ -1,7 +1,7 @@
 // Reading containers' logs.
 import type * as core from "../../../api/gen/core/v1.ts";
 import { ansiParser } from "../model/ansi.ts";
-import type { Line } from "../model/lines.ts";
+import type { LogLine } from "../model/lines.ts";
 import { ApiError, pause, request, stream } from "./api.ts";
 
 export interface LogSource {
@@ -22,7 +22,7 @@ export interface LogOptions {
 }
 
 /** Resolves at the end of the log. Throws an ApiError where the server rejects the request. */
-export async function readLog(source: LogSource, { signal, ...options }: LogOptions, onLines: (lines: Line[]) => void): Promise<void> {
+export async function readLog(source: LogSource, { signal, ...options }: LogOptions, onLines: (lines: LogLine[]) => void): Promise<void> {
   const { pod, container, label } = source;
   const query = new URLSearchParams(
     Object.entries({ ...options, container, timestamps: true }).map(([name, value]) => [name, String(value)]),
@@ -30,7 +30,7 @@ export async function readLog(source: LogSource, { signal, ...options }: LogOpti
   const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}/log?${query}`;
   const response = await (options.follow ? stream : request)(path, { accept: "*/*", signal });
   const parse = ansiParser();
-  const lineOf = (line: string): Line => {
+  const lineOf = (line: string): LogLine => {
     const [, time = "", raw = line] = /^(\d{4}-\d\d-\d\dT\S+) (.*)$/s.exec(line) ?? [];
     const spans = parse(raw);
     return { time, source: label, spans, text: spans.map(({ text }) => text).join("") };
@@ -60,30 +60,30 @@ function instanceOf({ pod: { metadata, status = {} }, container, label }: LogSou
   return [metadata.uid, label, statuses.find(({ name }) => name === container)?.containerID].join(" ");
 }
 
-export interface LogChoice {
+export interface LogFollowerOptions {
   previous: boolean;
   /** Reads from the first line, instead of the last TAIL_LINES. */
-  isWhole: boolean;
+  fromStart: boolean;
 }
 
-export interface LogEvents {
-  lines(more: Line[]): void;
+export interface LogHandlers {
+  onLines(more: LogLine[]): void;
   /** Called with the current error messages of all containers whose logs cannot be read. */
-  problems(all: string[]): void;
+  onErrors(all: string[]): void;
 }
 
 /** Follows a changing set of containers across their restarts, without reading a line twice. */
 export class LogFollower {
-  readonly #choice: LogChoice;
-  readonly #events: LogEvents;
+  readonly #options: LogFollowerOptions;
+  readonly #handlers: LogHandlers;
   /** The active readers, keyed by `instanceOf`. */
   readonly #readers = new Map<string, { end: AbortController; problem?: string }>();
   /** The time of each source's last line, by label. */
   readonly #lastLineTimes = new Map<string, string>();
 
-  constructor(choice: LogChoice, events: LogEvents) {
-    this.#choice = choice;
-    this.#events = events;
+  constructor(options: LogFollowerOptions, handlers: LogHandlers) {
+    this.#options = options;
+    this.#handlers = handlers;
   }
 
   /** Sets the containers to follow. An empty list stops the follower. */
@@ -107,22 +107,22 @@ export class LogFollower {
   }
 
   #report(): void {
-    this.#events.problems([...this.#readers.values()].flatMap(({ problem }) => problem ?? []));
+    this.#handlers.onErrors([...this.#readers.values()].flatMap(({ problem }) => problem ?? []));
   }
 
   async #read(source: LogSource, signal: AbortSignal): Promise<void> {
-    const { previous, isWhole } = this.#choice;
+    const { previous, fromStart } = this.#options;
     while (!signal.aborted) {
       const after = this.#lastLineTimes.get(source.label);
       // After a lost connection or a restart, resume with sinceTime, because tailLines could skip lines.
       // sinceTime has a resolution of one second, so duplicate lines are filtered out below.
-      const start = after ? { sinceTime: after.replace(/\.\d+/, "") } : isWhole ? {} : { tailLines: TAIL_LINES };
+      const start = after ? { sinceTime: after.replace(/\.\d+/, "") } : fromStart ? {} : { tailLines: TAIL_LINES };
       try {
         return await readLog(source, { previous, follow: !previous, ...start, signal }, (lines) => {
           const newLines = after ? lines.filter(({ time }) => time > after) : lines;
           if (signal.aborted || newLines.length === 0) return;
           this.#lastLineTimes.set(source.label, newLines.at(-1)!.time);
-          this.#events.lines(newLines);
+          this.#handlers.onLines(newLines);
         });
       } catch (error) {
         if (error instanceof ApiError && error.code !== 0) throw error;

@@ -8,7 +8,7 @@ import { useKinds } from "./discover.ts";
 export interface WatchedObject {
   object?: KubeObject;
   /** The object was deleted while it was watched. */
-  gone?: boolean;
+  isDeleted?: boolean;
   problem?: ApiError;
 }
 
@@ -32,7 +32,7 @@ export function useObject(kind: Kind, namespace: string | undefined, name: strin
       const response = await stream(`${pathOf(kind, namespace)}?${query}`, { signal });
       for await (const event of jsonLines<{ type: string; object: KubeObject }>(response)) {
         if (event.type === "ERROR") return;
-        setState({ object: event.object, gone: event.type === "DELETED" });
+        setState({ object: event.object, isDeleted: event.type === "DELETED" });
       }
     };
     /** Whether the previous attempt also lost its connection. */
@@ -50,7 +50,7 @@ export function useObject(kind: Kind, namespace: string | undefined, name: strin
             continue;
           }
           const problem = error instanceof ApiError ? error : new ApiError(0, String(error));
-          setState((before) => (problem.code === 404 && before.object ? { ...before, gone: true } : { ...before, problem }));
+          setState((before) => (problem.code === 404 && before.object ? { ...before, isDeleted: true } : { ...before, problem }));
           if (problem.code >= 400 && problem.code < 500) return;
         }
         await pause(RETRY_DELAY);
@@ -62,14 +62,14 @@ export function useObject(kind: Kind, namespace: string | undefined, name: strin
   return state;
 }
 
-export interface Loaded<T> {
+export interface LoadResult<T> {
   value?: T;
   problem?: ApiError;
 }
 
 /** Calls `load` whenever the inputs change, and returns its latest result or error. */
-export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[]): Loaded<T> {
-  const [state, setState] = useState<Loaded<T>>({});
+export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[]): LoadResult<T> {
+  const [state, setState] = useState<LoadResult<T>>({});
   useEffect(() => {
     const controller = new AbortController();
     load(controller.signal).then(
@@ -82,8 +82,8 @@ export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
 }
 
 /** Like useLoaded, but reloads `period` milliseconds after each result while the tab is visible. */
-export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], period: number): Loaded<T> {
-  const [state, setState] = useState<Loaded<T>>({});
+export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], period: number): LoadResult<T> {
+  const [state, setState] = useState<LoadResult<T>>({});
   useEffect(() => {
     const controller = new AbortController();
     const { signal } = controller;
@@ -125,7 +125,7 @@ export async function list<T>(collection: string, query: ListQuery, signal?: Abo
 const RELATED_PERIOD = 3000;
 
 /** Polls the objects of a kind. The list is empty without a query, or if the cluster does not serve the kind. */
-export function useList<T>(id: string, namespace: string | undefined, query: ListQuery | undefined): Loaded<T[]> {
+export function useList<T>(id: string, namespace: string | undefined, query: ListQuery | undefined): LoadResult<T[]> {
   const kind = useKinds().find((one) => one.id === id);
   const load = async (signal: AbortSignal) => (kind && query ? list<T>(pathOf(kind, namespace), query, signal) : []);
   return usePolled(load, [kind, namespace, JSON.stringify(query)], RELATED_PERIOD);

@@ -8,11 +8,11 @@ export interface Permission {
   verb: string;
   subresource?: string;
   /** A resource other than the kind's own, such as the pods of a Deployment. */
-  on?: { group: string; resource: string };
+  otherResource?: { group: string; resource: string };
 }
 
-function attributesOf({ group, plural }: Kind, { on, ...rest }: Permission, namespace?: string, name?: string) {
-  return { ...(on ?? { group, resource: plural, name }), ...rest, namespace };
+function attributesOf({ group, plural }: Kind, { otherResource, ...rest }: Permission, namespace?: string, name?: string) {
+  return { ...(otherResource ?? { group, resource: plural, name }), ...rest, namespace };
 }
 
 /**

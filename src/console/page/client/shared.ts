@@ -1,7 +1,7 @@
 // State that outlives the view that changes it.
 import { useLayoutEffect, useState } from "preact/hooks";
 
-export class Shared<T> {
+export class SharedState<T> {
   #value: T;
   readonly #listeners = new Set<(value: T) => void>();
 
@@ -26,7 +26,7 @@ export class Shared<T> {
 }
 
 /** Renders the component again whenever the value is set. */
-export function useShared<T>(shared: Shared<T>): T {
+export function useSharedState<T>(shared: SharedState<T>): T {
   const [, setSeen] = useState(shared.value);
   useLayoutEffect(() => {
     setSeen(shared.value);

@@ -16,12 +16,12 @@ export interface Row {
   name: string;
   namespace: string;
   /** Milliseconds since the epoch. */
-  created: number;
+  createdAt: number;
   /** When the row was received, in milliseconds since the epoch. */
   receivedAt: number;
   cells: readonly unknown[];
   /** The text that a filter searches. */
-  text: string;
+  filterText: string;
 }
 
 export interface Table {
@@ -73,24 +73,24 @@ function rowOf(
   const { uid = "", name = "", namespace = "", creationTimestamp = "", labels = {} } = metadata;
   const cells = showNamespace ? insertSecond(serverCells, namespace) : serverCells;
   const terms = [...Object.entries(labels), ...columns.map(({ name: column }, i) => [column, cells[i]] as const)];
-  const text = [...cells, ...terms.map(([key, value]) => filterTerm(key, value))].join("\n").toLowerCase();
+  const filterText = [...cells, ...terms.map(([key, value]) => filterTerm(key, value))].join("\n").toLowerCase();
   return {
     uid: uid || `${namespace}/${name}`,
     name,
     namespace,
-    created: Date.parse(creationTimestamp),
+    createdAt: Date.parse(creationTimestamp),
     receivedAt: Date.now(),
     cells,
-    text,
+    filterText,
   };
 }
 
-/** Lists and watches until the signal aborts, and calls `show` whenever the table changes. */
+/** Lists and watches until the signal aborts, and calls `onChange` whenever the table changes. */
 export async function watchTable(
   kind: Kind,
   namespace: string | undefined,
   signal: AbortSignal,
-  show: (table: Table) => void,
+  onChange: (table: Table) => void,
 ): Promise<void> {
   const showNamespace = kind.namespaced && !namespace;
   let columns: readonly Column[] = [];
@@ -104,7 +104,7 @@ export async function watchTable(
     isScheduled = true;
     requestAnimationFrame(() => {
       isScheduled = false;
-      if (!signal.aborted) show({ columns, rows, ...state });
+      if (!signal.aborted) onChange({ columns, rows, ...state });
     });
   };
   const addRows = (response: TableResponse, into: Map<string, Row>) => {

@@ -5,7 +5,7 @@ import type * as meta from "../../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { Kind } from "../model/kind.ts";
 import { type Revision, revisionsOf } from "../model/rollout.ts";
-import { type ListQuery, type Loaded, useList } from "./objects.ts";
+import { type ListQuery, type LoadResult, useList } from "./objects.ts";
 
 /** The maximum number of pods that one page lists. */
 export const MAX_PODS = 500;
@@ -29,11 +29,11 @@ export function podQuery(kind: Kind, object: KubeObject): ListQuery | undefined 
 }
 
 /** Returns the first MAX_PODS pods that a query selects. */
-export const usePods = (namespace: string | undefined, query: ListQuery | undefined): Loaded<core.Pod[]> =>
+export const usePods = (namespace: string | undefined, query: ListQuery | undefined): LoadResult<core.Pod[]> =>
   useList<core.Pod>("pods", namespace, query && { ...query, limit: String(MAX_PODS) });
 
 /** Returns the revisions of a Deployment, StatefulSet or DaemonSet, newest first. */
-export function useRevisions(kind: Kind, workload: KubeObject): Loaded<Revision[]> {
+export function useRevisions(kind: Kind, workload: KubeObject): LoadResult<Revision[]> {
   const records = kind.id === "deployments.apps" ? "replicasets.apps" : "controllerrevisions.apps";
   const { value, problem } = useList<apps.ReplicaSet | apps.ControllerRevision>(
     records,

@@ -30,7 +30,7 @@ function indexedColor(n: number): string | undefined {
 /** Makes an ANSI background color translucent, so that text of any color stays readable on it. */
 const tint = (color: string | undefined): string | undefined => color && `color-mix(in srgb, ${color} 30%, transparent)`;
 
-const changes: Readonly<Record<number, Style>> = {
+const stylesBySgrCode: Readonly<Record<number, Style>> = {
   1: { fontWeight: "bold" },
   3: { fontStyle: "italic" },
   4: { textDecoration: "underline" },
@@ -43,17 +43,17 @@ const changes: Readonly<Record<number, Style>> = {
 
 function applySgr(before: Style, parameters: string): Style {
   const codes = parameters.split(";").map(Number);
-  const extended = () => (codes.shift() === 5 ? indexedColor(codes.shift() ?? 0) : `rgb(${codes.splice(0, 3).join(" ")})`);
+  const readExtendedColor = () => (codes.shift() === 5 ? indexedColor(codes.shift() ?? 0) : `rgb(${codes.splice(0, 3).join(" ")})`);
   let style = { ...before };
   for (let code = codes.shift(); code !== undefined; code = codes.shift()) {
     if (code === 0) style = {};
-    else if (code === 38) style.color = extended();
-    else if (code === 48) style.backgroundColor = tint(extended());
+    else if (code === 38) style.color = readExtendedColor();
+    else if (code === 48) style.backgroundColor = tint(readExtendedColor());
     else if (code >= 30 && code <= 37) style.color = palette[code - 30];
     else if (code >= 90 && code <= 97) style.color = palette[code - 82];
     else if (code >= 40 && code <= 47) style.backgroundColor = tint(palette[code - 40]);
     else if (code >= 100 && code <= 107) style.backgroundColor = tint(palette[code - 92]);
-    else Object.assign(style, changes[code]);
+    else Object.assign(style, stylesBySgrCode[code]);
   }
   return style;
 }

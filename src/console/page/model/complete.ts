@@ -13,7 +13,7 @@ export interface Schema {
   "x-kubernetes-group-version-kind"?: { group: string; version: string; kind: string }[];
 }
 
-export interface Document {
+export interface OpenApiDocument {
   components?: { schemas?: Record<string, Schema> };
 }
 
@@ -29,11 +29,11 @@ export interface CursorPosition {
 const LINE = /^( *)((?:- +)*)("?)([\w./-]*)\3(:?)(.*)$/;
 
 /** The column of a line's first field, and of its last dash. */
-function columnsOf(line: string): { field: number; dash?: number; name: string; isOpen: boolean } | undefined {
+function columnsOf(line: string): { field: number; dash?: number; name: string; hasColon: boolean } | undefined {
   const [all, spaces = "", dashes = "", , name = "", colon] = LINE.exec(line) ?? [];
   if (!all?.trim() || all.trimStart().startsWith("#")) return undefined;
   const field = spaces.length + dashes.length;
-  return { field, dash: dashes ? spaces.length + dashes.lastIndexOf("-") : undefined, name, isOpen: colon === ":" };
+  return { field, dash: dashes ? spaces.length + dashes.lastIndexOf("-") : undefined, name, hasColon: colon === ":" };
 }
 
 /** @param lines the manifest's lines, with the last one cut off at the cursor */
@@ -51,7 +51,7 @@ export function cursorPosition(lines: readonly string[]): CursorPosition | undef
     if (lines[i] === "---") break;
     const line = columnsOf(lines[i]!);
     if (!line) continue;
-    const isAncestor = line.field < limit && line.isOpen;
+    const isAncestor = line.field < limit && line.hasColon;
     if (isAncestor) {
       path.unshift(line.name);
       limit = line.field;
@@ -63,7 +63,7 @@ export function cursorPosition(lines: readonly string[]): CursorPosition | undef
 }
 
 /** Resolves `$ref`, also inside `allOf`. */
-function resolveRef({ components }: Document, schema: Schema | undefined): Schema {
+function resolveRef({ components }: OpenApiDocument, schema: Schema | undefined): Schema {
   const target = schema?.$ref ?? schema?.allOf?.find(({ $ref }) => $ref)?.$ref;
   if (!target) return schema ?? {};
   const found = components?.schemas?.[target.split("/").at(-1)!];
@@ -71,7 +71,7 @@ function resolveRef({ components }: Document, schema: Schema | undefined): Schem
 }
 
 /** Returns the schema of a field's value, or of its items if it is a list. */
-function fieldSchema(document: Document, schema: Schema, field: string): Schema {
+function fieldSchema(document: OpenApiDocument, schema: Schema, field: string): Schema {
   const { properties, additionalProperties } = schema;
   const found = resolveRef(document, properties?.[field] ?? (typeof additionalProperties === "object" ? additionalProperties : undefined));
   return found.items ? resolveRef(document, found.items) : found;
@@ -84,18 +84,18 @@ export interface Suggestion {
   description?: string;
 }
 
-const typeOf = (document: Document, schema: Schema): string =>
+const typeOf = (document: OpenApiDocument, schema: Schema): string =>
   schema.items ? `${resolveRef(document, schema.items).type ?? "object"}[]` : (schema.type ?? "object");
 
 /** Returns the field names or values that are valid at the cursor. */
 export function suggestions(
-  document: Document,
-  of: { group: string; version: string; kind: string },
+  document: OpenApiDocument,
+  gvk: { group: string; version: string; kind: string },
   position: CursorPosition,
 ): Suggestion[] {
   const isRoot = (schema: Schema) =>
     schema["x-kubernetes-group-version-kind"]?.some(
-      ({ group, version, kind }) => group === of.group && version === of.version && kind === of.kind,
+      ({ group, version, kind }) => group === gvk.group && version === gvk.version && kind === gvk.kind,
     );
   const root = Object.values(document.components?.schemas ?? {}).find(isRoot);
   if (!root) return [];

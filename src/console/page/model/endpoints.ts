@@ -7,21 +7,21 @@ import type { Health } from "./health.ts";
 export const INGRESSES = "ingresses.networking.k8s.io";
 export const ENDPOINT_SLICES = "endpointslices.discovery.k8s.io";
 /** The label of an EndpointSlice that names its Service. */
-export const SERVICE_NAME = "kubernetes.io/service-name";
+export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 export const readyEndpoints = ({ endpoints }: discovery.EndpointSlice): discovery.Endpoint[] =>
   (endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false);
 
 /** Returns a function that says what is wrong with an Ingress's backends, or undefined if all can take requests. */
-export function ingressCheck(
+export function ingressHealthChecker(
   services: readonly core.Service[],
   slices: readonly discovery.EndpointSlice[],
 ): (ingress: networking.Ingress) => Health | undefined {
   const byName = new Map(services.map((service) => [`${service.metadata.namespace}/${service.metadata.name}`, service]));
-  const served = new Set(
+  const readyServices = new Set(
     slices
       .filter((slice) => readyEndpoints(slice).length > 0)
-      .map(({ metadata }) => `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME]}`),
+      .map(({ metadata }) => `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME_LABEL]}`),
   );
   const problemOf = (namespace: string | undefined, { name, port }: networking.IngressServiceBackend): string[] => {
     const service = byName.get(`${namespace}/${name}`);
@@ -29,7 +29,7 @@ export function ingressCheck(
     if (service.spec?.type === "ExternalName") return [];
     if (!service.spec?.ports?.some((one) => (port?.name ? one.name === port.name : one.port === port?.number)))
       return [`Service ${name} has no port ${port?.name ?? port?.number}`];
-    return served.has(`${namespace}/${name}`) ? [] : [`Service ${name} has no ready endpoints`];
+    return readyServices.has(`${namespace}/${name}`) ? [] : [`Service ${name} has no ready endpoints`];
   };
   return ({ metadata, spec }) => {
     const backends = [spec?.defaultBackend, ...(spec?.rules ?? []).flatMap(({ http }) => http?.paths.map(({ backend }) => backend) ?? [])];

@@ -1,12 +1,12 @@
 // Why a pod's containers fail, from its status.
 import type * as core from "../../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../../api/rules/pods.ts";
-import { STABLE_AFTER } from "./health.ts";
+import { BACKOFF_RESET_MS } from "./health.ts";
 
-export interface Failure {
+export interface ContainerFailure {
   container: string;
   /** Describes the failure, as a phrase that is shown after the container's name: "exited with code 1". */
-  what: string;
+  description: string;
   /** The messages of the kubelet or the container about the failure. */
   messages: readonly string[];
   /** The container instance whose log explains the failure; undefined if the container could not start. */
@@ -34,31 +34,31 @@ function failureOf(
   status: core.ContainerStatus,
   container: core.Container | undefined,
   now: number,
-): Omit<Failure, "container"> | undefined {
+): Omit<ContainerFailure, "container"> | undefined {
   const { waiting, running, terminated } = status.state ?? {};
   const last = status.lastState?.terminated;
   const nonEmpty = (...messages: (string | undefined)[]) => messages.filter((message): message is string => Boolean(message));
   if (terminated)
     return terminated.exitCode === 0
       ? undefined
-      : { what: describeExit(terminated, container), messages: nonEmpty(terminated.message), log: "current" };
+      : { description: describeExit(terminated, container), messages: nonEmpty(terminated.message), log: "current" };
   if (waiting?.reason && !["ContainerCreating", "PodInitializing", "CrashLoopBackOff"].includes(waiting.reason))
-    return { what: `cannot start (${waiting.reason})`, messages: nonEmpty(waiting.message), log: undefined };
-  if (last && (waiting || now - Date.parse(last.finishedAt ?? "") < STABLE_AFTER)) {
+    return { description: `cannot start (${waiting.reason})`, messages: nonEmpty(waiting.message), log: undefined };
+  if (last && (waiting || now - Date.parse(last.finishedAt ?? "") < BACKOFF_RESET_MS)) {
     const backoff = /^back-off (\S+)/.exec(waiting?.message ?? "")?.[1];
     const times = status.restartCount === 1 ? "once" : `${status.restartCount} times`;
-    const what = `${describeExit(last, container)}${status.restartCount > 0 ? ` and was restarted ${times}` : ""}`;
+    const description = `${describeExit(last, container)}${status.restartCount > 0 ? ` and was restarted ${times}` : ""}`;
     return {
-      what,
+      description,
       messages: nonEmpty(last.message, backoff ? `The kubelet waits ${backoff} between restarts.` : waiting?.message),
       log: "previous",
     };
   }
   const isProbed = container?.readinessProbe ?? container?.startupProbe;
-  return running && !status.ready && isProbed ? { what: "is running but not ready", messages: [], log: "current" } : undefined;
+  return running && !status.ready && isProbed ? { description: "is running but not ready", messages: [], log: "current" } : undefined;
 }
 
-export function failuresOf({ spec, status }: core.Pod, now: number): Failure[] {
+export function containerFailures({ spec, status }: core.Pod, now: number): ContainerFailure[] {
   const containers = initAndRegularContainers(spec);
   return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])].flatMap((one) => {
     const failure = failureOf(

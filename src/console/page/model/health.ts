@@ -3,8 +3,8 @@ import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { summary } from "../../../api/printers/pod.ts";
-import { count, duration, type Tone, toneOf } from "./text.ts";
+import { summarizePod } from "../../../api/printers/pod.ts";
+import { parseDuration, pluralize, type Tone, toneOf } from "./text.ts";
 
 export interface Health {
   label: string;
@@ -34,12 +34,12 @@ export const isFinished = ({ status }: core.Pod): boolean => status?.phase === "
 export const needsAttention = ({ tone }: Health): boolean => tone === "bad" || tone === "busy";
 
 /** Milliseconds that a container must run before the kubelet resets its restart backoff. */
-export const STABLE_AFTER = 600_000;
+export const BACKOFF_RESET_MS = 600_000;
 
 /** A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it has no readiness probe. */
 function podTone(status: string, isReady: boolean, sinceRestart: number): Tone {
   if (status === "Completed" || status === "Succeeded") return undefined;
-  if (status === "Running") return isReady && sinceRestart >= STABLE_AFTER ? "good" : "busy";
+  if (status === "Running") return isReady && sinceRestart >= BACKOFF_RESET_MS ? "good" : "busy";
   return /^(Pending|ContainerCreating|PodInitializing|Terminating|SchedulingGated|NotReady|Init:\d+\/\d+)$/.test(status) ? "busy" : "bad";
 }
 
@@ -49,17 +49,17 @@ function podTone(status: string, isReady: boolean, sinceRestart: number): Tone {
  */
 export function podRowTone(ready: string, status: string, restarts: string, elapsed: number): Tone {
   const [readyCount, total] = ready.split("/");
-  const ago = duration(/\((\w+) ago\)/.exec(restarts)?.[1] ?? "") ?? Number.POSITIVE_INFINITY;
+  const ago = parseDuration(/\((\w+) ago\)/.exec(restarts)?.[1] ?? "") ?? Number.POSITIVE_INFINITY;
   return podTone(status, readyCount === total, ago + elapsed);
 }
 
 export function podHealth(pod: core.Pod, now: number): Health {
-  const { reason, restarts, lastRestart } = summary(pod);
+  const { reason, restarts, lastRestart } = summarizePod(pod);
   const isReady = conditionOf(pod, "Ready") !== undefined;
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
   const tone = podTone(reason || "Pending", isReady, now - lastRestart);
   if (reason === "Running" && tone !== "good")
-    return isReady ? { label: "Restarted", tone, detail: count(restarts, "restart") } : { label: "Not ready", tone };
+    return isReady ? { label: "Restarted", tone, detail: pluralize(restarts, "restart") } : { label: "Not ready", tone };
   return { label: reason || "Pending", tone, detail: unscheduled?.message ?? pod.status?.message };
 }
 
@@ -77,7 +77,7 @@ function workloadHealth(object: apps.Deployment | apps.StatefulSet): Health {
   // Enough ready pods do not mean that the rollout is complete: they may all belong to the previous revision.
   const old = (status?.replicas ?? 0) - (status?.updatedReplicas ?? 0);
   return health.tone === "good" && old > 0
-    ? { label: "Updating", tone: "busy", detail: `${count(old, "pod")} of an older revision` }
+    ? { label: "Updating", tone: "busy", detail: `${pluralize(old, "pod")} of an older revision` }
     : health;
 }
 

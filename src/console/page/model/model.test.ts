@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { diffLines, hunks } from "../../../platform/diff.ts";
-import { cursorPosition, type Document, type Schema, suggestions } from "./complete.ts";
+import { cursorPosition, type OpenApiDocument, type Schema, suggestions } from "./complete.ts";
 import { mergeLines } from "./lines.ts";
-import { merge } from "./merge.ts";
-import { age, duration, toneOf } from "./text.ts";
+import { threeWayMerge } from "./merge.ts";
+import { formatAge, parseDuration, toneOf } from "./text.ts";
 
 test("a diff reproduces both texts, and is minimal", () => {
   const text = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 12 }).map((lines) => lines.join("\n"));
@@ -30,8 +30,15 @@ test("lines far from a change are left out", () => {
 
 test("ages and states are formatted as kubectl formats them", () => {
   const now = Date.now();
-  expect([5, 119, 120, 7199, 7200, 86_400 * 3].map((s) => age(now - s * 1000, now))).toEqual(["5s", "119s", "2m", "119m", "2h", "3d"]);
-  expect(["5s", "2m10s", "3d4h", "1y", "", "<none>", "web-1"].map(duration)).toEqual(
+  expect([5, 119, 120, 7199, 7200, 86_400 * 3].map((s) => formatAge(now - s * 1000, now))).toEqual([
+    "5s",
+    "119s",
+    "2m",
+    "119m",
+    "2h",
+    "3d",
+  ]);
+  expect(["5s", "2m10s", "3d4h", "1y", "", "<none>", "web-1"].map(parseDuration)).toEqual(
     [5, 130, 3 * 86_400 + 14_400, 365 * 86_400].map((s) => s * 1000).concat(Array(3).fill(undefined)),
   );
   const states = ["Running", "1/1", "0/1", "CrashLoopBackOff", "Pending", "NotReady", "web"];
@@ -39,7 +46,7 @@ test("ages and states are formatted as kubectl formats them", () => {
 });
 
 const schemaOf = (properties: Record<string, Schema>): Schema => ({ type: "object", properties });
-const document: Document = {
+const document: OpenApiDocument = {
   components: {
     schemas: {
       Pod: {
@@ -86,16 +93,16 @@ test("completion suggests the fields that are valid at the cursor, however lists
 
 test("a three-way merge keeps both changes, unless they touch the same lines", () => {
   const base = "a: 1\nb: 2\nc: 3\nd: 4";
-  expect(merge(base, "a: 9\nb: 2\nc: 3\nd: 4", "a: 1\nb: 2\nc: 3\nd: 8\ne: 5")).toBe("a: 9\nb: 2\nc: 3\nd: 8\ne: 5");
-  expect(merge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 8\nc: 3\nd: 4")).toBeUndefined();
-  expect(merge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 9\nc: 3\nd: 5")).toBe("a: 1\nb: 9\nc: 3\nd: 5");
-  expect(merge(base, `${base}\nx`, `${base}\ny`)).toBeUndefined();
+  expect(threeWayMerge(base, "a: 9\nb: 2\nc: 3\nd: 4", "a: 1\nb: 2\nc: 3\nd: 8\ne: 5")).toBe("a: 9\nb: 2\nc: 3\nd: 8\ne: 5");
+  expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 8\nc: 3\nd: 4")).toBeUndefined();
+  expect(threeWayMerge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 9\nc: 3\nd: 5")).toBe("a: 1\nb: 9\nc: 3\nd: 5");
+  expect(threeWayMerge(base, `${base}\nx`, `${base}\ny`)).toBeUndefined();
   const text = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 8 }).map((lines) => lines.join("\n"));
   fc.assert(
     fc.property(text, text, (before, after) => {
-      expect(merge(before, after, before)).toBe(after);
-      expect(merge(before, before, after)).toBe(after);
-      expect(merge(before, after, after)).toBe(after);
+      expect(threeWayMerge(before, after, before)).toBe(after);
+      expect(threeWayMerge(before, before, after)).toBe(after);
+      expect(threeWayMerge(before, after, after)).toBe(after);
     }),
   );
 });

@@ -5,8 +5,8 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { ansiParser, palette } from "./ansi.ts";
 import { categoriesOf } from "./categories.ts";
 import { drainStep } from "./drain-plan.ts";
-import { failuresOf } from "./failures.ts";
-import { healthOf, podHealth, podRowTone, STABLE_AFTER } from "./health.ts";
+import { containerFailures } from "./failures.ts";
+import { BACKOFF_RESET_MS, healthOf, podHealth, podRowTone } from "./health.ts";
 import { type Kind, titleOf } from "./kind.ts";
 import { revisionsOf } from "./rollout.ts";
 
@@ -30,7 +30,7 @@ test("a pod is green only while it is ready and has not restarted lately", () =>
   const running = { state: { running: {} }, ready: true };
   const cases: [core.Pod, string, string | undefined, string | undefined][] = [
     [podWith(running), "Running", "good", undefined],
-    [podWith({ ...running, ...crashed(STABLE_AFTER) }), "Running", "good", undefined],
+    [podWith({ ...running, ...crashed(BACKOFF_RESET_MS) }), "Running", "good", undefined],
     [podWith({ ...running, ...crashed(5000) }), "Restarted", "busy", "exited with code 1 and was restarted 2 times"],
     [podWith({ ...running, ready: false }), "Not ready", "busy", "is running but not ready"],
     [
@@ -46,10 +46,10 @@ test("a pod is green only while it is ready and has not restarted lately", () =>
   ];
   for (const [pod, ...expected] of cases) {
     const { label, tone } = podHealth(pod, now);
-    expect<unknown[]>([label, tone, failuresOf(pod, now)[0]?.what]).toEqual(expected);
+    expect<unknown[]>([label, tone, containerFailures(pod, now)[0]?.description]).toEqual(expected);
   }
   expect([podRowTone("1/1", "Running", "0", 0), podRowTone("1/2", "Running", "0", 0)]).toEqual(["good", "busy"]);
-  expect([0, STABLE_AFTER].map((elapsed) => podRowTone("1/1", "Running", "3 (20s ago)", elapsed))).toEqual(["busy", "good"]);
+  expect([0, BACKOFF_RESET_MS].map((elapsed) => podRowTone("1/1", "Running", "3 (20s ago)", elapsed))).toEqual(["busy", "good"]);
 });
 
 test("a Deployment whose ready pods are of an older revision is not healthy, and odd custom resources have no health", () => {
@@ -101,7 +101,7 @@ test("a rollback restores a revision's template and annotations, without the Rep
   const deployment = { metadata: { uid: "own", annotations: { [revision]: "10", note: "v10", added: "later" } } };
   const revisions = revisionsOf(deployment, [set(9, "own"), set(10, "own"), set(11, "other")]);
   expect(revisions.map(({ number }) => number)).toEqual([10, 9]);
-  expect(revisions[1]!.undo.body).toEqual([
+  expect(revisions[1]!.undoPatch.body).toEqual([
     { op: "replace", path: "/spec/template", value: { metadata: { labels: { app: "a" } }, spec: { containers: [] } } },
     { op: "add", path: "/metadata/annotations", value: { [revision]: "10", note: "v9" } },
   ]);

@@ -13,9 +13,9 @@ export interface Revision {
   /** The ReplicaSet or ControllerRevision that records the revision. */
   record: KubeObject;
   images: readonly string[];
-  cause: string | undefined;
+  changeCause: string | undefined;
   /** The patch that rolls the workload back to this revision. */
-  undo: Patch;
+  undoPatch: Patch;
 }
 
 const REVISION = "deployment.kubernetes.io/revision";
@@ -53,20 +53,20 @@ function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revisi
     number: Number(recorded[REVISION]),
     record,
     images: imagesOf(template),
-    cause: recorded[CHANGE_CAUSE],
-    undo: { type: "json", body },
+    changeCause: recorded[CHANGE_CAUSE],
+    undoPatch: { type: "json", body },
   };
 }
 
 function fromControllerRevision(record: apps.ControllerRevision): Revision {
   const body = record.data as { spec?: { template?: core.PodTemplateSpec } } | undefined;
-  const cause = record.metadata.annotations?.[CHANGE_CAUSE];
+  const changeCause = record.metadata.annotations?.[CHANGE_CAUSE];
   return {
     number: Number(record.revision),
     record,
     images: imagesOf(body?.spec?.template),
-    cause,
-    undo: { type: "strategic-merge", body },
+    changeCause,
+    undoPatch: { type: "strategic-merge", body },
   };
 }
 

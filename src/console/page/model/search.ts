@@ -42,12 +42,12 @@ export function search(all: readonly Match[], text: string, namespace: string): 
   const ranked = all.flatMap((match) => {
     const rank = rankOf(match, query);
     if (rank === undefined) return [];
-    const place = match.name === undefined ? 0 : commonKinds.indexOf(match.kind.id);
+    const kindIndex = match.name === undefined ? 0 : commonKinds.indexOf(match.kind.id);
     const isInOtherNamespace = Boolean(namespace && match.namespace && match.namespace !== namespace);
-    return { match, rank, isInOtherNamespace, place: place < 0 ? commonKinds.length : place };
+    return { match, rank, isInOtherNamespace, kindRank: kindIndex < 0 ? commonKinds.length : kindIndex };
   });
   return ranked
-    .sort((a, b) => a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.place - b.place)
+    .sort((a, b) => a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.kindRank - b.kindRank)
     .map(({ match }) => match);
 }
 

@@ -8,7 +8,7 @@ const units: readonly [ms: number, name: string][] = [
 ];
 
 /** Formats an age in kubectl's style: "3d", "5m". */
-export function age(since: number, now = Date.now()): string {
+export function formatAge(since: number, now = Date.now()): string {
   const elapsed = Math.max(0, now - since);
   // A unit is used only from 2 upward, so 90 minutes are "90m" rather than "1h".
   const [ms, name] = units.find(([size]) => elapsed >= 2 * size) ?? units.at(-1)!;
@@ -16,7 +16,7 @@ export function age(since: number, now = Date.now()): string {
 }
 
 /** Parses a kubectl duration such as "2m10s" into milliseconds. Returns undefined for other text. */
-export function duration(text: string): number | undefined {
+export function parseDuration(text: string): number | undefined {
   if (!/^(\d+[ydhms])+$/.test(text)) return undefined;
   const sizes = new Map([["y", 365 * 86_400_000], ...units.map(([size, name]) => [name, size] as const)]);
   return [...text.matchAll(/(\d+)([ydhms])/g)].reduce((sum, [, count, unit]) => sum + Number(count) * sizes.get(unit!)!, 0);
@@ -32,7 +32,7 @@ export const millicores = (cores: number): string => `${Math.ceil(cores * 1000)}
 export const mebibytes = (bytes: number): string => `${Math.floor(bytes / 2 ** 20)}Mi`;
 
 /** "1 pod", "2 pods" */
-export const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
+export const pluralize = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
 /** The texts of Warning headers (RFC 7234, section 5.5), which `fetch` joins with commas and decodes as Latin-1. */
 export const parseWarnings = (header: string): string[] =>
@@ -51,7 +51,7 @@ const tones: readonly [RegExp, Tone][] = [
 /** The color of a state. */
 export function toneOf(value: unknown): Tone {
   const text = String(value ?? "");
-  const share = /^(\d+)\/(\d+)$/.exec(text);
-  if (share) return share[1] === share[2] ? "good" : "busy";
+  const ratio = /^(\d+)\/(\d+)$/.exec(text);
+  if (ratio) return ratio[1] === ratio[2] ? "good" : "busy";
   return tones.find(([pattern]) => pattern.test(text))?.[1];
 }

@@ -4,13 +4,15 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { useList } from "../client/objects.ts";
 import { selectorText } from "../client/workloads.ts";
-import { chips, Ref, ref, stacked, TableCard } from "../ui/parts.tsx";
+import { chips, ObjectLink, objectLink, onePerLine, TableCard } from "../ui/parts.tsx";
 import { UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
 
-const subjectOf = (subject: rbac.Subject, { metadata }: rbac.RoleBinding) => <Ref to={subject} namespace={metadata.namespace} withKind />;
+const subjectOf = (subject: rbac.Subject, { metadata }: rbac.RoleBinding) => (
+  <ObjectLink to={subject} namespace={metadata.namespace} withKind />
+);
 
 /** The matching RoleBindings and ClusterRoleBindings. */
 function Bindings({ namespace, matches }: { namespace: string | undefined; matches(binding: rbac.RoleBinding): boolean }) {
@@ -24,9 +26,12 @@ function Bindings({ namespace, matches }: { namespace: string | undefined; match
       rows={[...(local.value ?? []), ...(global.value ?? [])]
         .filter(matches)
         .map((one) => [
-          <Ref to={{ apiGroup: RBAC, kind: one.metadata.namespace ? "RoleBinding" : "ClusterRoleBinding", ...one.metadata }} withKind />,
-          <Ref to={one.roleRef} namespace={one.metadata.namespace} withKind />,
-          stacked(one.subjects?.map((subject) => subjectOf(subject, one))),
+          <ObjectLink
+            to={{ apiGroup: RBAC, kind: one.metadata.namespace ? "RoleBinding" : "ClusterRoleBinding", ...one.metadata }}
+            withKind
+          />,
+          <ObjectLink to={one.roleRef} namespace={one.metadata.namespace} withKind />,
+          onePerLine(one.subjects?.map((subject) => subjectOf(subject, one))),
         ])}
     />
   );
@@ -36,7 +41,7 @@ export const serviceAccount: Summary<core.ServiceAccount> = {
   details: ({ metadata: { namespace, name }, automountServiceAccountToken, imagePullSecrets }) => [
     ["User name", <code>{`system:serviceaccount:${namespace}:${name}`}</code>],
     ["Token mounted in pods", automountServiceAccountToken === false ? "No" : "Yes"],
-    ["Image pull Secrets", stacked(imagePullSecrets?.map((secret) => ref("Secret", secret.name, namespace)))],
+    ["Image pull Secrets", onePerLine(imagePullSecrets?.map((secret) => objectLink("Secret", secret.name, namespace)))],
   ],
   Sections(props) {
     const { namespace, name } = props.object.metadata;
@@ -62,9 +67,9 @@ export const role: Summary<rbac.ClusterRole> = {
         title="Rules"
         columns={["API groups", "Resources", "Names", "Verbs"]}
         rows={(rules ?? []).map(({ apiGroups, resources, nonResourceURLs, resourceNames, verbs }) => [
-          stacked(apiGroups?.map((group) => group || "core")),
-          stacked(resources ?? nonResourceURLs),
-          stacked(resourceNames),
+          onePerLine(apiGroups?.map((group) => group || "core")),
+          onePerLine(resources ?? nonResourceURLs),
+          onePerLine(resourceNames),
           chips(verbs),
         ])}
       />
@@ -75,7 +80,7 @@ export const role: Summary<rbac.ClusterRole> = {
 
 export const binding: Summary<rbac.RoleBinding> = {
   details: (object) => [
-    ["Role", <Ref to={object.roleRef} namespace={object.metadata.namespace} withKind />],
-    ["Subjects", stacked(object.subjects?.map((subject) => subjectOf(subject, object)))],
+    ["Role", <ObjectLink to={object.roleRef} namespace={object.metadata.namespace} withKind />],
+    ["Subjects", onePerLine(object.subjects?.map((subject) => subjectOf(subject, object)))],
   ],
 };

@@ -11,7 +11,7 @@ import { usePods } from "../client/workloads.ts";
 import { isFinished } from "../model/health.ts";
 import { millicores } from "../model/text.ts";
 import { lastSeen } from "../ui/events.tsx";
-import { ago, chips, Meter, Ref, ref, stacked, TableCard } from "../ui/parts.tsx";
+import { chips, Meter, ObjectLink, objectLink, onePerLine, TableCard, timeAgo } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import { Pods, PodTable } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
@@ -26,7 +26,7 @@ export const node: Summary<core.Node> = {
         .flatMap((label) => (label.startsWith(ROLE_LABEL) ? label.slice(ROLE_LABEL.length) : []))
         .join(", "),
     ],
-    ["Addresses", stacked(addresses?.map(({ type, address }) => [address, " ", <small>{type}</small>]))],
+    ["Addresses", onePerLine(addresses?.map(({ type, address }) => [address, " ", <small>{type}</small>]))],
     ["Pod CIDR", spec?.podCIDRs?.join(", ")],
     ["Taints", chips(spec?.taints?.map(({ key, value, effect }) => `${key}${value ? `=${value}` : ""}:${effect}`))],
     ["kubelet", nodeInfo?.kubeletVersion],
@@ -41,13 +41,13 @@ export const node: Summary<core.Node> = {
     const requests = active?.map(({ spec }) => podRequests(spec));
     const requested = requests && totalOf(requests.map((one) => ({ cpu: (one.get("cpu") ?? 0) / 1000, memory: one.get("memory") ?? 0 })));
     const allocatable = usageOf(status?.allocatable);
-    const share = (label: string, amount: number | undefined, of: number, format: (value: number) => string) =>
+    const meterCell = (label: string, amount: number | undefined, of: number, format: (value: number) => string) =>
       amount !== undefined && [<Meter used={amount} of={of} label={label} />, format(amount)];
     const row = (title: string, name: "cpu" | "memory", format: (value: number) => string) => [
       title,
       format(allocatable[name]),
-      share(`${title} requested`, requested?.[name], allocatable[name], format),
-      share(`${title} used`, used?.[name], allocatable[name], format),
+      meterCell(`${title} requested`, requested?.[name], allocatable[name], format),
+      meterCell(`${title} used`, used?.[name], allocatable[name], format),
     ];
     const { cpu, memory, pods: maxPods = "0", ...others } = status?.allocatable ?? {};
     return (
@@ -58,7 +58,7 @@ export const node: Summary<core.Node> = {
           rows={[
             row("CPU", "cpu", millicores),
             row("Memory", "memory", formatBytes),
-            ["Pods", maxPods, share("Pods", active?.length, Number(maxPods), String)],
+            ["Pods", maxPods, meterCell("Pods", active?.length, Number(maxPods), String)],
             ...Object.entries(others)
               .filter(([, amount]) => amount !== "0")
               .map(([name, amount]) => [name, /storage|hugepages/.test(name) ? formatBytes(toNumber(amount)) : amount]),
@@ -75,25 +75,25 @@ const contents = { Overview: "", Deployments: "deployments.apps", Services: "ser
 export const namespace: Summary<core.Namespace> = {
   details: ({ metadata: { name, labels } }) => [
     ["Pod Security level", labels?.["pod-security.kubernetes.io/enforce"]],
-    ["Contents", stacked(Object.entries(contents).map(([title, id]) => <a href={linkTo(id, name)}>{title}</a>))],
+    ["Contents", onePerLine(Object.entries(contents).map(([title, id]) => <a href={linkTo(id, name)}>{title}</a>))],
   ],
   Sections: ({ object }) => <Pods namespace={object.metadata.name} query={{}} />,
 };
 
 export const event: Summary<core.Event> = {
   details: (object) => [
-    ["Object", <Ref to={object.involvedObject} withKind />],
+    ["Object", <ObjectLink to={object.involvedObject} withKind />],
     ["Type", object.type],
     ["Reason", object.reason],
     ["Message", object.message],
     ["Count", object.series?.count ?? object.count ?? 1],
-    ["Last seen", ago(lastSeen(object))],
+    ["Last seen", timeAgo(lastSeen(object))],
     ["Reported by", object.reportingComponent || object.source?.component],
-    ["Node", ref("Node", object.source?.host)],
+    ["Node", objectLink("Node", object.source?.host)],
   ],
 };
 
-export const definition: Summary<apiextensions.CustomResourceDefinition> = {
+export const crd: Summary<apiextensions.CustomResourceDefinition> = {
   details: ({ metadata, spec }) => [
     ["Kind", <a href={linkTo(metadata.name!)}>{spec.names.kind}</a>],
     ["API group", spec.group],

@@ -7,7 +7,7 @@ import type * as policy from "../../../api/gen/policy/v1.ts";
 import { toNumber } from "../../../api/quantity.ts";
 import { formatBytes } from "../../../platform/byte-size.ts";
 import { selectorText } from "../client/workloads.ts";
-import { ago, Card, Meter, Ref, TableCard } from "../ui/parts.tsx";
+import { Card, Meter, ObjectLink, TableCard, timeAgo } from "../ui/parts.tsx";
 import { Pods, UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
@@ -20,7 +20,7 @@ function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
-const decoded = (base64: string | null): Uint8Array => Uint8Array.from(atob(base64 ?? ""), (letter) => letter.charCodeAt(0));
+const decodeBase64 = (base64: string | null): Uint8Array => Uint8Array.from(atob(base64 ?? ""), (letter) => letter.charCodeAt(0));
 
 interface EntryProps {
   name: string;
@@ -78,7 +78,7 @@ export const configMap: Summary<core.ConfigMap> = {
       <Data
         entries={[
           ...Object.entries(props.object.data ?? {}).map(([name, text]) => ({ name, bytes: new TextEncoder().encode(text) })),
-          ...Object.entries(props.object.binaryData ?? {}).map(([name, base64]) => ({ name, bytes: decoded(base64) })),
+          ...Object.entries(props.object.binaryData ?? {}).map(([name, base64]) => ({ name, bytes: decodeBase64(base64) })),
         ]}
       />
       <UsedBy {...props} />
@@ -94,7 +94,9 @@ export const secret: Summary<core.Secret> = {
   ],
   Sections: (props) => (
     <>
-      <Data entries={Object.entries(props.object.data ?? {}).map(([name, base64]) => ({ name, bytes: decoded(base64), isSecret: true }))} />
+      <Data
+        entries={Object.entries(props.object.data ?? {}).map(([name, base64]) => ({ name, bytes: decodeBase64(base64), isSecret: true }))}
+      />
       <UsedBy {...props} />
     </>
   ),
@@ -108,10 +110,10 @@ const amountOf = (amount: autoscaling.MetricValueStatus | undefined): string | u
 
 export const autoscaler: Summary<autoscaling.HorizontalPodAutoscaler> = {
   details: ({ metadata, spec, status }) => [
-    ["Target", <Ref to={spec.scaleTargetRef} namespace={metadata.namespace} withKind />],
+    ["Target", <ObjectLink to={spec.scaleTargetRef} namespace={metadata.namespace} withKind />],
     ["Replicas", `${status?.currentReplicas ?? 0} current, ${status?.desiredReplicas ?? 0} desired`],
     ["Range", `${spec.minReplicas ?? 1} to ${spec.maxReplicas}`],
-    ["Last scaled", ago(status?.lastScaleTime)],
+    ["Last scaled", timeAgo(status?.lastScaleTime)],
   ],
   Sections: ({ object: { spec, status } }) => (
     <TableCard

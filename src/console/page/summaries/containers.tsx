@@ -4,28 +4,28 @@ import type { ComponentChildren } from "preact";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { Health } from "../model/health.ts";
 import type { Reference } from "../model/kind.ts";
-import { envFromReferences, variableReferences, volumeReferences } from "../model/references.ts";
-import { ago, Badge, Card, chips, Fields, pairs, Ref, stacked, TableCard } from "../ui/parts.tsx";
+import { envFromReferences, envVarReferences, volumeReferences } from "../model/references.ts";
+import { Badge, Card, chips, Fields, keyValueChips, ObjectLink, onePerLine, TableCard, timeAgo } from "../ui/parts.tsx";
 
 const links = (references: readonly Reference[], namespace: string | undefined): ComponentChildren[] =>
-  references.map((to) => <Ref to={to} namespace={namespace} withKind />);
+  references.map((to) => <ObjectLink to={to} namespace={namespace} withKind />);
 
-function variable(one: core.EnvVar, namespace: string | undefined): ComponentChildren {
+function renderEnvVar(one: core.EnvVar, namespace: string | undefined): ComponentChildren {
   const { configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef, fileKeyRef } = one.valueFrom ?? {};
   if (!one.valueFrom) return <code>{`${one.name}=${one.value ?? ""}`}</code>;
   const key = (configMapKeyRef ?? secretKeyRef ?? fileKeyRef)?.key;
   return (
     <>
-      <code>{one.name}</code> <small>from</small> {links(variableReferences(one), namespace)}{" "}
+      <code>{one.name}</code> <small>from</small> {links(envVarReferences(one), namespace)}{" "}
       <small>{key ? `key ${key}` : (fieldRef?.fieldPath ?? resourceFieldRef?.resource)}</small>
     </>
   );
 }
 
-function probe(one: core.Probe | undefined): ComponentChildren {
+function renderProbe(one: core.Probe | undefined): ComponentChildren {
   if (!one) return undefined;
   const { httpGet, tcpSocket, grpc, exec, periodSeconds = 10 } = one;
-  const what = httpGet
+  const action = httpGet
     ? `GET :${httpGet.port}${httpGet.path ?? "/"}`
     : tcpSocket
       ? `TCP :${tcpSocket.port}`
@@ -34,7 +34,7 @@ function probe(one: core.Probe | undefined): ComponentChildren {
         : exec?.command?.join(" ");
   return (
     <>
-      <code>{what}</code> <small>every {periodSeconds}s</small>
+      <code>{action}</code> <small>every {periodSeconds}s</small>
     </>
   );
 }
@@ -69,19 +69,19 @@ export function Containers({ spec, namespace, status: pod, failing = [] }: Props
           of={[
             ["Image", <code>{image}</code>],
             [command.length > 0 ? "Command" : "Arguments", words.length > 0 && <code>{words.join(" ")}</code>],
-            ["Started", ago((status?.state?.running ?? status?.state?.terminated)?.startedAt)],
+            ["Started", timeAgo((status?.state?.running ?? status?.state?.terminated)?.startedAt)],
             ["Restarts", status?.restartCount || undefined],
-            ["Last exit", last && [`Code ${last.exitCode} (${last.reason}), `, ago(last.finishedAt)]],
+            ["Last exit", last && [`Code ${last.exitCode} (${last.reason}), `, timeAgo(last.finishedAt)]],
             ["Ports", chips(ports?.map((port) => `${port.name ? `${port.name} ` : ""}${port.containerPort}/${port.protocol ?? "TCP"}`))],
-            ["Requests", pairs(resources?.requests)],
-            ["Limits", pairs(resources?.limits)],
+            ["Requests", keyValueChips(resources?.requests)],
+            ["Limits", keyValueChips(resources?.limits)],
             [
               "Environment",
-              stacked([...links(envFrom.flatMap(envFromReferences), namespace), ...env.map((one) => variable(one, namespace))]),
+              onePerLine([...links(envFrom.flatMap(envFromReferences), namespace), ...env.map((one) => renderEnvVar(one, namespace))]),
             ],
             [
               "Mounts",
-              stacked(
+              onePerLine(
                 volumeMounts?.map((mount) => (
                   <>
                     <code>{mount.mountPath}</code> <small>{`from ${mount.name}${mount.readOnly ? ", read-only" : ""}`}</small>
@@ -89,10 +89,10 @@ export function Containers({ spec, namespace, status: pod, failing = [] }: Props
                 )),
               ),
             ],
-            ["Startup probe", probe(container.startupProbe)],
-            ["Readiness probe", probe(container.readinessProbe)],
-            ["Liveness probe", probe(container.livenessProbe)],
-            ["Security context", pairs(container.securityContext)],
+            ["Startup probe", renderProbe(container.startupProbe)],
+            ["Readiness probe", renderProbe(container.readinessProbe)],
+            ["Liveness probe", renderProbe(container.livenessProbe)],
+            ["Security context", keyValueChips(container.securityContext)],
           ]}
         />
       </Card>
@@ -109,7 +109,7 @@ export function Containers({ spec, namespace, status: pod, failing = [] }: Props
         rows={(spec.volumes ?? []).map((volume) => [
           volume.name,
           Object.keys(volume).find((key) => key !== "name"),
-          volume.hostPath?.path ?? volume.csi?.driver ?? volume.image?.reference ?? stacked(links(volumeReferences(volume), namespace)),
+          volume.hostPath?.path ?? volume.csi?.driver ?? volume.image?.reference ?? onePerLine(links(volumeReferences(volume), namespace)),
         ])}
       />
     </>

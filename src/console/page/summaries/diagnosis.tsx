@@ -3,9 +3,9 @@
 import type * as core from "../../../api/gen/core/v1.ts";
 import { readLog } from "../client/log.ts";
 import { useLoaded } from "../client/objects.ts";
-import { type Failure, failuresOf } from "../model/failures.ts";
+import { type ContainerFailure, containerFailures } from "../model/failures.ts";
 import { conditionOf, needsAttention, podHealth } from "../model/health.ts";
-import type { Line } from "../model/lines.ts";
+import type { LogLine } from "../model/lines.ts";
 import { EventTable, useEvents } from "../ui/events.tsx";
 import { LogLines } from "../ui/log-lines.tsx";
 import { linkTo, withQuery } from "../ui/route.ts";
@@ -13,16 +13,16 @@ import { linkTo, withQuery } from "../ui/route.ts";
 const LAST_LINES = 12;
 const MAX_WARNINGS = 5;
 
-function LastLines({ pod, failure: { container, what, log } }: { pod: core.Pod; failure: Failure }) {
+function LastLines({ pod, failure: { container, description, log } }: { pod: core.Pod; failure: ContainerFailure }) {
   const previous = log === "previous";
   const load = async (signal: AbortSignal) => {
-    const lines: Line[] = [];
+    const lines: LogLine[] = [];
     await readLog({ pod, container, label: container }, { previous, follow: false, tailLines: LAST_LINES, signal }, (more) =>
       lines.push(...more),
     );
     return lines;
   };
-  const { value: lines, problem } = useLoaded(load, [pod.metadata.uid, container, what, log]);
+  const { value: lines, problem } = useLoaded(load, [pod.metadata.uid, container, description, log]);
   const fullLogLink = withQuery(linkTo("pods", pod.metadata.namespace, pod.metadata.name, "logs"), {
     container,
     previous: previous ? "1" : "",
@@ -44,7 +44,7 @@ export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean
   const { namespace, name, deletionTimestamp } = pod.metadata;
   const health = podHealth(pod, Date.now());
   const { value: events = [] } = useEvents(pod);
-  const failures = failuresOf(pod, Date.now());
+  const failures = containerFailures(pod, Date.now());
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
   const warnings = events.filter((event) => event.type === "Warning" && event.message !== unscheduled?.message).slice(0, MAX_WARNINGS);
   const { message, reason } = pod.status ?? {};
@@ -72,7 +72,7 @@ export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean
       {failures.map((failure) => (
         <div key={failure.container} class="failure">
           <h2>
-            Container {failure.container} {failure.what}
+            Container {failure.container} {failure.description}
           </h2>
           {failure.messages.map((text) => (
             <p key={text}>{text}</p>

@@ -8,11 +8,11 @@ import type * as meta from "../../../api/gen/meta/v1.ts";
 import type * as networking from "../../../api/gen/networking/v1.ts";
 import { useList } from "../client/objects.ts";
 import { podQuery, selectorText } from "../client/workloads.ts";
-import { ENDPOINT_SLICES, ingressCheck, SERVICE_NAME } from "../model/endpoints.ts";
+import { ENDPOINT_SLICES, ingressHealthChecker, SERVICE_NAME_LABEL } from "../model/endpoints.ts";
 import { IngressHost } from "../ui/ingress-host.tsx";
-import { Badge, chips, pairs, Ref, ref, stacked, TableCard } from "../ui/parts.tsx";
+import { Badge, chips, keyValueChips, ObjectLink, objectLink, onePerLine, TableCard } from "../ui/parts.tsx";
 import { Pods } from "./pod-list.tsx";
-import { address, portForward } from "./ports.tsx";
+import { addressLink, portForwardCommand } from "./ports.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 const balancerAddresses = ({ status }: core.Service | networking.Ingress): string[] =>
@@ -36,8 +36,8 @@ const Endpoints = ({ slices, empty }: { slices: readonly discovery.EndpointSlice
               : { label: "Ready", tone: "good" }
           }
         />,
-        targetRef && <Ref to={targetRef} withKind />,
-        ref("Node", nodeName),
+        targetRef && <ObjectLink to={targetRef} withKind />,
+        objectLink("Node", nodeName),
       ])}
   />
 );
@@ -51,7 +51,7 @@ export const service: Summary<core.Service> = {
       ["External IP", externalAddresses(object).join(", ") || (spec.type === "LoadBalancer" && <span class="busy">Pending</span>)],
       ["External name", spec.externalName],
       ["DNS name", <code>{`${metadata.name}.${metadata.namespace}.svc`}</code>],
-      ["Selector", pairs(spec.selector)],
+      ["Selector", keyValueChips(spec.selector)],
       ["Session affinity", spec.sessionAffinity !== "None" && spec.sessionAffinity],
       ["External traffic policy", spec.externalTrafficPolicy],
     ];
@@ -59,7 +59,7 @@ export const service: Summary<core.Service> = {
   Sections({ kind, object }) {
     const { metadata, spec = {} } = object;
     const slices = useList<discovery.EndpointSlice>(ENDPOINT_SLICES, metadata.namespace, {
-      labelSelector: `${SERVICE_NAME}=${metadata.name}`,
+      labelSelector: `${SERVICE_NAME_LABEL}=${metadata.name}`,
     });
     const hosts = [...externalAddresses(object), ...(spec.clusterIPs ?? []).filter((ip) => ip !== "None")];
     const query = podQuery(kind, object);
@@ -75,8 +75,8 @@ export const service: Summary<core.Service> = {
               one.name,
               one.targetPort,
               one.nodePort,
-              stacked(hosts.map((host) => address(host, port))),
-              query && portForward(metadata.namespace, `service/${metadata.name}`, port),
+              onePerLine(hosts.map((host) => addressLink(host, port))),
+              query && portForwardCommand(metadata.namespace, `service/${metadata.name}`, port),
             ];
           })}
         />
@@ -94,7 +94,7 @@ export const service: Summary<core.Service> = {
 
 export const endpointSlice: Summary<discovery.EndpointSlice> = {
   details: ({ metadata, addressType, ports }) => [
-    ["Service", ref("Service", metadata.labels?.[SERVICE_NAME], metadata.namespace)],
+    ["Service", objectLink("Service", metadata.labels?.[SERVICE_NAME_LABEL], metadata.namespace)],
     ["Address type", addressType],
     ["Ports", chips(ports?.map(({ name, port, protocol }) => `${name ? `${name} ` : ""}${port}/${protocol}`))],
   ],
@@ -102,33 +102,33 @@ export const endpointSlice: Summary<discovery.EndpointSlice> = {
 };
 
 function backend(of: networking.IngressBackend | undefined, namespace: string | undefined): ComponentChildren {
-  if (of?.resource) return <Ref to={of.resource} namespace={namespace} withKind />;
-  return of?.service && [ref("Service", of.service.name, namespace), `:${of.service.port?.number ?? of.service.port?.name}`];
+  if (of?.resource) return <ObjectLink to={of.resource} namespace={namespace} withKind />;
+  return of?.service && [objectLink("Service", of.service.name, namespace), `:${of.service.port?.number ?? of.service.port?.name}`];
 }
 
 const hasTls = ({ spec }: networking.Ingress, host: string): boolean =>
   spec?.tls?.some(({ hosts = [] }) => hosts.includes(host) || hosts.includes(host.replace(/^[^.]+/, "*"))) === true;
 
 export const ingress: Summary<networking.Ingress> = {
-  Lead({ object }) {
+  Banner({ object }) {
     const services = useList<core.Service>("services", object.metadata.namespace, {}).value;
     const slices = useList<discovery.EndpointSlice>(ENDPOINT_SLICES, object.metadata.namespace, {}).value;
-    const problem = services && slices && ingressCheck(services, slices)(object);
+    const problem = services && slices && ingressHealthChecker(services, slices)(object);
     return problem ? <p role="alert">{problem.detail}, so requests fail.</p> : null;
   },
   details(object) {
     const { metadata, spec = {} } = object;
     return [
       ["Address", balancerAddresses(object).join(", ") || <span class="busy">None: no Ingress controller has published one</span>],
-      ["IngressClass", ref("IngressClass", spec.ingressClassName)],
+      ["IngressClass", objectLink("IngressClass", spec.ingressClassName)],
       ["Default backend", backend(spec.defaultBackend, metadata.namespace)],
       [
         "TLS",
-        stacked(
+        onePerLine(
           spec.tls?.map(({ hosts = ["*"], secretName }) => [
             hosts.join(", "),
             " ",
-            secretName && <Ref to={{ kind: "Secret", name: secretName }} namespace={metadata.namespace} withKind />,
+            secretName && <ObjectLink to={{ kind: "Secret", name: secretName }} namespace={metadata.namespace} withKind />,
           ]),
         ),
       ],
@@ -180,7 +180,7 @@ function PolicyRules({
       empty="This policy allows none."
       rows={rules.map(({ from, to, ports }) => {
         const others = from ?? to ?? [];
-        return [others.length > 0 ? stacked(others.map(peerText)) : "Anywhere", ports?.length ? chips(ports.map(portText)) : "All"];
+        return [others.length > 0 ? onePerLine(others.map(peerText)) : "Anywhere", ports?.length ? chips(ports.map(portText)) : "All"];
       })}
     />
   );

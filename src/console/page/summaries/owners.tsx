@@ -10,12 +10,12 @@ import { Card } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
 
-interface Member {
+interface ObjectWithKind {
   kind: Kind;
   object: KubeObject;
 }
 
-interface OwnerNode extends Member {
+interface OwnerNode extends ObjectWithKind {
   dependents: OwnerNode[];
 }
 
@@ -38,7 +38,7 @@ const MAX_DEPTH = 6;
 const ACCEPT = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
 /** Follows owner references up to an object that has no owner. */
-async function rootOf(kinds: readonly Kind[], member: Member, signal: AbortSignal, depth = 0): Promise<Member> {
+async function rootOf(kinds: readonly Kind[], member: ObjectWithKind, signal: AbortSignal, depth = 0): Promise<ObjectWithKind> {
   const { namespace, ownerReferences = [] } = member.object.metadata;
   const owner = ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0];
   const kind = owner && kindOf(kinds, owner);
@@ -52,7 +52,7 @@ async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal
   const root = await rootOf(kinds, { kind, object }, signal);
   const { namespace } = object.metadata;
   const lists = await Promise.all(
-    (namespace ? dependentKinds : []).map(async (id): Promise<Member[]> => {
+    (namespace ? dependentKinds : []).map(async (id): Promise<ObjectWithKind[]> => {
       const dependentKind = kinds.find((k) => k.id === id);
       if (!dependentKind) return [];
       const list = await getJson<{ items: KubeObject[] }>(pathOf(dependentKind, namespace), { accept: ACCEPT, signal }).catch(() => ({
@@ -65,7 +65,7 @@ async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal
     lists.flat().flatMap((member) => (member.object.metadata.ownerReferences ?? []).map(({ uid }) => ({ uid, member }))),
     ({ uid }) => uid,
   );
-  const branch = (member: Member, depth = 0): OwnerNode => ({
+  const branch = (member: ObjectWithKind, depth = 0): OwnerNode => ({
     ...member,
     dependents: depth > MAX_DEPTH ? [] : (byOwner.get(member.object.metadata.uid!) ?? []).map((found) => branch(found.member, depth + 1)),
   });

@@ -1,14 +1,14 @@
 /** @jsxImportSource preact */
 // The pods that belong to an object, or use it.
 import type * as core from "../../../api/gen/core/v1.ts";
-import { summary } from "../../../api/printers/pod.ts";
+import { summarizePod } from "../../../api/printers/pod.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
-import type { ListQuery, Loaded } from "../client/objects.ts";
+import type { ListQuery, LoadResult } from "../client/objects.ts";
 import { MAX_PODS, usePods } from "../client/workloads.ts";
 import { type Health, podHealth } from "../model/health.ts";
 import { podReferences } from "../model/references.ts";
-import { age, mebibytes, millicores } from "../model/text.ts";
-import { Alert, Badge, Card, ref, Table } from "../ui/parts.tsx";
+import { formatAge, mebibytes, millicores } from "../model/text.ts";
+import { Alert, Badge, Card, objectLink, Table } from "../ui/parts.tsx";
 import type { TabProps } from "../ui/tab.ts";
 
 const MAX_ROWS = 50;
@@ -16,35 +16,35 @@ const MAX_ROWS = 50;
 const urgency = ({ tone }: Health): number => (tone === "bad" ? 0 : tone === "busy" ? 1 : 2);
 
 /** Failing pods first. */
-export const byUrgency = (pods: readonly core.Pod[]): { pod: core.Pod; health: Health }[] =>
+export const sortByUrgency = (pods: readonly core.Pod[]): { pod: core.Pod; health: Health }[] =>
   pods.map((pod) => ({ pod, health: podHealth(pod, Date.now()) })).sort((a, b) => urgency(a.health) - urgency(b.health));
 
 interface Props {
   title?: string;
-  pods: Loaded<readonly core.Pod[]>;
+  pods: LoadResult<readonly core.Pod[]>;
   /** Undefined for the pods of a node. */
   namespace: string | undefined;
   /** Narrows the request for the pods' metrics. */
   labelSelector?: string;
-  keep?(pod: core.Pod): boolean;
+  filter?(pod: core.Pod): boolean;
 }
 
-export function PodTable({ title = "Pods", pods: { value, problem }, namespace, labelSelector, keep = () => true }: Props) {
+export function PodTable({ title = "Pods", pods: { value, problem }, namespace, labelSelector, filter = () => true }: Props) {
   const usage = useUsage("pods", namespace, { labelSelector });
-  const all = byUrgency(value?.filter(keep) ?? []);
+  const all = sortByUrgency(value?.filter(filter) ?? []);
   const rows = all.slice(0, MAX_ROWS).map(({ pod, health }) => {
     const { metadata, spec } = pod;
-    const { ready, total, restarts } = summary(pod);
+    const { ready, total, restarts } = summarizePod(pod);
     const used = usage?.get(usageKey(metadata));
     return [
-      ref("Pod", metadata.name, metadata.namespace),
+      objectLink("Pod", metadata.name, metadata.namespace),
       <Badge of={health} />,
       `${ready}/${total}`,
       restarts,
       used && millicores(used.cpu),
       used && mebibytes(used.memory),
-      namespace ? ref("Node", spec.nodeName) : metadata.namespace,
-      age(Date.parse(metadata.creationTimestamp!)),
+      namespace ? objectLink("Node", spec.nodeName) : metadata.namespace,
+      formatAge(Date.parse(metadata.creationTimestamp!)),
     ];
   });
   const shown = rows.length < all.length ? `${rows.length} of ${all.length}` : all.length;
@@ -70,5 +70,5 @@ export function Pods({ query, ...props }: Omit<Props, "pods" | "labelSelector"> 
 /** The pods that refer to a ConfigMap, Secret, PVC or ServiceAccount. */
 export function UsedBy({ kind, object: { metadata } }: TabProps) {
   const uses = (pod: core.Pod) => podReferences(pod).some((one) => one.kind === kind.kind && one.name === metadata.name);
-  return <Pods title="Used by" namespace={metadata.namespace} query={{}} keep={uses} />;
+  return <Pods title="Used by" namespace={metadata.namespace} query={{}} filter={uses} />;
 }

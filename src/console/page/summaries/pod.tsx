@@ -1,13 +1,13 @@
 /** @jsxImportSource preact */
 import type * as core from "../../../api/gen/core/v1.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
-import { failuresOf } from "../model/failures.ts";
+import { containerFailures } from "../model/failures.ts";
 import { mebibytes, millicores } from "../model/text.ts";
-import { ago, pairs, ref, TableCard } from "../ui/parts.tsx";
+import { keyValueChips, objectLink, TableCard, timeAgo } from "../ui/parts.tsx";
 import { Containers } from "./containers.tsx";
 import { Diagnosis } from "./diagnosis.tsx";
 import { Owners } from "./owners.tsx";
-import { address, portForward } from "./ports.tsx";
+import { addressLink, portForwardCommand } from "./ports.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 function PodUsage({ pod: { metadata } }: { pod: core.Pod }) {
@@ -16,27 +16,27 @@ function PodUsage({ pod: { metadata } }: { pod: core.Pod }) {
 }
 
 export const pod: Summary<core.Pod> = {
-  Lead: ({ object }) => <Diagnosis pod={object} />,
+  Banner: ({ object }) => <Diagnosis pod={object} />,
   details(object) {
     const { metadata, spec, status = {} } = object;
     return [
-      ["Node", ref("Node", spec.nodeName)],
+      ["Node", objectLink("Node", spec.nodeName)],
       ["IP address", status.podIPs?.map(({ ip }) => ip).join(", ")],
-      ["Started", ago(status.startTime)],
+      ["Started", timeAgo(status.startTime)],
       ["Usage", status.phase === "Running" && <PodUsage pod={object} />],
       ["QoS class", status.qosClass],
       ["Restart policy", spec.restartPolicy],
-      ["ServiceAccount", ref("ServiceAccount", spec.serviceAccountName, metadata.namespace)],
-      ["PriorityClass", ref("PriorityClass", spec.priorityClassName)],
-      ["RuntimeClass", ref("RuntimeClass", spec.runtimeClassName)],
-      ["Node selector", pairs(spec.nodeSelector)],
-      ["Security context", pairs(spec.securityContext)],
+      ["ServiceAccount", objectLink("ServiceAccount", spec.serviceAccountName, metadata.namespace)],
+      ["PriorityClass", objectLink("PriorityClass", spec.priorityClassName)],
+      ["RuntimeClass", objectLink("RuntimeClass", spec.runtimeClassName)],
+      ["Node selector", keyValueChips(spec.nodeSelector)],
+      ["Security context", keyValueChips(spec.securityContext)],
     ];
   },
   Sections(props) {
     const { metadata, spec, status } = props.object;
     const ports = spec.containers.flatMap(({ ports = [] }) => ports.map((port) => ({ ...port, number: port.containerPort })));
-    const failing = failuresOf(props.object, Date.now()).map(({ container }) => container);
+    const failing = containerFailures(props.object, Date.now()).map(({ container }) => container);
     return (
       <>
         <Containers spec={spec} namespace={metadata.namespace} status={status} failing={failing} />
@@ -46,8 +46,8 @@ export const pod: Summary<core.Pod> = {
           rows={ports.map((port) => [
             `${port.number}/${port.protocol}`,
             port.name,
-            status?.podIP && address(status.podIP, port),
-            portForward(metadata.namespace, `pod/${metadata.name}`, port),
+            status?.podIP && addressLink(status.podIP, port),
+            portForwardCommand(metadata.namespace, `pod/${metadata.name}`, port),
           ])}
         />
         <Owners {...props} />

@@ -3,12 +3,12 @@
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
 import { useEvents } from "../ui/events.tsx";
-import { chips, pairs, ref } from "../ui/parts.tsx";
+import { chips, keyValueChips, objectLink } from "../ui/parts.tsx";
 import { UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
-export const claim: Summary<core.PersistentVolumeClaim> = {
-  Lead({ object }) {
+export const pvc: Summary<core.PersistentVolumeClaim> = {
+  Banner({ object }) {
     // The reason why a PVC is not bound appears only in its Events, not in its status.
     const [latest] = useEvents(object).value ?? [];
     return object.status?.phase === "Pending" && latest ? (
@@ -23,19 +23,19 @@ export const claim: Summary<core.PersistentVolumeClaim> = {
     ["Capacity", status?.capacity?.storage],
     ["Access modes", spec?.accessModes?.join(", ")],
     ["Volume mode", spec?.volumeMode],
-    ["StorageClass", ref("StorageClass", spec?.storageClassName)],
-    ["PersistentVolume", ref("PersistentVolume", spec?.volumeName)],
+    ["StorageClass", objectLink("StorageClass", spec?.storageClassName)],
+    ["PersistentVolume", objectLink("PersistentVolume", spec?.volumeName)],
   ],
   Sections: UsedBy,
 };
 
-export const volume: Summary<core.PersistentVolume> = {
+export const persistentVolume: Summary<core.PersistentVolume> = {
   details: ({ spec = {}, status }) => [
     ["Capacity", spec.capacity?.storage],
     ["Access modes", spec.accessModes?.join(", ")],
     ["Reclaim policy", spec.persistentVolumeReclaimPolicy],
-    ["StorageClass", ref("StorageClass", spec.storageClassName)],
-    ["PVC", ref("PersistentVolumeClaim", spec.claimRef?.name, spec.claimRef?.namespace)],
+    ["StorageClass", objectLink("StorageClass", spec.storageClassName)],
+    ["PVC", objectLink("PersistentVolumeClaim", spec.claimRef?.name, spec.claimRef?.namespace)],
     ["Path", (spec.local ?? spec.hostPath)?.path],
     ["NFS export", spec.nfs && `${spec.nfs.server}:${spec.nfs.path}`],
     ["CSI volume", spec.csi && `${spec.csi.volumeHandle} (${spec.csi.driver})`],
@@ -58,7 +58,7 @@ export const storageClass: Summary<storage.StorageClass> = {
     ["Reclaim policy", object.reclaimPolicy],
     ["Binding mode", object.volumeBindingMode],
     ["Volume expansion", object.allowVolumeExpansion ? "Allowed" : "Not allowed"],
-    ["Parameters", pairs(object.parameters)],
+    ["Parameters", keyValueChips(object.parameters)],
     ["Mount options", chips(object.mountOptions)],
   ],
 };

@@ -2,8 +2,8 @@
 // The Summary tab.
 import type { KubeObject } from "../../../api/object.ts";
 import { type Condition, conditionsOf, isProblemType } from "../model/health.ts";
-import { count, type Tone } from "../model/text.ts";
-import { ago, Card, Fields, pairs, Ref, ref, stacked, TableCard } from "../ui/parts.tsx";
+import { pluralize, type Tone } from "../model/text.ts";
+import { Card, Fields, keyValueChips, ObjectLink, objectLink, onePerLine, TableCard, timeAgo } from "../ui/parts.tsx";
 import type { TabProps } from "../ui/tab.ts";
 import * as access from "./access.tsx";
 import * as cluster from "./cluster.tsx";
@@ -32,8 +32,8 @@ const summaries: Readonly<Record<string, Summary<never>>> = {
   "horizontalpodautoscalers.autoscaling": configuration.autoscaler,
   "poddisruptionbudgets.policy": configuration.disruptionBudget,
   resourcequotas: configuration.quota,
-  persistentvolumeclaims: storage.claim,
-  persistentvolumes: storage.volume,
+  persistentvolumeclaims: storage.pvc,
+  persistentvolumes: storage.persistentVolume,
   "storageclasses.storage.k8s.io": storage.storageClass,
   serviceaccounts: access.serviceAccount,
   "roles.rbac.authorization.k8s.io": access.role,
@@ -43,7 +43,7 @@ const summaries: Readonly<Record<string, Summary<never>>> = {
   nodes: cluster.node,
   namespaces: cluster.namespace,
   events: cluster.event,
-  "customresourcedefinitions.apiextensions.k8s.io": cluster.definition,
+  "customresourcedefinitions.apiextensions.k8s.io": cluster.crd,
 };
 
 function Metadata({ object: { metadata } }: { object: KubeObject }) {
@@ -51,23 +51,26 @@ function Metadata({ object: { metadata } }: { object: KubeObject }) {
   const { "kubectl.kubernetes.io/last-applied-configuration": _, ...annotations } = metadata.annotations ?? {};
   const annotationCount = Object.keys(annotations).length;
   return (
-    <Card title="Metadata" half>
+    <Card title="Metadata" halfWidth>
       <Fields
         of={[
-          ["Namespace", ref("Namespace", metadata.namespace)],
-          ["Created", ago(metadata.creationTimestamp)],
-          ["Owned by", stacked(metadata.ownerReferences?.map((owner) => <Ref to={owner} namespace={metadata.namespace} withKind />))],
-          ["Labels", pairs(metadata.labels)],
+          ["Namespace", objectLink("Namespace", metadata.namespace)],
+          ["Created", timeAgo(metadata.creationTimestamp)],
+          [
+            "Owned by",
+            onePerLine(metadata.ownerReferences?.map((owner) => <ObjectLink to={owner} namespace={metadata.namespace} withKind />)),
+          ],
+          ["Labels", keyValueChips(metadata.labels)],
           [
             "Annotations",
             annotationCount > 0 && (
               <details>
-                <summary>{count(annotationCount, "annotation")}</summary>
-                {pairs(annotations)}
+                <summary>{pluralize(annotationCount, "annotation")}</summary>
+                {keyValueChips(annotations)}
               </details>
             ),
           ],
-          ["Finalizers", stacked(metadata.finalizers)],
+          ["Finalizers", onePerLine(metadata.finalizers)],
         ]}
       />
     </Card>
@@ -83,13 +86,13 @@ function conditionTone({ type, status, reason }: Condition): Tone {
 
 export function SummaryTab(props: TabProps) {
   const { kind, object } = props;
-  const { Lead, details, Sections } = (summaries[kind.id] ?? generic) as Summary<KubeObject>;
+  const { Banner, details, Sections } = (summaries[kind.id] ?? generic) as Summary<KubeObject>;
   const fields = details(object);
   return (
     <div class="summary cards">
-      {Lead && <Lead {...props} />}
+      {Banner && <Banner {...props} />}
       {fields.length > 0 && (
-        <Card title="Details" half>
+        <Card title="Details" halfWidth>
           <Fields of={fields} />
         </Card>
       )}
@@ -101,7 +104,7 @@ export function SummaryTab(props: TabProps) {
         rows={conditionsOf(object).map((condition) => [
           condition.type,
           <span class={conditionTone(condition)}>{condition.status}</span>,
-          ago(condition.lastTransitionTime),
+          timeAgo(condition.lastTransitionTime),
           [condition.reason, condition.message].filter(Boolean).join(": "),
         ])}
       />

@@ -8,20 +8,20 @@ import { useList } from "../client/objects.ts";
 import { podQuery, selectorText, usePods, useRevisions } from "../client/workloads.ts";
 import { healthOf, needsAttention } from "../model/health.ts";
 import { imagesOf, isControlledBy } from "../model/rollout.ts";
-import { age } from "../model/text.ts";
-import { ago, Badge, chips, type Field, pairs, Ref, ref, TableCard } from "../ui/parts.tsx";
+import { formatAge } from "../model/text.ts";
+import { Badge, chips, type Field, keyValueChips, ObjectLink, objectLink, TableCard, timeAgo } from "../ui/parts.tsx";
 import type { TabProps } from "../ui/tab.ts";
 import { Containers } from "./containers.tsx";
 import { Diagnosis } from "./diagnosis.tsx";
-import { byUrgency, Pods } from "./pod-list.tsx";
+import { Pods, sortByUrgency } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
 type Workload = apps.Deployment | apps.StatefulSet | apps.DaemonSet | apps.ReplicaSet | batch.Job;
 
 /** Shows the controller's failure condition, and the diagnosis of the least healthy pod. */
-function Lead({ kind, object }: TabProps<Workload>) {
+function Banner({ kind, object }: TabProps<Workload>) {
   const health = healthOf(kind.id, object);
-  const [worst] = byUrgency(usePods(object.metadata.namespace, podQuery(kind, object)).value ?? []);
+  const [worst] = sortByUrgency(usePods(object.metadata.namespace, podQuery(kind, object)).value ?? []);
   // A Job that has succeeded keeps the pods of its failed attempts.
   const isComplete = health?.label === "Complete";
   return (
@@ -47,12 +47,12 @@ function Revisions({ kind, object }: TabProps) {
     <TableCard
       title="Revisions"
       columns={["Revision", recordKind, "Created", "Images", "Reason for change"]}
-      rows={value.map(({ number, record: { metadata }, images, cause }, i) => [
+      rows={value.map(({ number, record: { metadata }, images, changeCause }, i) => [
         i === 0 ? `${number} (current)` : number,
-        ref(recordKind, metadata.name, metadata.namespace),
-        ago(metadata.creationTimestamp),
+        objectLink(recordKind, metadata.name, metadata.namespace),
+        timeAgo(metadata.creationTimestamp),
         chips(images),
-        cause,
+        changeCause,
       ])}
     />
   );
@@ -69,7 +69,7 @@ function Sections({ kind, object }: TabProps<Workload>) {
 }
 
 const workload = <T extends Workload>(details: (object: T) => readonly Field[]): Summary<T> => ({
-  Lead,
+  Banner,
   details: (object) => [
     ...details(object),
     ["Images", chips(imagesOf(object.spec.template))],
@@ -79,20 +79,20 @@ const workload = <T extends Workload>(details: (object: T) => readonly Field[]):
 });
 
 /** "3 desired, 2 ready" */
-const tally = (counts: Readonly<Record<string, number | undefined>>): string =>
+const formatCounts = (counts: Readonly<Record<string, number | undefined>>): string =>
   Object.entries(counts)
     .map(([name, value = 0]) => `${value} ${name}`)
     .join(", ");
 
 const strategy = (of: { type?: string; rollingUpdate?: object } | undefined): Field => [
   "Update strategy",
-  [`${of?.type} `, pairs(of?.rollingUpdate)],
+  [`${of?.type} `, keyValueChips(of?.rollingUpdate)],
 ];
 
 export const deployment = workload<apps.Deployment>(({ spec, status }) => [
   [
     "Replicas",
-    tally({
+    formatCounts({
       desired: spec.replicas,
       ready: status?.readyReplicas,
       "up to date": status?.updatedReplicas,
@@ -104,34 +104,37 @@ export const deployment = workload<apps.Deployment>(({ spec, status }) => [
 ]);
 
 export const statefulSet = workload<apps.StatefulSet>(({ metadata, spec, status }) => [
-  ["Replicas", tally({ desired: spec.replicas, ready: status?.readyReplicas, "up to date": status?.updatedReplicas })],
+  ["Replicas", formatCounts({ desired: spec.replicas, ready: status?.readyReplicas, "up to date": status?.updatedReplicas })],
   strategy(spec.updateStrategy),
-  ["Service", ref("Service", spec.serviceName, metadata.namespace)],
+  ["Service", objectLink("Service", spec.serviceName, metadata.namespace)],
   ["PVC templates", chips(spec.volumeClaimTemplates?.map((claim) => `${claim.metadata.name} ${claim.spec?.resources?.requests?.storage}`))],
 ]);
 
 export const daemonSet = workload<apps.DaemonSet>(({ spec, status }) => [
-  ["Pods", tally({ desired: status?.desiredNumberScheduled, ready: status?.numberReady, "up to date": status?.updatedNumberScheduled })],
+  [
+    "Pods",
+    formatCounts({ desired: status?.desiredNumberScheduled, ready: status?.numberReady, "up to date": status?.updatedNumberScheduled }),
+  ],
   strategy(spec.updateStrategy),
-  ["Node selector", pairs(spec.template.spec?.nodeSelector)],
+  ["Node selector", keyValueChips(spec.template.spec?.nodeSelector)],
 ]);
 
 export const replicaSet = workload<apps.ReplicaSet>(({ spec, status }) => [
-  ["Replicas", tally({ desired: spec.replicas, ready: status?.readyReplicas, available: status?.availableReplicas })],
+  ["Replicas", formatCounts({ desired: spec.replicas, ready: status?.readyReplicas, available: status?.availableReplicas })],
 ]);
 
 /** How long a Job ran; undefined until it has completed. */
 const durationOf = ({ status }: batch.Job): string | undefined =>
-  status?.startTime && status.completionTime && age(Date.parse(status.startTime), Date.parse(status.completionTime));
+  status?.startTime && status.completionTime && formatAge(Date.parse(status.startTime), Date.parse(status.completionTime));
 
 export const job = workload<batch.Job>((object) => {
   const { spec, status } = object;
   return [
-    ["Pods", tally({ active: status?.active, succeeded: status?.succeeded, failed: status?.failed })],
+    ["Pods", formatCounts({ active: status?.active, succeeded: status?.succeeded, failed: status?.failed })],
     ["Completions", spec.completions],
     ["Parallelism", spec.parallelism],
     ["Backoff limit", spec.backoffLimit],
-    ["Started", ago(status?.startTime)],
+    ["Started", timeAgo(status?.startTime)],
     ["Duration", durationOf(object)],
   ];
 });
@@ -141,8 +144,8 @@ export const cronJob: Summary<batch.CronJob> = {
     ["Schedule", <code>{spec.schedule}</code>],
     ["Time zone", spec.timeZone],
     ["Concurrency policy", spec.concurrencyPolicy],
-    ["Last scheduled", ago(status?.lastScheduleTime) ?? "Never"],
-    ["Last succeeded", ago(status?.lastSuccessfulTime)],
+    ["Last scheduled", timeAgo(status?.lastScheduleTime) ?? "Never"],
+    ["Last succeeded", timeAgo(status?.lastSuccessfulTime)],
     ["Images", chips(imagesOf(spec.jobTemplate.spec?.template))],
   ],
   Sections({ object }) {
@@ -156,9 +159,9 @@ export const cronJob: Summary<batch.CronJob> = {
           columns={["Name", "Status", "Created", "Duration"]}
           empty={problem?.message ?? (value && "No Jobs.")}
           rows={jobs.map((one) => [
-            <Ref to={{ apiGroup: "batch", kind: "Job", ...one.metadata }} />,
+            <ObjectLink to={{ apiGroup: "batch", kind: "Job", ...one.metadata }} />,
             <Badge of={healthOf("jobs.batch", one)} />,
-            ago(one.metadata.creationTimestamp),
+            timeAgo(one.metadata.creationTimestamp),
             durationOf(one),
           ])}
         />

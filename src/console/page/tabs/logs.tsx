@@ -4,10 +4,10 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { maxStreams } from "../client/api.ts";
-import { type LogChoice, LogFollower, type LogSource, readLog, TAIL_LINES } from "../client/log.ts";
+import { LogFollower, type LogFollowerOptions, type LogSource, readLog, TAIL_LINES } from "../client/log.ts";
 import { podQuery, usePods } from "../client/workloads.ts";
-import { byTime, type Line, MAX_LINES, mergeLines } from "../model/lines.ts";
-import { count } from "../model/text.ts";
+import { byTime, type LogLine, MAX_LINES, mergeLines } from "../model/lines.ts";
+import { pluralize } from "../model/text.ts";
 import { LogLines } from "../ui/log-lines.tsx";
 import { toast } from "../ui/open-work.ts";
 import { Alert, FilterField } from "../ui/parts.tsx";
@@ -18,7 +18,7 @@ import type { TabProps } from "../ui/tab.ts";
 const MAX_SHOWN = 5000;
 const MAX_PROBLEMS = 3;
 /** Milliseconds for which new lines are collected before they are shown. */
-const BATCH = 100;
+const BATCH_DELAY_MS = 100;
 
 const containersOf = ({ spec }: core.Pod): string[] =>
   [...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])].map(({ name }) => name);
@@ -26,51 +26,51 @@ const containersOf = ({ spec }: core.Pod): string[] =>
 /** @param selection changes when the user chooses other logs, which empties the view */
 function useLog(
   sources: readonly LogSource[],
-  { previous, isWhole }: LogChoice,
+  { previous, fromStart }: LogFollowerOptions,
   selection: string,
-): { lines: readonly Line[]; problems: readonly string[] } {
-  const [lines, setLines] = useState<readonly Line[]>([]);
+): { lines: readonly LogLine[]; problems: readonly string[] } {
+  const [lines, setLines] = useState<readonly LogLine[]>([]);
   const [problems, setProblems] = useState<readonly string[]>([]);
   const follower = useRef<LogFollower>(null);
   useEffect(() => {
-    let batch: Line[][] = [];
+    let batch: LogLine[][] = [];
     let timer: ReturnType<typeof setTimeout> | undefined;
     const flush = () => {
       const more = batch.flat();
       [batch, timer] = [[], undefined];
       setLines((before) => mergeLines(before, more));
     };
-    const collect = (more: Line[]) => {
+    const collect = (more: LogLine[]) => {
       batch.push(more);
-      timer ??= setTimeout(flush, BATCH);
+      timer ??= setTimeout(flush, BATCH_DELAY_MS);
     };
-    const newFollower = new LogFollower({ previous, isWhole }, { lines: collect, problems: setProblems });
+    const newFollower = new LogFollower({ previous, fromStart }, { onLines: collect, onErrors: setProblems });
     follower.current = newFollower;
     return () => {
       newFollower.follow([]);
       clearTimeout(timer);
       setLines([]);
     };
-  }, [previous, isWhole, selection]);
+  }, [previous, fromStart, selection]);
   useEffect(() => follower.current!.follow(sources));
   return { lines, problems };
 }
 
-const matches = ({ text, source }: Line, filter: string): boolean => `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
+const matches = ({ text, source }: LogLine, filter: string): boolean => `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
 
 /** Fetches the complete logs for a download, because the view may have loaded only the most recent lines. */
-async function readWhole(sources: readonly LogSource[], previous: boolean, filter: string): Promise<Line[]> {
-  const parts: Line[][] = [];
+async function readFullLogs(sources: readonly LogSource[], previous: boolean, filter: string): Promise<LogLine[]> {
+  const parts: LogLine[][] = [];
   const failures: string[] = [];
   for (const source of sources)
     await readLog(source, { previous, follow: false }, (more) => parts.push(more.filter((line) => matches(line, filter)))).catch(
       ({ message }: Error) => failures.push(`${source.label}: ${message}`),
     );
-  if (failures.length > 0) toast.set({ text: `The download lacks ${count(failures.length, "container")}. ${failures[0]}` });
+  if (failures.length > 0) toast.set({ text: `The download lacks ${pluralize(failures.length, "container")}. ${failures[0]}` });
   return parts.flat().sort(byTime);
 }
 
-function download(name: string, lines: readonly Line[], withSource: boolean): void {
+function download(name: string, lines: readonly LogLine[], withSource: boolean): void {
   const file = new Blob(lines.map(({ time, source, text }) => `${time} ${withSource ? `${source} ` : ""}${text}\n`));
   const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(file), download: `${name}.log` });
   link.click();
@@ -89,11 +89,11 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
     return containerNames.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
   });
   const sources = allSources.slice(0, maxStreams());
-  const [isWhole, setWhole] = useState(filter !== "");
-  const { lines, problems } = useLog(sources, { previous: Boolean(previous), isWhole }, container);
+  const [fromStart, setWhole] = useState(filter !== "");
+  const { lines, problems } = useLog(sources, { previous: Boolean(previous), fromStart }, container);
   const mayLackLines = useMemo(
-    () => !isWhole && [...Map.groupBy(lines, ({ source }) => source).values()].some(({ length }) => length >= TAIL_LINES),
-    [lines, isWhole],
+    () => !fromStart && [...Map.groupBy(lines, ({ source }) => source).values()].some(({ length }) => length >= TAIL_LINES),
+    [lines, fromStart],
   );
   useEffect(() => {
     if (filter && mayLackLines) setWhole(true);
@@ -132,7 +132,7 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
           <button
             type="button"
             disabled={lines.length === 0}
-            onClick={async () => download(name, await readWhole(allSources, Boolean(previous), filter), withSource)}
+            onClick={async () => download(name, await readFullLogs(allSources, Boolean(previous), filter), withSource)}
           >
             Download
           </button>

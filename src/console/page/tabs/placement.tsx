@@ -5,7 +5,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type { ExplainSchedulingResponse } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { useLoaded } from "../client/objects.ts";
 import { callCluster, type ProtoJson } from "../client/rpc.ts";
-import { count } from "../model/text.ts";
+import { pluralize } from "../model/text.ts";
 import { linkTo } from "../ui/route.ts";
 import { ScrollArea } from "../ui/scroll-area.tsx";
 import type { TabProps } from "../ui/tab.ts";
@@ -20,7 +20,7 @@ function reasonsOf(nodes: NonNullable<Explanation["nodes"]>): string[] {
   const reasons = nodes.flatMap(({ refused = [] }) => refused.map(({ reason }) => reason ?? ""));
   return [...Map.groupBy(reasons, (reason) => reason)]
     .sort(([, a], [, b]) => b.length - a.length)
-    .map(([reason, { length }]) => `${count(length, "node")}: ${reason}`);
+    .map(([reason, { length }]) => `${pluralize(length, "node")}: ${reason}`);
 }
 
 function Verdict({ of: { nodes = [], nowhere }, nodeName }: { of: Explanation; nodeName?: string }) {
@@ -30,7 +30,7 @@ function Verdict({ of: { nodes = [], nowhere }, nodeName }: { of: Explanation; n
       ? "The cluster has no nodes."
       : nowhere
         ? `No node fits: ${nowhere}`
-        : `The pod would now fit on ${feasible.length} of ${count(nodes.length, "node")}.`;
+        : `The pod would now fit on ${feasible.length} of ${pluralize(nodes.length, "node")}.`;
   return (
     <>
       <p>
@@ -54,7 +54,7 @@ function Verdict({ of: { nodes = [], nowhere }, nodeName }: { of: Explanation; n
   );
 }
 
-export function PlacementTab({ object: { metadata, spec } }: TabProps<core.Pod>) {
+export function SchedulingTab({ object: { metadata, spec } }: TabProps<core.Pod>) {
   const { namespace, name, uid } = metadata;
   const nodeName = spec.nodeName;
   const { value, problem } = useLoaded((signal) => callCluster("ExplainScheduling", { namespace, pod: name }, signal), [uid, nodeName]);

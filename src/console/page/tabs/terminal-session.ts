@@ -3,9 +3,9 @@ import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { openSocket } from "../client/api.ts";
-import { Shared } from "../client/shared.ts";
+import { SharedState } from "../client/shared.ts";
 import { palette } from "../model/ansi.ts";
-import type { OpenWork } from "../ui/open-work.ts";
+import type { DockItem } from "../ui/open-work.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
 
 /** The first byte of a message is its channel. */
@@ -28,13 +28,13 @@ function describeExit(status: Uint8Array): string {
 const HANDSHAKE_FAILURE =
   "Cannot open a terminal. The container may not be running, or a proxy may block it: kubectl proxy does, kubun console does not.";
 
-export class TerminalSession implements OpenWork {
+export class TerminalSession implements DockItem {
   readonly title: string;
   readonly link: string;
   /** The command and its arguments; empty for a shell. */
   readonly command: string;
   /** Why the command is no longer running. */
-  readonly ended = new Shared<string | undefined>(undefined);
+  readonly exitMessage = new SharedState<string | undefined>(undefined);
   readonly #element = Object.assign(document.createElement("div"), { className: "session" });
   readonly #terminal = new Terminal({ fontFamily: "ui-monospace, monospace", fontSize: 14, screenReaderMode: true });
   readonly #fit = new FitAddon();
@@ -54,7 +54,7 @@ export class TerminalSession implements OpenWork {
   }
 
   /** Shows the terminal in `box`. Returns a function that removes the terminal from the DOM. */
-  show(box: HTMLElement): () => void {
+  mount(box: HTMLElement): () => void {
     const { backgroundColor: background, color: foreground } = getComputedStyle(box);
     const colors = Object.fromEntries(colorNames.map((name, i) => [name, palette[i + 1]]));
     this.#terminal.options.theme = { background, foreground, cursor: foreground, ...colors };
@@ -74,7 +74,7 @@ export class TerminalSession implements OpenWork {
     this.#socket.onclose = null;
     this.#socket.close();
     this.#terminal.dispose();
-    this.ended.set("The terminal was closed.");
+    this.exitMessage.set("The terminal was closed.");
     this.#onClosed();
   };
 
@@ -91,7 +91,7 @@ export class TerminalSession implements OpenWork {
     socket.onmessage = ({ data }) => {
       const bytes = new Uint8Array(data as ArrayBuffer);
       if (bytes[0] === STDOUT || bytes[0] === STDERR) terminal.write(bytes.subarray(1));
-      else if (bytes[0] === STATUS) this.ended.set(describeExit(bytes.subarray(1)));
+      else if (bytes[0] === STATUS) this.exitMessage.set(describeExit(bytes.subarray(1)));
     };
     let isOpen = false;
     socket.onopen = () => {
@@ -99,7 +99,7 @@ export class TerminalSession implements OpenWork {
       resize();
       for (const typed of pendingInput.splice(0)) socket.send(typed);
     };
-    socket.onclose = () => this.ended.set(this.ended.value ?? (isOpen ? "The connection was closed." : HANDSHAKE_FAILURE));
+    socket.onclose = () => this.exitMessage.set(this.exitMessage.value ?? (isOpen ? "The connection was closed." : HANDSHAKE_FAILURE));
     terminal.onData((text) => send(STDIN, text));
     terminal.onResize(resize);
   }

@@ -2,7 +2,7 @@
 // A shell in a container.
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
-import { useShared } from "../client/shared.ts";
+import { useSharedState } from "../client/shared.ts";
 import { terminals } from "../ui/open-work.ts";
 import { setQuery, useRoute } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
@@ -33,15 +33,15 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
     () => (terminals.value.get(key) as TerminalSession | undefined) ?? startSession(pod, container, ""),
     [key, restarts],
   );
-  const ended = useShared(session.ended);
+  const exitMessage = useSharedState(session.exitMessage);
   const box = useRef<HTMLDivElement>(null);
 
   useLayoutEffect(() => {
-    const hide = session.show(box.current!);
+    const unmount = session.mount(box.current!);
     return () => {
-      hide();
+      unmount();
       // The user has already seen the session's exit status.
-      if (session.ended.value) session.close();
+      if (session.exitMessage.value) session.close();
     };
   }, [session]);
 
@@ -73,9 +73,9 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
             onChange={(event) => run(event.currentTarget.value)}
           />
         </label>
-        {ended && (
+        {exitMessage && (
           <>
-            <span role="alert">{ended}</span>
+            <span role="alert">{exitMessage}</span>
             <button type="button" onClick={() => run(session.command)}>
               Reconnect
             </button>

@@ -10,7 +10,7 @@ import { Decoration, type DecorationSet, drawSelection, EditorView, keymap, line
 import { tags } from "@lezer/highlight";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { getJson } from "../client/api.ts";
-import { cursorPosition, type Document, suggestions } from "../model/complete.ts";
+import { cursorPosition, type OpenApiDocument, suggestions } from "../model/complete.ts";
 import type { Kind } from "../model/kind.ts";
 import type { Problem } from "../model/manifests.ts";
 
@@ -55,14 +55,14 @@ function showProblems(editor: EditorView, problems: readonly Problem[]): void {
   });
 }
 
-const documents = new Map<string, Promise<Document>>();
+const documents = new Map<string, Promise<OpenApiDocument>>();
 
 /** Returns the OpenAPI document of a kind's group and version. It is fetched once per page load. */
-function documentOf({ group, version }: Kind): Promise<Document> {
+function documentOf({ group, version }: Kind): Promise<OpenApiDocument> {
   const path = group ? `apis/${group}/${version}` : `api/${version}`;
   let found = documents.get(path);
   if (!found) {
-    found = getJson<Document>(`/openapi/v3/${path}`);
+    found = getJson<OpenApiDocument>(`/openapi/v3/${path}`);
     documents.set(path, found);
     found.catch(() => documents.delete(path));
   }
@@ -103,14 +103,14 @@ interface Props {
   readOnly?: boolean;
   autoFocus?: boolean;
   problems: readonly Problem[];
-  change(value: string): void;
+  onChange(value: string): void;
 }
 
-export function Editor({ kind, label, value, readOnly = false, autoFocus, problems, change }: Props) {
+export function Editor({ kind, label, value, readOnly = false, autoFocus, problems, onChange }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView>(null);
-  const changed = useRef(change);
-  changed.current = change;
+  const onChangeRef = useRef(onChange);
+  onChangeRef.current = onChange;
 
   useEffect(() => {
     const editor = new EditorView({
@@ -132,7 +132,7 @@ export function Editor({ kind, label, value, readOnly = false, autoFocus, proble
           EditorState.readOnly.of(readOnly),
           EditorView.contentAttributes.of({ "aria-label": label, spellcheck: "false", tabindex: "0" }),
           EditorView.updateListener.of(({ docChanged, state, transactions }) => {
-            if (docChanged && !transactions.some((one) => one.annotation(programmatic))) changed.current(state.doc.toString());
+            if (docChanged && !transactions.some((one) => one.annotation(programmatic))) onChangeRef.current(state.doc.toString());
           }),
         ],
       }),

@@ -2,9 +2,9 @@
 // Events, of an object or a namespace.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { type Loaded, useList } from "../client/objects.ts";
-import { age } from "../model/text.ts";
-import { Ref, Table } from "./parts.tsx";
+import { type LoadResult, useList } from "../client/objects.ts";
+import { formatAge } from "../model/text.ts";
+import { ObjectLink, Table } from "./parts.tsx";
 
 export const lastSeen = ({ series, lastTimestamp, eventTime, metadata }: core.Event): string =>
   series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? "";
@@ -13,7 +13,7 @@ export const newestFirst = (events: readonly core.Event[]): core.Event[] =>
   events.toSorted((a, b) => Date.parse(lastSeen(b)) - Date.parse(lastSeen(a)));
 
 /** Newest first. */
-export function useEvents({ kind, metadata }: KubeObject): Loaded<core.Event[]> {
+export function useEvents({ kind, metadata }: KubeObject): LoadResult<core.Event[]> {
   // The kubelet records a node's events with the node's name in place of its UID.
   const fieldSelector =
     kind === "Node" ? `involvedObject.kind=Node,involvedObject.name=${metadata.name}` : `involvedObject.uid=${metadata.uid}`;
@@ -35,9 +35,9 @@ export const EventTable = ({
     columns={["Last seen", "Reason", ...(withObject ? ["Object"] : []), "Message", "Count"]}
     empty="No events. By default they are kept for an hour."
     rows={events.map((event) => [
-      age(Date.parse(lastSeen(event))),
+      formatAge(Date.parse(lastSeen(event))),
       <span class={event.type === "Warning" ? "bad" : undefined}>{event.reason}</span>,
-      ...(withObject ? [<Ref to={event.involvedObject} withKind />] : []),
+      ...(withObject ? [<ObjectLink to={event.involvedObject} withKind />] : []),
       event.message,
       `×${event.series?.count ?? event.count ?? 1}`,
     ])}

@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
 import { cluster } from "../client/cluster.ts";
-import { External } from "./parts.tsx";
+import { ExternalLink } from "./parts.tsx";
 
 /**
  * Renders an Ingress host as a link, unless it is a wildcard. Links to *.localhost use this cluster's ingress port,
@@ -10,5 +10,5 @@ export function IngressHost({ host, path = "/", isTls = false }: { host: string;
   const scheme = isTls ? "https" : "http";
   const port = /(^|\.)localhost$/.test(host) ? cluster.ingressPorts?.[scheme] : undefined;
   const url = URL.parse(`${scheme}://${host}${port ? `:${port}` : ""}${path.startsWith("/") ? path : "/"}`);
-  return url && !host.includes("*") && url.origin !== location.origin ? <External href={url.href}>{host}</External> : host;
+  return url && !host.includes("*") && url.origin !== location.origin ? <ExternalLink href={url.href}>{host}</ExternalLink> : host;
 }

@@ -1,7 +1,7 @@
 // Work in progress that survives navigation: terminals and unsaved edits.
-import { Shared } from "../client/shared.ts";
+import { SharedState } from "../client/shared.ts";
 
-export interface OpenWork {
+export interface DockItem {
   title: string;
   /** The URL of the view that shows the item. */
   link: string;
@@ -10,7 +10,7 @@ export interface OpenWork {
 }
 
 /** The open items, by a key that each item's view chooses. */
-export class OpenItems<T extends OpenWork> extends Shared<ReadonlyMap<string, T>> {
+export class DockItems<T extends DockItem> extends SharedState<ReadonlyMap<string, T>> {
   constructor() {
     super(new Map());
   }
@@ -24,16 +24,16 @@ export class OpenItems<T extends OpenWork> extends Shared<ReadonlyMap<string, T>
   }
 }
 
-export interface Draft extends OpenWork {
+export interface Draft extends DockItem {
   text: string;
   /** The object's YAML when the edit began. */
-  stored?: string;
+  baseYaml?: string;
 }
 
 /** Drafts are kept only in memory, because a manifest may hold a Secret. */
-export const drafts = new OpenItems<Draft>();
+export const drafts = new DockItems<Draft>();
 
-export const terminals = new OpenItems<OpenWork>();
+export const terminals = new DockItems<DockItem>();
 
 /** The result of the last action. */
-export const toast = new Shared<{ text: string } | undefined>(undefined);
+export const toast = new SharedState<{ text: string } | undefined>(undefined);

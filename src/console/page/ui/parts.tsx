@@ -4,7 +4,7 @@ import { type ComponentChildren, Fragment } from "preact";
 import { useKinds } from "../client/discover.ts";
 import type { Health } from "../model/health.ts";
 import { kindOf, type Reference } from "../model/kind.ts";
-import { age, localTime } from "../model/text.ts";
+import { formatAge, localTime } from "../model/text.ts";
 import { linkTo, setQuery } from "./route.ts";
 import { ScrollArea } from "./scroll-area.tsx";
 
@@ -13,12 +13,12 @@ interface CardProps {
   /** Content that is shown beside the title. */
   aside?: ComponentChildren;
   /** The card shares a row with another one if the page is wide enough. */
-  half?: boolean;
+  halfWidth?: boolean;
   children: ComponentChildren;
 }
 
-export const Card = ({ title, aside, half, children }: CardProps) => (
-  <section class={half ? "card half" : "card"}>
+export const Card = ({ title, aside, halfWidth, children }: CardProps) => (
+  <section class={halfWidth ? "card half" : "card"}>
     <div class="card-head">
       <h2>{title}</h2>
       {aside}
@@ -45,7 +45,8 @@ export const Fields = ({ of }: { of: readonly Field[] }) => (
 );
 
 /** Renders each item on its own line. */
-export const stacked = (items: readonly ComponentChildren[] = []): ComponentChildren[] => items.map((item, i) => <div key={i}>{item}</div>);
+export const onePerLine = (items: readonly ComponentChildren[] = []): ComponentChildren[] =>
+  items.map((item, i) => <div key={i}>{item}</div>);
 
 export const chips = (items: readonly string[] = []): ComponentChildren[] =>
   items.map((item, i) => (
@@ -55,13 +56,13 @@ export const chips = (items: readonly string[] = []): ComponentChildren[] =>
   ));
 
 /** "app=web" for each entry of a map. */
-export const pairs = (map: object | undefined): ComponentChildren[] =>
+export const keyValueChips = (map: object | undefined): ComponentChildren[] =>
   chips(Object.entries(map ?? {}).map(([name, value]) => `${name}=${typeof value === "object" ? JSON.stringify(value) : value}`));
 
-export const ago = (time: string | undefined): ComponentChildren =>
+export const timeAgo = (time: string | undefined): ComponentChildren =>
   time && (
     <time dateTime={time} title={localTime(time)}>
-      {age(Date.parse(time))} ago
+      {formatAge(Date.parse(time))} ago
     </time>
   );
 
@@ -118,7 +119,7 @@ export const Badge = ({ of }: { of: Health | undefined }) => (of ? <span class={
 
 export const Alert = ({ of }: { of: { message: string } | undefined }) => (of ? <p role="alert">{of.message}</p> : null);
 
-interface RefProps {
+interface ObjectLinkProps {
   to: Reference;
   /** The namespace of the referring object. */
   namespace?: string;
@@ -127,7 +128,7 @@ interface RefProps {
 }
 
 /** Renders a link to an object, or its name as plain text if the cluster does not serve the kind. */
-export function Ref({ to, namespace, tab, withKind }: RefProps) {
+export function ObjectLink({ to, namespace, tab, withKind }: ObjectLinkProps) {
   const kind = kindOf(useKinds(), to);
   const href = kind && linkTo(kind.id, kind.namespaced ? (to.namespace ?? namespace) : undefined, to.name, tab);
   return (
@@ -139,11 +140,11 @@ export function Ref({ to, namespace, tab, withKind }: RefProps) {
 }
 
 /** A link to an object of a built-in kind, if there is a name. */
-export const ref = (kind: string, name: string | undefined, namespace?: string): ComponentChildren =>
-  name && <Ref to={{ kind, name, namespace }} />;
+export const objectLink = (kind: string, name: string | undefined, namespace?: string): ComponentChildren =>
+  name && <ObjectLink to={{ kind, name, namespace }} />;
 
 /** A link to an application. Never link through the API server's proxy: the application would share the console's origin. */
-export const External = ({ href, children }: { href: string; children: ComponentChildren }) => (
+export const ExternalLink = ({ href, children }: { href: string; children: ComponentChildren }) => (
   <a href={href} target="_blank" rel="noreferrer">
     {children}
   </a>

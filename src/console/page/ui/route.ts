@@ -59,12 +59,12 @@ export function setQuery(changes: Readonly<Record<string, string>>): void {
 }
 
 /** The namespace that the user has chosen; "" for all. */
-export const Namespace = createContext("");
-export const useNamespace = (): string => useContext(Namespace);
+export const NamespaceContext = createContext("");
+export const useNamespace = (): string => useContext(NamespaceContext);
 
 const listKey = (kind: Kind): string => `kubun-list ${kind.id}`;
 
-export function rememberList(kind: Kind, settings: { filter: string; sort: string }): void {
+export function saveListSettings(kind: Kind, settings: { filter: string; sort: string }): void {
   sessionStorage.setItem(listKey(kind), JSON.stringify(settings));
 }
 

@@ -8,17 +8,17 @@ export function ScrollArea({ label, children }: { label: string; children: Compo
   const [isWide, setWide] = useState(false);
   useEffect(() => {
     const { current } = box;
-    const sizes = new ResizeObserver(() => setWide(current!.scrollWidth > current!.clientWidth));
+    const resizeObserver = new ResizeObserver(() => setWide(current!.scrollWidth > current!.clientWidth));
     const observe = () => {
-      for (const element of [current!, ...current!.children]) sizes.observe(element);
+      for (const element of [current!, ...current!.children]) resizeObserver.observe(element);
     };
     // A table may replace the placeholder that was shown while it loaded.
-    const changes = new MutationObserver(observe);
-    changes.observe(current!, { childList: true });
+    const mutationObserver = new MutationObserver(observe);
+    mutationObserver.observe(current!, { childList: true });
     observe();
     return () => {
-      sizes.disconnect();
-      changes.disconnect();
+      resizeObserver.disconnect();
+      mutationObserver.disconnect();
     };
   }, []);
   return (

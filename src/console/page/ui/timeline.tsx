@@ -2,16 +2,16 @@
 // A timeline of object changes, newest first. This module is loaded lazily, because it imports the YAML encoder.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { parseExact } from "../../../api/codec/exact.ts";
+import { parseJsonInt64 } from "../../../api/codec/exact.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
 import { type ChangeJson, type ChangesQuery, isByPerson, listChanges } from "../client/history.ts";
 import { usePolled } from "../client/objects.ts";
 import { DiffView } from "./diff-view.tsx";
-import { Alert, ago } from "./parts.tsx";
+import { Alert, timeAgo } from "./parts.tsx";
 import { linkTo, setQuery, useRoute } from "./route.ts";
 
 /** Polling periods in milliseconds. A single change is immutable, so it is never polled again. */
-const PERIOD = 5000;
+const POLL_INTERVAL_MS = 5000;
 const NEVER = 2 ** 31 - 1;
 const PAGE_SIZE = 50;
 /** How many of an object's newest changes are expanded initially. */
@@ -19,7 +19,7 @@ const INITIALLY_OPEN = 3;
 
 const tones = { CREATED: "good", UPDATED: "", DELETED: "bad" } as const;
 
-const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseExact(json)).trimEnd();
+const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseJsonInt64(json)).trimEnd();
 const dateOf = (time: string | undefined): Date => new Date(Number(time));
 
 function Diff({ change: { resource, namespace, name, revision } }: { change: ChangeJson }) {
@@ -52,7 +52,7 @@ function Entry({ change, isSingleObject, isOpen }: { change: ChangeJson; isSingl
         <span>by {impersonator ? `${impersonator} as ${user}` : user}</span>
         <span class="aside">
           {manager && `${manager} · `}
-          {ago(time.toISOString())}
+          {timeAgo(time.toISOString())}
         </span>
       </div>
       <details open={open} onToggle={(event) => setOpen(event.currentTarget.open)}>
@@ -98,7 +98,7 @@ export function Timeline({ query, children }: { query: ChangesQuery; children?: 
   const { value, problem } = usePolled(
     (signal) => listChanges(query, limit, signal, filterOf(by)),
     [JSON.stringify(query), limit, by],
-    PERIOD,
+    POLL_INTERVAL_MS,
   );
   return (
     <>
@@ -109,12 +109,12 @@ export function Timeline({ query, children }: { query: ChangesQuery; children?: 
       <Alert of={problem} />
       {value && (
         <section class="card timeline" aria-label="Timeline">
-          {value.searched > value.changes.length && (
+          {value.searchedCount > value.changes.length && (
             <p class="aside">
-              {value.changes.length} of the last {value.searched} changes are shown.
+              {value.changes.length} of the last {value.searchedCount} changes are shown.
             </p>
           )}
-          {value.searched === 0 && <p>No changes.</p>}
+          {value.searchedCount === 0 && <p>No changes.</p>}
           <ol>
             {value.changes.map((change, i) => (
               <Entry

@@ -3,7 +3,7 @@
 import type { Column, Row } from "../client/watch-table.ts";
 import { podRowTone } from "../model/health.ts";
 import type { Kind } from "../model/kind.ts";
-import { age, duration, type Tone, toneOf } from "../model/text.ts";
+import { formatAge, parseDuration, type Tone, toneOf } from "../model/text.ts";
 
 export interface Sorting {
   /** An index into all columns, including hidden ones. */
@@ -16,29 +16,29 @@ const ageColumns = ["Age", "Last Seen", "First Seen", "Last Schedule"];
 
 /** Converts an age cell to milliseconds since the epoch. Returns undefined for other cells. */
 function timestampOf({ name }: Column, row: Row, i: number): number | undefined {
-  if (name === "Age") return row.created;
-  const ago = ageColumns.includes(name) ? duration(String(row.cells[i])) : undefined;
+  if (name === "Age") return row.createdAt;
+  const ago = ageColumns.includes(name) ? parseDuration(String(row.cells[i])) : undefined;
   return ago === undefined ? undefined : row.receivedAt - ago;
 }
 
 /** Returns the sort key function of a duration or age column, and undefined for other columns. */
 export function timeSortKey(column: Column, i: number): ((row: Row) => number) | undefined {
   // Rows without a value sort last.
-  if (column.name === "Duration") return (row) => duration(String(row.cells[i])) ?? Number.POSITIVE_INFINITY;
+  if (column.name === "Duration") return (row) => parseDuration(String(row.cells[i])) ?? Number.POSITIVE_INFINITY;
   return ageColumns.includes(column.name) ? (row) => -(timestampOf(column, row, i) ?? Number.NEGATIVE_INFINITY) : undefined;
 }
 
 /** Returns a cell's text, with an age recomputed for `now`. */
-export function textOf(column: Column, row: Row, i: number, now: number): string {
+export function cellText(column: Column, row: Row, i: number, now: number): string {
   const timestamp = timestampOf(column, row, i);
-  return timestamp === undefined ? String(row.cells[i] ?? "") : age(timestamp, now);
+  return timestamp === undefined ? String(row.cells[i] ?? "") : formatAge(timestamp, now);
 }
 
 export interface RowsProps {
   kind: Kind;
   columns: readonly Column[];
   /** The names of the visible columns. */
-  chosen: ReadonlySet<string>;
+  visibleColumns: ReadonlySet<string>;
   rows: readonly Row[];
   sorting: Sorting;
   sort(sorting: Sorting): void;

@@ -22,17 +22,17 @@ export function useColumns(kind: Kind, columns: readonly Column[]): [ReadonlySet
   return [shown, choose];
 }
 
-export function ColumnChoice({
+export function ColumnPicker({
   columns,
-  chosen,
-  choose,
+  visibleColumns,
+  onChange,
 }: {
   columns: readonly Column[];
-  chosen: ReadonlySet<string>;
-  choose(names: ReadonlySet<string>): void;
+  visibleColumns: ReadonlySet<string>;
+  onChange(names: ReadonlySet<string>): void;
 }) {
   const change = (name: string, on: boolean) =>
-    choose(new Set(columns.map((column) => column.name).filter((n) => (n === name ? on : chosen.has(n)))));
+    onChange(new Set(columns.map((column) => column.name).filter((n) => (n === name ? on : visibleColumns.has(n)))));
   return (
     <details class="choice">
       <summary class="button">Columns</summary>
@@ -40,7 +40,8 @@ export function ColumnChoice({
         <legend>Visible columns</legend>
         {columns.slice(1).map(({ name, description }) => (
           <label key={name} title={description}>
-            <input type="checkbox" checked={chosen.has(name)} onChange={(event) => change(name, event.currentTarget.checked)} /> {name}
+            <input type="checkbox" checked={visibleColumns.has(name)} onChange={(event) => change(name, event.currentTarget.checked)} />{" "}
+            {name}
           </label>
         ))}
       </fieldset>

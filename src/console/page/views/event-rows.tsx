@@ -2,26 +2,26 @@
 // The list of events, whose messages are too long for rows of one line.
 import { useState } from "preact/hooks";
 import type { Column, Row } from "../client/watch-table.ts";
-import { Ref } from "../ui/parts.tsx";
+import { ObjectLink } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 import { ScrollArea } from "../ui/scroll-area.tsx";
-import { type RowsProps, SortButton, sortOrder, textOf } from "./cells.tsx";
+import { cellText, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
 
-const PAGE = 200;
+const PAGE_SIZE = 200;
 
 function Cell({ column, row, i, now }: { column: Column; row: Row; i: number; now: number }) {
-  const text = textOf(column, row, i, now);
+  const text = cellText(column, row, i, now);
   if (column.name === "Object") {
     const [kind, ...name] = text.split("/");
-    return <Ref to={{ kind, name: name.join("/") }} namespace={row.namespace} withKind />;
+    return <ObjectLink to={{ kind, name: name.join("/") }} namespace={row.namespace} withKind />;
   }
   if (i === 0) return <a href={linkTo("events", row.namespace, row.name)}>{text}</a>;
   return column.name === "Type" ? <span class={text === "Warning" ? "badge bad" : "badge"}>{text}</span> : text;
 }
 
-export function EventRows({ columns, chosen, rows, sorting, sort, now }: RowsProps) {
-  const [limit, setLimit] = useState(PAGE);
-  const shown = columns.map((column, i) => ({ column, i })).filter(({ column }) => chosen.has(column.name));
+export function EventRows({ columns, visibleColumns, rows, sorting, sort, now }: RowsProps) {
+  const [limit, setLimit] = useState(PAGE_SIZE);
+  const shown = columns.map((column, i) => ({ column, i })).filter(({ column }) => visibleColumns.has(column.name));
   return (
     <div class="card">
       <ScrollArea label="Table of events">
@@ -49,7 +49,7 @@ export function EventRows({ columns, chosen, rows, sorting, sort, now }: RowsPro
         </table>
       </ScrollArea>
       {rows.length > limit && (
-        <button type="button" onClick={() => setLimit(limit + PAGE)}>
+        <button type="button" onClick={() => setLimit(limit + PAGE_SIZE)}>
           Show more
         </button>
       )}

@@ -1,16 +1,16 @@
 /** @jsxImportSource preact */
 // The connections of pods, with the verdicts of network policies.
-import { endpointText, gapTexts, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
+import { endpointText, flowLogWarnings, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
 import type { FlowEnd, ListFlowsResponse } from "../../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { request } from "../client/api.ts";
 import { usePolled } from "../client/objects.ts";
 import type { ProtoJson } from "../client/rpc.ts";
-import { Alert, ago, Badge, Table } from "../ui/parts.tsx";
+import { Alert, Badge, Table, timeAgo } from "../ui/parts.tsx";
 import { linkTo, setQuery, useNamespace } from "../ui/route.ts";
 
 const MAX_ROWS = 200;
 /** Milliseconds. */
-const PERIOD = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 const filters: Readonly<Record<string, string>> = {
   "": "All",
@@ -33,7 +33,7 @@ export function Flows({ query }: { query: URLSearchParams }) {
   const verdict = Object.keys(filters).find((key) => key === query.get("verdict")) ?? "";
   const name = query.get("name") ?? "";
   const params = { namespace, name, verdict: verdict || undefined };
-  const { value, problem } = usePolled((signal) => listFlows(params, signal), [namespace, name, verdict], PERIOD);
+  const { value, problem } = usePolled((signal) => listFlows(params, signal), [namespace, name, verdict], POLL_INTERVAL_MS);
   const { flows = [], nodes = [] } = value ?? {};
   return (
     <section class="view" aria-labelledby="title">
@@ -56,7 +56,7 @@ export function Flows({ query }: { query: URLSearchParams }) {
         </label>
       </div>
       <Alert of={problem} />
-      {gapTexts(nodes).map((message) => (
+      {flowLogWarnings(nodes).map((message) => (
         <Alert key={message} of={{ message }} />
       ))}
       {value && (
@@ -66,7 +66,7 @@ export function Flows({ query }: { query: URLSearchParams }) {
             empty="No flows yet."
             columns={["Last seen", "Source", "Destination", "Port", "Count", "Verdict", "Reason"]}
             rows={flows.map((flow) => [
-              ago(new Date(Number(flow.lastSeen)).toISOString()),
+              timeAgo(new Date(Number(flow.lastSeen)).toISOString()),
               renderEndpoint(flow.source),
               renderEndpoint(flow.destination),
               portText(flow),

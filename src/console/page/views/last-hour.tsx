@@ -8,40 +8,40 @@ import { Chart } from "../ui/chart.tsx";
 import { Alert, Card } from "../ui/parts.tsx";
 
 /** Milliseconds. */
-const PERIOD = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 
-const number =
+const numberFormatter =
   (digits: number, unit = "") =>
   (value: number) =>
     `${value.toFixed(value >= 100 ? 0 : digits)}${unit}`;
 
 interface Metric {
   title: string;
-  of: "cpu" | "memory" | "pods" | "requests" | "requestLatency" | "storeLatency";
+  field: "cpu" | "memory" | "pods" | "requests" | "requestLatency" | "storeLatency";
   format(value: number): string;
   /** An omitted value means "unknown" if this is set, and 0 otherwise. */
   isOptional?: boolean;
 }
 
 const metrics: readonly Metric[] = [
-  { title: "CPU (cores)", of: "cpu", format: number(1), isOptional: true },
-  { title: "Memory", of: "memory", format: formatBytes, isOptional: true },
-  { title: "Pods", of: "pods", format: number(0) },
-  { title: "API requests per second", of: "requests", format: number(1) },
-  { title: "API latency (mean)", of: "requestLatency", format: number(1, " ms") },
-  { title: "etcd read latency", of: "storeLatency", format: number(1, " ms"), isOptional: true },
+  { title: "CPU (cores)", field: "cpu", format: numberFormatter(1), isOptional: true },
+  { title: "Memory", field: "memory", format: formatBytes, isOptional: true },
+  { title: "Pods", field: "pods", format: numberFormatter(0) },
+  { title: "API requests per second", field: "requests", format: numberFormatter(1) },
+  { title: "API latency (mean)", field: "requestLatency", format: numberFormatter(1, " ms") },
+  { title: "etcd read latency", field: "storeLatency", format: numberFormatter(1, " ms"), isOptional: true },
 ];
 
 export function LastHour() {
-  const { value, problem } = usePolled((signal) => callCluster("History", {}, signal), [], PERIOD);
+  const { value, problem } = usePolled((signal) => callCluster("History", {}, signal), [], POLL_INTERVAL_MS);
   const samples = value?.samples ?? [];
   const last = samples.at(-1)?.time;
   // The lines are memoized, because the page polls more often than the server samples (twice a minute).
   const lines = useMemo(
     () => ({
       times: samples.map(({ time }) => Number(time) / 1000),
-      values: metrics.map(({ of, isOptional }) =>
-        samples.map((sample) => (sample[of] === undefined ? (isOptional ? null : 0) : Number(sample[of]))),
+      values: metrics.map(({ field, isOptional }) =>
+        samples.map((sample) => (sample[field] === undefined ? (isOptional ? null : 0) : Number(sample[field]))),
       ),
     }),
     [last],

@@ -7,13 +7,13 @@ import { useKinds } from "../client/discover.ts";
 import { usePolled } from "../client/objects.ts";
 import { callCluster, type ProtoJson } from "../client/rpc.ts";
 import { pathOf } from "../model/kind.ts";
-import { age, toneOf } from "../model/text.ts";
+import { formatAge, toneOf } from "../model/text.ts";
 import { Badge } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 
 type Node = ProtoJson<TopologyResponse_Node>;
 
-const PERIOD = 5000;
+const POLL_INTERVAL_MS = 5000;
 /** A diagram of more nodes would be unreadable. */
 const MAX_DRAWN_NODES = 24;
 /** The maximum number of listed nodes, and of listed pods per node. */
@@ -99,7 +99,7 @@ function Card({ node }: { node: Node }) {
             <dd>
               {peers.map(({ ip, type, state, since }) => (
                 <span key={ip} class={`pair ${state === "Established" ? "good" : "bad"}`}>
-                  {ip} {state} <small>{[type, since && `for ${age(Date.parse(since))}`].filter(Boolean).join(", ")}</small>
+                  {ip} {state} <small>{[type, since && `for ${formatAge(Date.parse(since))}`].filter(Boolean).join(", ")}</small>
                 </span>
               ))}
             </dd>
@@ -122,7 +122,7 @@ function Card({ node }: { node: Node }) {
 }
 
 export function Network() {
-  const { value, problem } = usePolled((signal) => callCluster("Topology", {}, signal), [], PERIOD);
+  const { value, problem } = usePolled((signal) => callCluster("Topology", {}, signal), [], POLL_INTERVAL_MS);
   const { nodes = [], pending = [] }: ProtoJson<TopologyResponse> = value ?? {};
   return (
     <div class="view">

@@ -1,9 +1,9 @@
 /** @jsxImportSource preact */
 // The view that creates objects from YAML.
 import { useState } from "preact/hooks";
-import type { Outcome } from "../client/create.ts";
+import type { CreateResult } from "../client/create.ts";
 import { useKinds } from "../client/discover.ts";
-import { useShared } from "../client/shared.ts";
+import { useSharedState } from "../client/shared.ts";
 import type { Kind } from "../model/kind.ts";
 import { lazy } from "../ui/lazy.tsx";
 import { drafts } from "../ui/open-work.ts";
@@ -19,16 +19,16 @@ kind: ${kind}
 metadata:
 ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 
-const emptyOutcome: Outcome = { created: [], problems: [] };
+const emptyOutcome: CreateResult = { created: [], problems: [] };
 
-export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) {
+export function CreateView({ kind, namespace }: { kind: Kind; namespace: string }) {
   const kinds = useKinds();
   const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
   const draftKey = `new ${kind.id}`;
   const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? skeleton(kind, targetNamespace));
   const [{ created, problems }, setOutcome] = useState(emptyOutcome);
   const [state, setState] = useState<"running" | "checked">();
-  const hasDraft = useShared(drafts).has(draftKey);
+  const hasDraft = useSharedState(drafts).has(draftKey);
 
   const edit = (value: string) => {
     setText(value);
@@ -44,7 +44,7 @@ export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) 
     setState("running");
     const outcome = await import("../client/create.ts")
       .then(({ createAll }) => createAll(text, { kinds, namespace: targetNamespace, dryRun, created }))
-      .catch(({ message }: Error): Outcome => ({ created, problems: [{ line: 1, message }] }));
+      .catch(({ message }: Error): CreateResult => ({ created, problems: [{ line: 1, message }] }));
     setOutcome(outcome);
     setState(dryRun && outcome.problems.length === 0 ? "checked" : undefined);
     if (dryRun || outcome.problems.length > 0) return;
@@ -95,7 +95,7 @@ export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) 
       )}
       <Problems of={problems} />
       <div class="halves">
-        <Editor kind={kind} label="The objects as YAML" value={text} problems={problems} change={edit} />
+        <Editor kind={kind} label="The objects as YAML" value={text} problems={problems} onChange={edit} />
       </div>
     </section>
   );

@@ -11,7 +11,7 @@ import { type Kind, titleOf } from "../model/kind.ts";
 import { SummaryTab } from "../summaries/summary.tsx";
 import { EventsTab } from "../tabs/events-tab.tsx";
 import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
-import { PlacementTab } from "../tabs/placement.tsx";
+import { SchedulingTab } from "../tabs/placement.tsx";
 import { YamlTab } from "../tabs/yaml-view.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { lazy } from "../ui/lazy.tsx";
@@ -28,29 +28,29 @@ interface Tab {
   Body?: FunctionComponent<TabProps<never>>;
   /** The kinds that have this tab; by default, all. */
   kinds?: readonly string[];
-  needs?: Permission;
+  permission?: Permission;
 }
 
 const tabs: readonly Tab[] = [
   { id: "summary", title: "Summary", Body: SummaryTab },
-  { id: "logs", title: "Logs", Body: PodLogsTab, kinds: ["pods"], needs: { verb: "get", subresource: "log" } },
+  { id: "logs", title: "Logs", Body: PodLogsTab, kinds: ["pods"], permission: { verb: "get", subresource: "log" } },
   {
     id: "logs",
     title: "Logs",
     Body: WorkloadLogsTab,
     kinds: workloadKinds,
-    needs: { verb: "get", subresource: "log", on: { group: "", resource: "pods" } },
+    permission: { verb: "get", subresource: "log", otherResource: { group: "", resource: "pods" } },
   },
   {
     id: "terminal",
     title: "Terminal",
     Body: lazy<TabProps<core.Pod>>(async () => (await import("../tabs/terminal.tsx")).TerminalTab),
     kinds: ["pods"],
-    needs: { verb: "create", subresource: "exec" },
+    permission: { verb: "create", subresource: "exec" },
   },
   { id: "events", title: "Events", Body: EventsTab },
   { id: "history", title: "History" },
-  { id: "placement", title: "Scheduling", Body: PlacementTab, kinds: ["pods"] },
+  { id: "placement", title: "Scheduling", Body: SchedulingTab, kinds: ["pods"] },
   { id: "yaml", title: "YAML", Body: YamlTab },
 ];
 
@@ -59,19 +59,19 @@ export const parentLink = (kind: Kind, selectedNamespace: string, objectNamespac
   listLink(kind, selectedNamespace && (objectNamespace ?? ""));
 
 export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespace?: string; name: string; tab: string }) {
-  const { object, gone, problem } = useObject(kind, namespace, name);
+  const { object, isDeleted, problem } = useObject(kind, namespace, name);
   const selectedNamespace = useNamespace();
   const now = useNow();
   useKeys((key) => followShortcut(key, kind, namespace, name));
   const kindTabs = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
   const forbidden = usePermissions(
     kind,
-    kindTabs.flatMap(({ needs }) => needs ?? []),
+    kindTabs.flatMap(({ permission }) => permission ?? []),
     namespace,
     name,
   );
   const current = kindTabs.find(({ id }) => id === tab) ?? kindTabs[0]!;
-  const forbiddenReason = current.needs && forbidden(current.needs);
+  const forbiddenReason = current.permission && forbidden(current.permission);
   return (
     <article class="view">
       <div class="heading">
@@ -82,14 +82,14 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
           </p>
           <div class="bar">
             <h1>{name}</h1>
-            {object && !gone && <Badge of={healthOf(kind.id, object, now)} />}
+            {object && !isDeleted && <Badge of={healthOf(kind.id, object, now)} />}
           </div>
         </div>
-        {object && !gone && <Actions kind={kind} object={object} />}
+        {object && !isDeleted && <Actions kind={kind} object={object} />}
       </div>
       <nav class="tabs" aria-label="Views of the object">
         {kindTabs.map((one) => {
-          const disabledReason = one.needs && forbidden(one.needs);
+          const disabledReason = one.permission && forbidden(one.permission);
           return (
             <a
               key={one.id}
@@ -103,7 +103,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
           );
         })}
       </nav>
-      {gone && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
+      {isDeleted && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
       <Alert of={problem} />
       {forbiddenReason && <p role="alert">{forbiddenReason}</p>}
       {object && !forbiddenReason && current.Body && <current.Body kind={kind} object={object as never} />}

@@ -8,8 +8,8 @@ import type { KubeObject } from "../../../api/object.ts";
 import { type ApiError, getJson } from "../client/api.ts";
 import { useKinds } from "../client/discover.ts";
 import { list, useLoaded, usePolled } from "../client/objects.ts";
-import { INGRESSES, ingressCheck } from "../model/endpoints.ts";
-import { failuresOf } from "../model/failures.ts";
+import { INGRESSES, ingressHealthChecker } from "../model/endpoints.ts";
+import { containerFailures } from "../model/failures.ts";
 import { type Health, healthOf, needsAttention } from "../model/health.ts";
 import { type Kind, pathOf, titleOf } from "../model/kind.ts";
 import { EventTable, newestFirst } from "../ui/events.tsx";
@@ -22,7 +22,7 @@ import { MachineTable, UsageTiles, useMachines } from "./usage.tsx";
 const LastHour = lazy(async () => (await import("./last-hour.tsx")).LastHour);
 
 /** Milliseconds. */
-const PERIOD = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 const MAX_WARNINGS = 10;
 const MAX_UNHEALTHY = 50;
 
@@ -38,13 +38,13 @@ interface KindList {
 }
 
 /** Builds the health check for Ingress backends. Returns undefined if Services or EndpointSlices cannot be listed. */
-function loadIngressCheck(namespace: string, signal: AbortSignal): Promise<ReturnType<typeof ingressCheck> | undefined> {
+function loadIngressCheck(namespace: string, signal: AbortSignal): Promise<ReturnType<typeof ingressHealthChecker> | undefined> {
   const path = (group: string, plural: string) => pathOf({ group, version: "v1", plural, namespaced: true }, namespace);
   return Promise.all([
     list<core.Service>(path("", "services"), {}, signal),
     list<discovery.EndpointSlice>(path("discovery.k8s.io", "endpointslices"), {}, signal),
   ]).then(
-    (lists) => ingressCheck(...lists),
+    (lists) => ingressHealthChecker(...lists),
     () => undefined,
   );
 }
@@ -66,8 +66,8 @@ async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promi
 }
 
 function causeOf(kind: Kind, object: KubeObject, { detail }: Health): string | undefined {
-  const [failure] = kind.id === "pods" ? failuresOf(object as core.Pod, Date.now()) : [];
-  return failure ? `Container ${failure.container} ${failure.what}` : detail;
+  const [failure] = kind.id === "pods" ? containerFailures(object as core.Pod, Date.now()) : [];
+  return failure ? `Container ${failure.container} ${failure.description}` : detail;
 }
 
 function Tile({ of: { kind, objects, unhealthy }, namespace }: { of: KindList; namespace: string }) {
@@ -112,7 +112,7 @@ export function Overview() {
   const { value: lists = [] } = usePolled(
     (signal) => Promise.all(listedKinds.map((kind) => listOf(kind, namespace, signal))),
     [namespace],
-    PERIOD,
+    POLL_INTERVAL_MS,
   );
   const { value: version } = useLoaded((signal) => getJson<{ gitVersion: string }>("/version", { signal }), []);
   const objectsOf = <T,>(id: string) => (lists.find(({ kind }) => kind.id === id)?.objects ?? []) as T[];

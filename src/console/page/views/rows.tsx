@@ -11,15 +11,15 @@ import { Icon } from "../ui/icons.tsx";
 import { IngressHost } from "../ui/ingress-host.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { linkTo } from "../ui/route.ts";
-import { cellTone, type RowsProps, SortButton, sortOrder, textOf } from "./cells.tsx";
+import { cellText, cellTone, type RowsProps, SortButton, sortOrder } from "./cells.tsx";
 import type { Selection } from "./selection.tsx";
 
 /** Pixels, as in the style sheet. */
 const ROW_HEIGHT = 36;
 /** Rows are added and removed in blocks of this size. One extra block is rendered above and below the viewport. */
-const BLOCK = 4;
+const ROWS_PER_BLOCK = 4;
 /** How many rows are measured to choose a column's width. */
-const SAMPLE = 300;
+const WIDTH_SAMPLE_ROWS = 300;
 
 /** The width in `ch`, including the gap after the checkbox. */
 const CHECKBOX_WIDTH = 3;
@@ -43,7 +43,7 @@ const phoneRank = ({ column, i }: VisibleColumn): number =>
 const widthOf = (column: Column, i: number, rows: readonly Row[]) =>
   Math.min(
     48,
-    rows.slice(0, SAMPLE).reduce((max, { cells }) => Math.max(max, String(cells[i] ?? "").length), column.name.length + 2),
+    rows.slice(0, WIDTH_SAMPLE_ROWS).reduce((max, { cells }) => Math.max(max, String(cells[i] ?? "").length), column.name.length + 2),
   );
 
 interface VisibleColumn {
@@ -63,15 +63,15 @@ const stepsOf = (page: number, all: number): Record<string, number> => ({
   End: all,
 });
 
-export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selection }: RowsProps & { selection: Selection }) {
+export function Rows({ kind, columns, visibleColumns, rows, sorting, sort, now, selection }: RowsProps & { selection: Selection }) {
   const box = useRef<HTMLDivElement>(null);
   /** The first visible row, rounded down to a block, and how many rows fit. */
   const [view, setView] = useState({ first: 0, count: 40 });
   const isPhone = useIsPhone();
   const shown = useMemo(() => {
-    const all = columns.map((column, i) => ({ column, i })).filter(({ column }) => chosen.has(column.name));
+    const all = columns.map((column, i) => ({ column, i })).filter(({ column }) => visibleColumns.has(column.name));
     return isPhone ? all.sort((a, b) => phoneRank(a) - phoneRank(b)) : all;
-  }, [columns, chosen, isPhone]);
+  }, [columns, visibleColumns, isPhone]);
   const template = useMemo(
     () =>
       shown
@@ -85,8 +85,8 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selectio
     // The ResizeObserver may fire after the element is unmounted.
     if (!box.current) return;
     const { scrollTop, clientHeight } = box.current;
-    const first = Math.floor(scrollTop / ROW_HEIGHT / BLOCK) * BLOCK;
-    const count = Math.ceil(clientHeight / ROW_HEIGHT / BLOCK) * BLOCK;
+    const first = Math.floor(scrollTop / ROW_HEIGHT / ROWS_PER_BLOCK) * ROWS_PER_BLOCK;
+    const count = Math.ceil(clientHeight / ROW_HEIGHT / ROWS_PER_BLOCK) * ROWS_PER_BLOCK;
     setView((before) => (before.first === first && before.count === count ? before : { first, count }));
   };
   useEffect(() => {
@@ -95,8 +95,8 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selectio
     return () => observer.disconnect();
   }, []);
 
-  const from = Math.max(0, view.first - BLOCK);
-  const to = Math.min(rows.length, view.first + view.count + 2 * BLOCK);
+  const from = Math.max(0, view.first - ROWS_PER_BLOCK);
+  const to = Math.min(rows.length, view.first + view.count + 2 * ROWS_PER_BLOCK);
   const linkOf = ({ namespace, name }: Row) => linkTo(kind.id, namespace, name);
 
   const moveSelection = (step: number) => {
@@ -117,7 +117,7 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selectio
     const step = stepsOf(page, rows.length)[key];
     if (step) moveSelection(step);
     else if (key === "Enter") location.hash = linkOf(selection.current()!);
-    else return selection.act(key);
+    else return selection.handleKey(key);
     return true;
   });
   const current = selection.current();
@@ -155,7 +155,7 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selectio
           {rows.slice(from, to).map((row, i) => (
             // The key reuses the elements of rows that scroll out, which is cheaper than creating new ones.
             <div
-              key={(from + i) % (view.count + 3 * BLOCK)}
+              key={(from + i) % (view.count + 3 * ROWS_PER_BLOCK)}
               role="row"
               aria-rowindex={from + i + 2}
               class={row === current ? "current" : undefined}
@@ -213,11 +213,11 @@ function Cells({
           onChange={(event) => selection.mark([row], event.currentTarget.checked)}
         />
         <a href={link} tabIndex={-1}>
-          {textOf(name!.column, row, name!.i, now)}
+          {cellText(name!.column, row, name!.i, now)}
         </a>
       </div>
       {others.map(({ column, i }) => {
-        const text = textOf(column, row, i, now);
+        const text = cellText(column, row, i, now);
         return (
           <div key={column.name} role="cell" class={text === "<none>" ? "soft" : toneAt(i)}>
             {column.name === "Status" && text ? (

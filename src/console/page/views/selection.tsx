@@ -21,9 +21,9 @@ export interface Selection {
   mark(rows: readonly Row[], isMarked: boolean): void;
   openMenu(row: Row): void;
   /** Asks to delete the marked rows, or else the current one. */
-  askToDelete(): void;
+  confirmDelete(): void;
   /** Runs the action that is bound to a key, and returns whether the key was handled. */
-  act(key: string): boolean;
+  handleKey(key: string): boolean;
   dialog: ComponentChildren;
 }
 
@@ -52,7 +52,7 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
       selection.setCurrent(row);
       open(row);
     },
-    askToDelete() {
+    confirmDelete() {
       const marked = selection.marked();
       const targets = marked.length > 0 ? marked : [selection.current()!];
       const done = (text?: string) => {
@@ -63,11 +63,11 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
       };
       setDialog(<DeleteAll kind={kind} targets={targets} close={done} />);
     },
-    act(key) {
+    handleKey(key) {
       const row = selection.current();
       if (!row || dialog) return false;
       const action = actionForKey(kind, key);
-      if (action && deleteKeys.includes(key)) selection.askToDelete();
+      if (action && deleteKeys.includes(key)) selection.confirmDelete();
       else if (action || key === "a") open(row, action);
       else if (key === " ") selection.mark([row], !selection.isMarked(row));
       else if (key === "Escape" && selection.marked().length > 0) selection.mark(rows, false);
@@ -104,7 +104,7 @@ export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selec
     <div class="bar">
       <strong role="status">{marked.length} selected</strong>
       {canDelete && (
-        <button type="button" class="bad" onClick={selection.askToDelete}>
+        <button type="button" class="bad" onClick={selection.confirmDelete}>
           Delete
         </button>
       )}

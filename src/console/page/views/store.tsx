@@ -8,7 +8,7 @@ import { callCluster } from "../client/rpc.ts";
 import { Alert, Badge, Card, Table } from "../ui/parts.tsx";
 
 /** Milliseconds. */
-const PERIOD = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 
 /** Returns the failing /readyz checks. The server is ready if there are none. */
 async function failedChecks(signal: AbortSignal): Promise<string[]> {
@@ -25,7 +25,7 @@ async function failedChecks(signal: AbortSignal): Promise<string[]> {
 }
 
 export function ApiHealth() {
-  const { value: failed } = usePolled(failedChecks, [], PERIOD);
+  const { value: failed } = usePolled(failedChecks, [], POLL_INTERVAL_MS);
   if (!failed) return null;
   return failed.length === 0 ? (
     <Badge of={{ label: "API server ready", tone: "good" }} />
@@ -37,7 +37,7 @@ export function ApiHealth() {
 const milliseconds = (value: number) => `${value.toFixed(value < 10 ? 1 : 0)} ms`;
 
 export function StoreMembers() {
-  const { value, problem } = usePolled((signal) => callCluster("Store", {}, signal), [], PERIOD);
+  const { value, problem } = usePolled((signal) => callCluster("Store", {}, signal), [], POLL_INTERVAL_MS);
   // Only kubun's clusters report this, and not every user may read it.
   if (!value && (!problem || problem.code < 500)) return null;
   const { members = [], readLatency = 0, size: bytes = 0n, version, errors = [] } = value ?? {};

@@ -10,9 +10,9 @@ import { type Kind, titleOf } from "../model/kind.ts";
 import { mebibytes, millicores } from "../model/text.ts";
 import { useNow } from "../ui/now.ts";
 import { Alert, FilterField } from "../ui/parts.tsx";
-import { rememberList, setQuery } from "../ui/route.ts";
+import { saveListSettings, setQuery } from "../ui/route.ts";
 import { type Sorting, timeSortKey } from "./cells.tsx";
-import { ColumnChoice, useColumns } from "./columns.tsx";
+import { ColumnPicker, useColumns } from "./columns.tsx";
 import { EventRows } from "./event-rows.tsx";
 import { Rows } from "./rows.tsx";
 import { SelectionBar, useSelection } from "./selection.tsx";
@@ -34,7 +34,7 @@ function sorted(rows: Row[], columns: readonly Column[], { column, descending }:
 /** The rows that have every word of the filter. */
 function filtered(rows: Iterable<Row>, filter: string): Row[] {
   const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
-  return [...rows].filter(({ text }) => words.every((word) => text.includes(word)));
+  return [...rows].filter(({ filterText }) => words.every((word) => filterText.includes(word)));
 }
 
 const usageColumns: readonly Column[] = [
@@ -58,12 +58,12 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
   const usage = useUsage(kind.id, namespace);
   const now = useNow();
 
-  useLayoutEffect(() => rememberList(kind, { filter, sort }), [kind, filter, sort]);
+  useLayoutEffect(() => saveListSettings(kind, { filter, sort }), [kind, filter, sort]);
   useEffect(() => {
-    const end = new AbortController();
+    const abortController = new AbortController();
     setTable({ columns: [], rows: new Map(), loading: true });
-    void watchTable(kind, namespace, end.signal, setTable);
-    return () => end.abort();
+    void watchTable(kind, namespace, abortController.signal, setTable);
+    return () => abortController.abort();
   }, [kind, namespace]);
 
   const columns = useMemo(
@@ -82,11 +82,11 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
     return sorted(usage ? matching.map((row) => withUsage(row, usage)) : matching, columns, sorting);
   }, [table, usage, filter, sort]);
   const total = table.rows.size;
-  const [chosen, choose] = useColumns(kind, columns);
+  const [visibleColumns, setVisibleColumns] = useColumns(kind, columns);
   const createForbidden = usePermissions(kind, [create], namespace)(create);
   const selection = useSelection(kind, rows);
   const sortBy = ({ column, descending }: Sorting) => setQuery({ sort: `${descending ? "-" : ""}${columns[column]!.name}` });
-  const list = { kind, columns, chosen, rows, sorting, sort: sortBy, now };
+  const list = { kind, columns, visibleColumns, rows, sorting, sort: sortBy, now };
   const leaveFilter = (event: KeyboardEvent & { currentTarget: HTMLElement }) => {
     if (!(event.target as HTMLElement).matches("[type=search]") || (event.key !== "Enter" && event.key !== "ArrowDown")) return;
     event.preventDefault();
@@ -102,7 +102,7 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
         </span>
         <div class="actions">
           <FilterField value={filter} placeholder="Filter: web, app=web" />
-          <ColumnChoice columns={columns} chosen={chosen} choose={choose} />
+          <ColumnPicker columns={columns} visibleColumns={visibleColumns} onChange={setVisibleColumns} />
           {kind.verbs.includes("create") &&
             kind.id !== "events" &&
             (createForbidden ? (

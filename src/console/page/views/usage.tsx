@@ -4,8 +4,8 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { type Machine, machinesOf, totalOf } from "../../../api/rules/machines.ts";
 import { formatBytes } from "../../../platform/byte-size.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
-import { count } from "../model/text.ts";
-import { Meter, ref, stacked, TableCard } from "../ui/parts.tsx";
+import { pluralize } from "../model/text.ts";
+import { Meter, objectLink, onePerLine, TableCard } from "../ui/parts.tsx";
 
 const resources = [
   { title: "CPU", name: "cpu", format: (cores: number) => cores.toFixed(1), unit: " cores" },
@@ -27,7 +27,7 @@ export function UsageTiles({ machines }: { machines: readonly Machine[] }) {
         <span>{title}</span>
         <strong>{format(used[name])}</strong>
         <span>{`of ${format(capacity[name])}${unit}`}</span>
-        <Meter used={used[name]} of={capacity[name]} label={`${title} used on ${count(machines.length, "machine")}`} />
+        <Meter used={used[name]} of={capacity[name]} label={`${title} used on ${pluralize(machines.length, "machine")}`} />
       </a>
     </li>
   ));
@@ -39,7 +39,7 @@ export const MachineTable = ({ machines }: { machines: readonly Machine[] }) => 
     aside={machines.some(({ nodes }) => nodes.length > 1) && <small>Nodes that share a machine are counted once.</small>}
     columns={["Nodes", "CPU", "Memory"]}
     rows={machines.map(({ nodes, used, capacity }) => [
-      stacked(nodes.map(({ metadata }) => ref("Node", metadata.name))),
+      onePerLine(nodes.map(({ metadata }) => objectLink("Node", metadata.name))),
       ...resources.map(({ title, name, format, unit }) => [
         <Meter used={used[name]} of={capacity[name]} label={title} />,
         `${format(used[name])} of ${format(capacity[name])}${unit}`,

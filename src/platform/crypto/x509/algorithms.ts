@@ -1,6 +1,6 @@
 // How certificates are signed (RFC 5758, RFC 4055, RFC 8410), by node:crypto.
 import { constants, type KeyObject, sign, verify } from "node:crypto";
-import { der, type Element, oid, oidOf, parts, sequence, Tag } from "./der.ts";
+import { der, type Element, oid, oidOf, parseChildren, sequence, Tag } from "./der.ts";
 
 interface Algorithm {
   readonly id: string;
@@ -56,7 +56,7 @@ export const requestSignerOf = (key: KeyObject): Signer =>
 
 /** @param algorithm an AlgorithmIdentifier @param signature a BIT STRING */
 export function isSignedBy(key: KeyObject, bytes: Uint8Array, algorithm: Element, signature: Element): boolean {
-  const id = oidOf(parts(algorithm, 1)[0]!);
+  const id = oidOf(parseChildren(algorithm, 1)[0]!);
   if (id === RSA_PSS) {
     const pss = { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
     return ["sha256", "sha384", "sha512"].some((hash) => verify(hash, bytes, pss, signature.content.subarray(1)));

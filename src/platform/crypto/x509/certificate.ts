@@ -7,11 +7,11 @@ import {
   constructedTag,
   der,
   type Element,
-  elements,
   namedBits,
   oid,
   oidOf,
-  parts,
+  parseChildren,
+  parseElements,
   primitiveTag,
   sequence,
   Tag,
@@ -51,16 +51,16 @@ export const extensions = {
 };
 
 /** Returns the value of the extension with the OID `id`. Throws if the list contains that extension more than once. */
-export function extensionIn(list: Element | undefined, id: string): Uint8Array | undefined {
-  const [found, duplicate] = list ? parts(list).filter((e) => oidOf(parts(e, 2)[0]!) === id) : [];
+export function findExtension(list: Element | undefined, id: string): Uint8Array | undefined {
+  const [found, duplicate] = list ? parseChildren(list).filter((e) => oidOf(parseChildren(e, 2)[0]!) === id) : [];
   if (duplicate) throw new Error(`duplicate extension ${id}`);
-  return found && parts(found).at(-1)!.content;
+  return found && parseChildren(found).at(-1)!.content;
 }
 
 /** The key identifier: the SHA-1 hash of the public key's bits (RFC 5280, section 4.2.1.2). */
 function keyIdentifier(publicKey: Uint8Array): Uint8Array {
-  const [info] = elements(publicKey);
-  return createHash("sha1").update(parts(info!, 2)[1]!.content.subarray(1)).digest();
+  const [info] = parseElements(publicKey);
+  return createHash("sha1").update(parseChildren(info!, 2)[1]!.content.subarray(1)).digest();
 }
 
 export const spkiOf = (key: KeyObject): Buffer => key.export({ type: "spki", format: "der" });
@@ -75,13 +75,13 @@ export interface Issuer {
 /** Reads the fields of a CA certificate that are needed to issue certificates. */
 export function issuerOf(pem: string): Issuer {
   const certificate = new X509Certificate(pem);
-  const [toBeSigned] = parts(elements(certificate.raw)[0]!, 3);
-  const fields = parts(toBeSigned!, 6);
+  const [toBeSigned] = parseChildren(parseElements(certificate.raw)[0]!, 3);
+  const fields = parseChildren(toBeSigned!, 6);
   const extensionList = fields.find(({ tag }) => tag === constructedTag(3));
-  const id = extensionIn(extensionList && elements(extensionList.content)[0], SUBJECT_KEY_IDENTIFIER);
+  const id = findExtension(extensionList && parseElements(extensionList.content)[0], SUBJECT_KEY_IDENTIFIER);
   return {
-    name: subjectField(certificate.raw).whole,
-    keyIdentifier: id ? elements(id)[0]!.content : keyIdentifier(spkiOf(certificate.publicKey)),
+    name: subjectField(certificate.raw).fullBytes,
+    keyIdentifier: id ? parseElements(id)[0]!.content : keyIdentifier(spkiOf(certificate.publicKey)),
     notAfter: certificate.validToDate,
   };
 }
@@ -117,8 +117,8 @@ export function signCertificate(c: TbsCertificate, key: KeyObject): string {
 }
 
 /** Wraps content with its algorithm and signature, as both certificates and CSRs do. */
-export const signed = (content: Buffer, signer: Signer): Buffer => sequence(content, signer.algorithm, bitString(signer.sign(content)));
+export const signedDer = (content: Buffer, signer: Signer): Buffer => sequence(content, signer.algorithm, bitString(signer.sign(content)));
 
-export const signedPem = (label: string, content: Buffer, signer: Signer): string => encodePem(label, signed(content, signer));
+export const signedPem = (label: string, content: Buffer, signer: Signer): string => encodePem(label, signedDer(content, signer));
 
 export { keyIdentifier };

@@ -64,13 +64,13 @@ export interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
   /** The whole encoding, including the tag and length. */
-  readonly whole: Uint8Array;
+  readonly fullBytes: Uint8Array;
 }
 
 const MAX_ELEMENTS = 10_000;
 
 /** Parses consecutive values. Throws if they are truncated or too many. */
-export function elements(bytes: Uint8Array): Element[] {
+export function parseElements(bytes: Uint8Array): Element[] {
   const found: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
     const start = at;
@@ -86,15 +86,15 @@ export function elements(bytes: Uint8Array): Element[] {
     // The length is NaN if the input is truncated. X.509 has no tags of several bytes.
     if (!(at + length <= bytes.length) || (tag & 0x1f) === 0x1f) throw new Error("malformed DER");
     if (found.length === MAX_ELEMENTS) throw new Error(`DER value has more than ${MAX_ELEMENTS} elements`);
-    found.push({ tag, content: bytes.subarray(at, at + length), whole: bytes.subarray(start, at + length) });
+    found.push({ tag, content: bytes.subarray(at, at + length), fullBytes: bytes.subarray(start, at + length) });
     at += length;
   }
   return found;
 }
 
 /** Parses the children of a constructed value. Throws if there are fewer than `min`. */
-export function parts({ content }: Element, min = 0): Element[] {
-  const found = elements(content);
+export function parseChildren({ content }: Element, min = 0): Element[] {
+  const found = parseElements(content);
   if (found.length < min) throw new Error("malformed DER: parts are missing");
   return found;
 }

@@ -1,6 +1,6 @@
 // Subject alternative names (RFC 5280, section 4.2.1.6).
 import { isIP } from "node:net";
-import { der, elements, parts, primitiveTag } from "./der.ts";
+import { der, parseChildren, parseElements, primitiveTag } from "./der.ts";
 
 function bytesOfIp(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split(".").map(Number));
@@ -24,14 +24,14 @@ const kinds = { emailAddresses: 1, dnsNames: 2, uris: 6, ipAddresses: 7 } as con
 
 export type AltNames = Record<keyof typeof kinds, string[]>;
 
-export const hostNames = (hosts: readonly string[]): Buffer[] =>
+export const encodeAltNames = (hosts: readonly string[]): Buffer[] =>
   hosts.map((host) =>
     isIP(host) ? der(primitiveTag(kinds.ipAddresses), bytesOfIp(host)) : der(primitiveTag(kinds.dnsNames), Buffer.from(host, "latin1")),
   );
 
-/** Parses a subjectAltName. `known` has the DER of the names of supported types. */
-export function readAltNames(value: Uint8Array): AltNames & { known: Uint8Array[] } {
-  const all = parts(elements(value)[0]!);
+/** Parses a subjectAltName. `rawNames` holds the DER encoding of each name whose type is supported. */
+export function readAltNames(value: Uint8Array): AltNames & { rawNames: Uint8Array[] } {
+  const all = parseChildren(parseElements(value)[0]!);
   const ofKind = (kind: keyof typeof kinds) => all.filter(({ tag }) => tag === primitiveTag(kinds[kind]));
   const texts = (kind: keyof typeof kinds) => ofKind(kind).map(({ content }) => Buffer.from(content).toString("latin1"));
   return {
@@ -39,6 +39,6 @@ export function readAltNames(value: Uint8Array): AltNames & { known: Uint8Array[
     dnsNames: texts("dnsNames"),
     uris: texts("uris"),
     ipAddresses: ofKind("ipAddresses").map(({ content }) => ipOf(content)),
-    known: all.filter(({ tag }) => Object.values(kinds).some((n) => tag === primitiveTag(n))).map(({ whole }) => whole),
+    rawNames: all.filter(({ tag }) => Object.values(kinds).some((n) => tag === primitiveTag(n))).map(({ fullBytes }) => fullBytes),
   };
 }

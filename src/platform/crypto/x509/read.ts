@@ -1,6 +1,6 @@
 // Reads the fields of a certificate that the API validates (RFC 5280, section 4.1).
-import { extensionIn, SUBJECT_ALTERNATIVE_NAME } from "./certificate.ts";
-import { constructedTag, type Element, elements, parts, Tag } from "./der.ts";
+import { findExtension, SUBJECT_ALTERNATIVE_NAME } from "./certificate.ts";
+import { constructedTag, type Element, parseChildren, parseElements, Tag } from "./der.ts";
 import { type AltNames, readAltNames } from "./names.ts";
 
 const BASIC_CONSTRAINTS = "2.5.29.19";
@@ -28,18 +28,18 @@ function timeOf({ content }: Element): number {
 
 /** Parses a certificate in DER. Throws if it is malformed. */
 export function readCertificate(der: Uint8Array): CertificateFields {
-  const [certificate, trailing] = elements(der);
+  const [certificate, trailing] = parseElements(der);
   if (!certificate || trailing) throw new Error("malformed DER: expected one certificate");
-  const fields = parts(parts(certificate, 3)[0]!, 6);
+  const fields = parseChildren(parseChildren(certificate, 3)[0]!, 6);
   const [, , , validity, , publicKey, ...optional] = fields[0]!.tag === constructedTag(0) ? fields.slice(1) : fields;
   if (!validity || !publicKey) throw new Error("malformed DER: incomplete certificate");
-  const [notBefore, notAfter] = parts(validity, 2).map(timeOf) as [number, number];
+  const [notBefore, notAfter] = parseChildren(validity, 2).map(timeOf) as [number, number];
   const wrapped = optional.find(({ tag }) => tag === constructedTag(3));
-  const extension = (id: string) => extensionIn(wrapped && parts(wrapped, 1)[0], id);
+  const extension = (id: string) => findExtension(wrapped && parseChildren(wrapped, 1)[0], id);
   const [constraints, names] = [extension(BASIC_CONSTRAINTS), extension(SUBJECT_ALTERNATIVE_NAME)];
-  const [flag] = constraints ? parts(elements(constraints)[0]!) : [];
+  const [flag] = constraints ? parseChildren(parseElements(constraints)[0]!) : [];
   return {
-    publicKey: publicKey.whole,
+    publicKey: publicKey.fullBytes,
     notBefore,
     notAfter,
     isCa: flag?.tag === Tag.boolean && flag.content[0] !== 0,

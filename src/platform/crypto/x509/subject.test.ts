@@ -4,25 +4,25 @@ import { X509Certificate } from "node:crypto";
 import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from "@peculiar/x509";
 import { damaged } from "../../../testing/damaged.ts";
 import { rounds, seed, seeded } from "../../../testing/seed.ts";
-import { issue, newKeys } from "../certificate.ts";
-import { type CsrIdentity, readRequest, type SigningOptions, signRequest } from "../certificate-request.ts";
+import { generateEcKeys, issueCertificate } from "../certificate.ts";
+import { type CsrIdentity, parseCsr, type SigningOptions, signCsr } from "../certificate-request.ts";
 import { signerOf } from "./algorithms.ts";
 import { extensions, signCertificate, signedPem, spkiOf } from "./certificate.ts";
 import { constructedTag, der, oid, sequence, Tag } from "./der.ts";
-import { hostNames } from "./names.ts";
+import { encodeAltNames } from "./names.ts";
 import { subjectOf } from "./subject.ts";
 
-const { publicKey, privateKey } = newKeys();
+const { publicKey, privateKey } = generateEcKeys();
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
 const granted: SigningOptions = { keyUsages: [], extendedUsages: [], ...times };
-const ca = issue({ commonName: "ca", isCa: true, ...times });
+const ca = issueCertificate({ commonName: "ca", isCa: true, ...times });
 const types = { CN: "2.5.4.3", O: "2.5.4.10", OU: "2.5.4.11", email: "1.2.840.113549.1.9.1" };
 
 const attribute = (type: keyof typeof types, value: string | Uint8Array, tag: number = Tag.utf8): Buffer =>
   sequence(oid(types[type]), der(tag, Buffer.from(value)));
 const bmp = (text: string): Buffer => Buffer.from(text, "utf16le").swap16();
 const name = (...rdns: (Buffer | Buffer[])[]): Buffer => sequence(...rdns.map((rdn) => der(Tag.set, ...[rdn].flat())));
-const alternativeNames = (...hosts: string[]): Buffer => extensions.subjectAlternativeName(hostNames(hosts));
+const alternativeNames = (...hosts: string[]): Buffer => extensions.subjectAlternativeName(encodeAltNames(hosts));
 const wanted = (...list: Buffer[]): Buffer => sequence(oid("1.2.840.113549.1.9.14"), der(Tag.set, sequence(...list)));
 
 function request(subject: Buffer, ...attributes: Buffer[]): string {
@@ -49,8 +49,8 @@ test.each([
   ["PrintableString and IA5String", name(attribute("CN", "*.a", Tag.printable), attribute("O", "a@b", Tag.ia5)), "*.a", ["a@b"]],
 ])("a subject with %s is the same identity in the CSR and in any certificate", (_, subject, commonName, organizations) => {
   const identity = { commonName, organizations };
-  expect(readRequest(request(subject))).toMatchObject(identity);
-  expect(subjectOf(bytesOf(signRequest(request(subject), granted, ca)))).toEqual(identity);
+  expect(parseCsr(request(subject))).toMatchObject(identity);
+  expect(subjectOf(bytesOf(signCsr(request(subject), granted, ca)))).toEqual(identity);
   expect(subjectOf(certificate(subject))).toEqual(identity);
 });
 
@@ -62,7 +62,7 @@ test("the signer issues one CN and no attribute that approvers do not look at", 
     attribute("OU", "u"),
     attribute("O", "o"),
   );
-  expect(new X509Certificate(signRequest(request(subject), granted, ca)).subject).toBe("O=o\nOU=u\nCN=n1");
+  expect(new X509Certificate(signCsr(request(subject), granted, ca)).subject).toBe("O=o\nOU=u\nCN=n1");
 });
 
 test.each([
@@ -76,15 +76,15 @@ test.each([
   ["a padded length", sequence(oid(types.O), Uint8Array.of(Tag.utf8, 0x81, 1, 0x61))],
 ])("a subject with %s is refused in a CSR and identifies no user in a certificate", (_, bad) => {
   const subject = name(attribute("CN", "me"), bad);
-  expect(() => readRequest(request(subject))).toThrow();
-  expect(() => signRequest(request(subject), granted, ca)).toThrow();
+  expect(() => parseCsr(request(subject))).toThrow();
+  expect(() => signCsr(request(subject), granted, ca)).toThrow();
   expect(subjectOf(certificate(subject))).toEqual({ commonName: "", organizations: [] });
 });
 
 test("a CSR with two lists of alternative names is refused", () => {
   const [a, b] = [alternativeNames("a"), alternativeNames("b")];
-  expect(() => readRequest(request(name(), wanted(a, b)))).toThrow("duplicate extension");
-  expect(() => readRequest(request(name(), wanted(a), wanted(b)))).toThrow("duplicate extension");
+  expect(() => parseCsr(request(name(), wanted(a, b)))).toThrow("duplicate extension");
+  expect(() => parseCsr(request(name(), wanted(a), wanted(b)))).toThrow("duplicate extension");
 });
 
 function attempt<T>(parse: () => T): T | undefined {
@@ -117,12 +117,12 @@ test(`random and damaged CSRs are refused, or read as @peculiar/x509 reads them 
   for (let i = 0; i < rounds(100); i++) {
     const pem = request(name(...some(4, () => some(2, any))), wanted(alternativeNames(...some(3, () => pick("a.example", "10.0.0.1")))));
     const good = bytesOf(pem);
-    expect(readRequest(pem)).toMatchObject(byLibrary(good));
-    expect(readRequest(pem)).toMatchObject(subjectOf(bytesOf(signRequest(pem, granted, ca))));
+    expect(parseCsr(pem)).toMatchObject(byLibrary(good));
+    expect(parseCsr(pem)).toMatchObject(subjectOf(bytesOf(signCsr(pem, granted, ca))));
     for (let k = 0; k < 5; k++) {
       const bytes = damaged(good, random);
       const text = `-----BEGIN CERTIFICATE REQUEST-----\n${Buffer.from(bytes).toString("base64")}\n-----END CERTIFICATE REQUEST-----\n`;
-      const ours = attempt(() => readRequest(text));
+      const ours = attempt(() => parseCsr(text));
       const theirs = ours && attempt(() => byLibrary(bytes));
       // The library keeps the terminator of a BMPString, which Go removes. The cases above cover NULs.
       if (!theirs || [theirs.commonName, ...theirs.organizations].some((text) => text.endsWith("\0"))) continue;

@@ -1,7 +1,7 @@
 // The identity in a certificate or a CSR (RFC 5280, section 4.1.2.4), by the rules
 // of Go's crypto/x509. Every component that approves, signs or authenticates uses
 // this parser, so that they all see the same user.
-import { constructedTag, der, type Element, elements, oid, oidOf, parts, sequence, Tag } from "./der.ts";
+import { constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./der.ts";
 
 const ORGANIZATION = "2.5.4.10";
 const COMMON_NAME = "2.5.4.3";
@@ -56,10 +56,10 @@ function expectTag(element: Element, tag: number): Element {
 
 /** All attributes in order, including those of multi-valued RDNs. */
 function attributesOf(name: Element): Attribute[] {
-  return parts(expectTag(name, Tag.sequence))
-    .flatMap((rdn) => parts(expectTag(rdn, Tag.set)))
+  return parseChildren(expectTag(name, Tag.sequence))
+    .flatMap((rdn) => parseChildren(expectTag(rdn, Tag.set)))
     .map((pair) => {
-      const [type, value] = parts(expectTag(pair, Tag.sequence), 2) as [Element, Element];
+      const [type, value] = parseChildren(expectTag(pair, Tag.sequence), 2) as [Element, Element];
       const decode = stringTypes[value.tag];
       if (!decode) throw new Error(`invalid RDNSequence: unsupported string type ${value.tag}`);
       return { type: oidOf(type), value: decode(value.content) };
@@ -103,8 +103,8 @@ export function issuedSubject(name: Element): Buffer {
 
 /** The subject field of a certificate in DER. Throws if it is malformed. */
 export function subjectField(certificate: Uint8Array): Element {
-  const [toBeSigned] = parts(elements(certificate)[0]!, 3);
-  const fields = parts(toBeSigned!, 6);
+  const [toBeSigned] = parseChildren(parseElements(certificate)[0]!, 3);
+  const fields = parseChildren(toBeSigned!, 6);
   // Version 1 certificates omit the version.
   return fields[fields[0]!.tag === constructedTag(0) ? 5 : 4]!;
 }

@@ -1,8 +1,8 @@
 // A D-Bus connection that can pass file descriptors, which Node's sockets drop. It polls a non-blocking socket.
 import { closeSync } from "node:fs";
-import { check, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
+import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
 import { pollUntil } from "../../time/wait.ts";
-import { type Call, decode, encode, type Message, type Outgoing, type Value } from "./messages.ts";
+import { type Call, decode, encode, type Message, type OutgoingMessage, type Value } from "./messages.ts";
 
 const AF_UNIX = 1;
 const SOCK_STREAM = 1;
@@ -20,7 +20,7 @@ const TIMEOUT = 10_000;
 const BUS = "org.freedesktop.DBus";
 
 /** The path of the system bus. Throws if its address is not a socket file. */
-export function systemBus(): string {
+export function systemBusPath(): string {
   const address = process.env.DBUS_SYSTEM_BUS_ADDRESS ?? "unix:path=/run/dbus/system_bus_socket";
   const path = /(?:^|;)unix:path=([^,;]+)/.exec(address)?.[1];
   if (!path) throw new Error(`DBUS_SYSTEM_BUS_ADDRESS has no unix:path=…: ${address}`);
@@ -28,28 +28,28 @@ export function systemBus(): string {
 }
 
 /** A struct mmsghdr for one message, with a control buffer for SCM_RIGHTS. */
-class Envelope {
+class Mmsghdr {
   readonly #header = Buffer.alloc(64);
   readonly #vector = new BigUint64Array(2);
   readonly #control = Buffer.alloc(64);
   readonly bytes: Buffer;
 
-  constructor(bytes: Buffer, files: readonly number[] | undefined) {
+  constructor(bytes: Buffer, fds: readonly number[] | undefined) {
     this.bytes = bytes;
     this.#vector.set([BigInt(ptr(bytes)), BigInt(bytes.length)]);
     this.#header.writeBigUInt64LE(BigInt(ptr(this.#vector)), 16);
     this.#header.writeBigUInt64LE(1n, 24);
-    if (files?.length === 0) return;
+    if (fds?.length === 0) return;
     this.#header.writeBigUInt64LE(BigInt(ptr(this.#control)), 32);
-    this.#header.writeBigUInt64LE(BigInt(files ? 16 + 4 * files.length : this.#control.length), 40);
-    if (!files) return;
-    this.#control.writeBigUInt64LE(BigInt(16 + 4 * files.length), 0);
+    this.#header.writeBigUInt64LE(BigInt(fds ? 16 + 4 * fds.length : this.#control.length), 40);
+    if (!fds) return;
+    this.#control.writeBigUInt64LE(BigInt(16 + 4 * fds.length), 0);
     this.#control.writeInt32LE(SOL_SOCKET, 8);
     this.#control.writeInt32LE(SCM_RIGHTS, 12);
-    for (const [i, fd] of files.entries()) this.#control.writeInt32LE(fd, 16 + 4 * i);
+    for (const [i, fd] of fds.entries()) this.#control.writeInt32LE(fd, 16 + 4 * i);
   }
 
-  get at() {
+  get pointer() {
     return ptr(this.#header);
   }
 
@@ -57,23 +57,23 @@ class Envelope {
     return this.bytes.subarray(0, this.#header.readUInt32LE(56));
   }
 
-  get files(): number[] {
+  get fds(): number[] {
     if (this.#header.readBigUInt64LE(40) === 0n) return [];
     const count = (Number(this.#control.readBigUInt64LE(0)) - 16) / 4;
     return Array.from({ length: count }, (_, i) => this.#control.readInt32LE(16 + 4 * i));
   }
 }
 
-export interface Received extends Message {
+export interface ReceivedMessage extends Message {
   /** The received file descriptors. The caller closes them. */
-  opened: number[];
+  fds: number[];
 }
 
 export class Bus implements Disposable {
   readonly #fd: number;
   #readBuffer = Buffer.alloc(0);
-  #files: number[] = [];
-  readonly #signals: Received[] = [];
+  #fds: number[] = [];
+  readonly #signals: ReceivedMessage[] = [];
   #serial = 0;
 
   private constructor(fd: number) {
@@ -83,10 +83,10 @@ export class Bus implements Disposable {
   /** Connects and authenticates as this process's user. */
   static async connect(path: string): Promise<Bus> {
     const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
-    const fd = check(libc().socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
+    const fd = checkSyscall(libc().socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
     const bus = new Bus(fd);
     try {
-      check(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
+      checkSyscall(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
       const user = Buffer.from(String(process.getuid?.() ?? 0)).toString("hex");
       bus.#write(Buffer.from(`\0AUTH EXTERNAL ${user}\r\n`));
       await bus.#expectLine("OK");
@@ -109,23 +109,23 @@ export class Bus implements Disposable {
     if (!line.startsWith(expected)) throw new Error(`the message bus rejected authentication: ${line}`);
   }
 
-  #write(bytes: Buffer, files: readonly number[] = []): void {
-    const sent = libc().sendmmsg(this.#fd, new Envelope(bytes, files).at, 1, MSG_DONTWAIT);
-    check(sent, "write to the message bus");
+  #write(bytes: Buffer, fds: readonly number[] = []): void {
+    const sent = libc().sendmmsg(this.#fd, new Mmsghdr(bytes, fds).pointer, 1, MSG_DONTWAIT);
+    checkSyscall(sent, "write to the message bus");
   }
 
   /** Reads all available data. Throws if the bus has closed the connection. */
   #read(): void {
     for (;;) {
-      const envelope = new Envelope(Buffer.alloc(65_536), undefined);
-      if (libc().recvmmsg(this.#fd, envelope.at, 1, MSG_DONTWAIT | MSG_CMSG_CLOEXEC, null) < 0) {
+      const mmsghdr = new Mmsghdr(Buffer.alloc(65_536), undefined);
+      if (libc().recvmmsg(this.#fd, mmsghdr.pointer, 1, MSG_DONTWAIT | MSG_CMSG_CLOEXEC, null) < 0) {
         if (errno() === Errno.EINTR) continue;
         if (errno() === Errno.EAGAIN) return;
         throw new SystemError("read of the message bus", errno());
       }
-      this.#files.push(...envelope.files);
-      if (envelope.received.length === 0) throw new Error("the message bus has closed the connection");
-      this.#readBuffer = Buffer.concat([this.#readBuffer, envelope.received]);
+      this.#fds.push(...mmsghdr.fds);
+      if (mmsghdr.received.length === 0) throw new Error("the message bus has closed the connection");
+      this.#readBuffer = Buffer.concat([this.#readBuffer, mmsghdr.received]);
     }
   }
 
@@ -140,17 +140,17 @@ export class Bus implements Disposable {
   }
 
   /** The next complete message. */
-  #next(): Received | undefined {
+  #next(): ReceivedMessage | undefined {
     const found = decode(this.#readBuffer);
     if (!found) return undefined;
     this.#readBuffer = this.#readBuffer.subarray(found.length);
-    return { ...found.message, opened: this.#files.splice(0, found.message.files) };
+    return { ...found.message, fds: this.#fds.splice(0, found.message.fdCount) };
   }
 
   /** Sends a message without waiting for a reply, and returns its serial. */
-  send(message: Outgoing, files: readonly number[] = []): number {
+  send(message: OutgoingMessage, fds: readonly number[] = []): number {
     const serial = ++this.#serial;
-    this.#write(encode(serial, { ...message, files: files.length }), files);
+    this.#write(encode(serial, { ...message, fdCount: fds.length }), fds);
     return serial;
   }
 
@@ -165,7 +165,7 @@ export class Bus implements Disposable {
       return undefined;
     });
     if (reply.type === "error") throw new Error(`${call.member}: ${reply.values[0] ?? reply.error}`);
-    return reply.opened.length > 0 ? reply.opened : reply.values;
+    return reply.fds.length > 0 ? reply.fds : reply.values;
   }
 
   /** Subscribes to the signals that a match rule selects. */
@@ -175,14 +175,14 @@ export class Bus implements Disposable {
   }
 
   /** Returns the signals and method calls received since the last call. Throws if the bus has closed. */
-  received(): Received[] {
+  received(): ReceivedMessage[] {
     this.#read();
     for (let message = this.#next(); message; message = this.#next()) this.#signals.push(message);
     return this.#signals.splice(0);
   }
 
   [Symbol.dispose](): void {
-    for (const fd of this.#files.splice(0)) closeSync(fd);
+    for (const fd of this.#fds.splice(0)) closeSync(fd);
     closeSync(this.#fd);
   }
 }

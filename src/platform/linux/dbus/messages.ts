@@ -24,7 +24,7 @@ export interface Message {
   sender?: string;
   values: Value[];
   /** The number of attached file descriptors. `values` refers to them by index. */
-  files: number;
+  fdCount: number;
 }
 
 const types = ["call", "return", "error", "signal"] as const;
@@ -84,14 +84,14 @@ class Writer {
   }
 }
 
-export interface Outgoing extends Partial<Call> {
+export interface OutgoingMessage extends Partial<Call> {
   type: Message["type"];
   replySerial?: number;
   /** The number of attached file descriptors. */
-  files?: number;
+  fdCount?: number;
 }
 
-export function encode(serial: number, message: Outgoing): Buffer {
+export function encode(serial: number, message: OutgoingMessage): Buffer {
   const body = new Writer();
   // The only variant that callers send holds a uint64.
   for (const [i, value] of (message.arguments ?? []).entries()) {
@@ -106,7 +106,7 @@ export function encode(serial: number, message: Outgoing): Buffer {
   if (message.replySerial) fields.field(Field.replySerial, "u", message.replySerial);
   if (message.destination) fields.field(Field.destination, "s", message.destination);
   if (message.signature) fields.field(Field.signature, "g", message.signature);
-  if (message.files) fields.field(Field.files, "u", message.files);
+  if (message.fdCount) fields.field(Field.files, "u", message.fdCount);
   const head = Buffer.alloc(16);
   // Little-endian, version 1 of the protocol.
   head.set([0x6c, types.indexOf(message.type) + 1, 0, 1]);
@@ -119,19 +119,19 @@ export function encode(serial: number, message: Outgoing): Buffer {
 
 class Reader {
   readonly #bytes: Buffer;
-  at: number;
+  offset: number;
   constructor(bytes: Buffer, at: number) {
     this.#bytes = bytes;
-    this.at = at;
+    this.offset = at;
   }
 
   /** @throws Error for an unsupported type */
   value(type: string): Value {
-    this.at = aligned(this.at, alignments[type] ?? 1);
+    this.offset = aligned(this.offset, alignments[type] ?? 1);
     const bytes = this.#bytes;
     const advance = (size: number) => {
-      this.at += size;
-      return this.at - size;
+      this.offset += size;
+      return this.offset - size;
     };
     switch (type) {
       case "y":
@@ -172,8 +172,8 @@ export function decode(bytes: Buffer): { message: Message; length: number } | un
   if (bytes.length < length) return undefined;
   const fields = new Map<number, Value>();
   const reader = new Reader(bytes, 16);
-  while (reader.at < fieldsEnd) {
-    reader.at = aligned(reader.at, 8);
+  while (reader.offset < fieldsEnd) {
+    reader.offset = aligned(reader.offset, 8);
     const code = Number(reader.value("y"));
     fields.set(code, reader.value("v"));
   }
@@ -189,7 +189,7 @@ export function decode(bytes: Buffer): { message: Message; length: number } | un
     replySerial: fields.get(Field.replySerial) as number | undefined,
     sender: text(Field.sender),
     values: [],
-    files: Number(fields.get(Field.files) ?? 0),
+    fdCount: Number(fields.get(Field.files) ?? 0),
   };
   const signature = text(Field.signature) ?? "";
   // Unsolicited signals may have unsupported types, so their bodies are skipped.

@@ -14,7 +14,7 @@ export interface DecodedBlock {
   /** A name or value has a forbidden character (RFC 9113, section 8.2.1). */
   readonly malformed: boolean;
   /** The cached result of checkRequest. */
-  request?: number;
+  checkedBodyLength?: number;
 }
 
 /** The maximum size of a cached block, in bytes. */

@@ -10,9 +10,9 @@ import { PreparedMessage, type RawMessage } from "../../model/raw.ts";
 import type { BoundMethod } from "../../model/service.ts";
 import type { StreamListener } from "../../model/stream.ts";
 import { Code, RpcError } from "../../model/types.ts";
-import { fieldOf, WebCall, type WebOptions } from "../base.ts";
+import { headerValue, WebCall, type WebOptions } from "../base.ts";
 import { type Json, JsonError, JsonIncomplete, JsonReader } from "./json.ts";
-import { jsonOf, messageOf } from "./message.ts";
+import { messageFromJson, messageToJson } from "./message.ts";
 import type { Gateway } from "./routes.ts";
 
 /** The HTTP status that goes with a code, and its text. */
@@ -54,17 +54,17 @@ export function serveGateway(
   peer: Peer,
   options: WebOptions,
 ): StreamListener {
-  const refusal = gateway.refusal?.(peer);
-  if (refusal !== undefined) return sendText(exchange, 400, `${refusal}\n`);
+  const denyReason = gateway.denyReason?.(peer);
+  if (denyReason !== undefined) return sendText(exchange, 400, `${denyReason}\n`);
   const method = gateway.route(request.path.split("?", 1)[0]!);
   const bound = method && methods.get(method);
   if (!bound) return sendText(exchange, 404, "Not Found\n");
   if (request.method !== "POST") return sendText(exchange, 405, "Method Not Allowed\n");
   // Drop the client certificate, so that only a token authenticates. Upstream's gateway is a proxy, which does not forward certificates.
   const caller: Peer = { address: peer.address, certificate: undefined, certificateError: undefined };
-  const streams = bound.method.methodKind === "client_streaming" || bound.method.methodKind === "bidi_streaming";
-  const call = new GatewayCall(exchange, metadataOf(fields), bound, caller, options, streams);
-  call.begin(fieldOf(fields, "grpc-timeout"), end);
+  const clientStreaming = bound.method.methodKind === "client_streaming" || bound.method.methodKind === "bidi_streaming";
+  const call = new GatewayCall(exchange, metadataOf(fields), bound, caller, options, clientStreaming);
+  call.begin(headerValue(fields, "grpc-timeout"), end);
   return call;
 }
 
@@ -89,7 +89,7 @@ function metadataOf(fields: readonly string[]): string[] {
 class GatewayCall extends WebCall {
   readonly #bound: BoundMethod;
   /** The method is client-streaming. */
-  readonly #manyRequests: boolean;
+  readonly #clientStreaming: boolean;
   readonly #unary: boolean;
   readonly #utf8 = new TextDecoder();
   #text = "";
@@ -102,10 +102,17 @@ class GatewayCall extends WebCall {
   #response: string | undefined;
   #sentHead = false;
 
-  constructor(exchange: Exchange, metadata: readonly string[], bound: BoundMethod, peer: Peer, options: WebOptions, manyRequests: boolean) {
+  constructor(
+    exchange: Exchange,
+    metadata: readonly string[],
+    bound: BoundMethod,
+    peer: Peer,
+    options: WebOptions,
+    clientStreaming: boolean,
+  ) {
     super(exchange, metadata, bound, binaryCodec, peer, options);
     this.#bound = bound;
-    this.#manyRequests = manyRequests;
+    this.#clientStreaming = clientStreaming;
     this.#unary = bound.method.methodKind === "unary";
   }
 
@@ -124,7 +131,7 @@ class GatewayCall extends WebCall {
     const max = 2 * this.options.maxReceiveSize;
     if (this.#size > max) throw tooLarge(this.#size, max);
     this.#text += this.#utf8.decode(chunk, { stream: true });
-    if (this.#manyRequests && chunk.includes(CLOSE_BRACE)) this.#read(false);
+    if (this.#clientStreaming && chunk.includes(CLOSE_BRACE)) this.#read(false);
   }
 
   protected bodyEnd(): void {
@@ -140,14 +147,14 @@ class GatewayCall extends WebCall {
     try {
       while (!reader.atEnd && !this.call.finished) {
         this.#request(reader.value(atEof));
-        read = reader.at;
+        read = reader.offset;
         // Like grpc-gateway, ignore anything after a single request.
-        if (!this.#manyRequests) break;
+        if (!this.#clientStreaming) break;
       }
-      if (atEof && !this.#manyRequests && this.#requests === 0) this.#request(null);
+      if (atEof && !this.#clientStreaming && this.#requests === 0) this.#request(null);
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
-      if (atEof || !(error instanceof JsonIncomplete)) this.#refuse(error);
+      if (atEof || !(error instanceof JsonIncomplete)) this.#onMalformedJson(error);
     }
     this.#text = this.#text.slice(read);
     // The size limit applies to each request.
@@ -156,40 +163,40 @@ class GatewayCall extends WebCall {
 
   #request(json: Json): void {
     const { input } = this.#bound.method;
-    const message = binaryCodec.encode(input, messageOf(input, json));
+    const message = binaryCodec.encode(input, messageFromJson(input, json));
     const { maxReceiveSize } = this.options;
     if (message.length > maxReceiveSize) return this.call.finish(tooLarge(message.length, maxReceiveSize));
     this.#requests++;
     this.call.message(message, 0);
   }
 
-  #refuse(error: JsonError): void {
+  #onMalformedJson(error: JsonError): void {
     this.#discarding = true;
     // In a running stream, malformed input counts as EOF.
     if (this.#requests > 0) return this.call.requestsEnd();
     this.#malformed = true;
-    this.call.finish(this.#manyRequests ? new RpcError(Code.Unknown, error.message, { cause: error }) : invalid(error));
+    this.call.finish(this.#clientStreaming ? new RpcError(Code.Unknown, error.message, { cause: error }) : invalid(error));
   }
 
   send(message: RawMessage): boolean {
     const { output } = this.#bound.method;
-    const json = jsonOf(output, binaryCodec.decode(output, message instanceof PreparedMessage ? message.bytes : message));
+    const json = messageToJson(output, binaryCodec.decode(output, message instanceof PreparedMessage ? message.bytes : message));
     if (this.#unary) {
       this.#response = json;
       return true;
     }
-    this.#head(200);
+    this.#sendHeadersOnce(200);
     return this.exchange.sendData(encode(`{"result":${json}}\n`));
   }
 
   finish(error: RpcError | undefined): void {
     if (this.#unary || this.#malformed) return this.#finishUnary(error);
     if (!error) {
-      this.#head(200);
+      this.#sendHeadersOnce(200);
       return this.exchange.end();
     }
     const [status, text] = statusOf[error.code];
-    this.#head(status);
+    this.#sendHeadersOnce(status);
     const streamError = { grpc_code: error.code, http_code: status, message: error.message, http_status: text };
     this.exchange.sendData(encode(JSON.stringify({ error: streamError })), true);
   }
@@ -197,13 +204,13 @@ class GatewayCall extends WebCall {
   #finishUnary(error: RpcError | undefined): void {
     const text = error ? JSON.stringify({ error: error.message, message: error.message, code: error.code }) : this.#response!;
     const body = encode(text);
-    this.#head(error ? statusOf[error.code][0] : 200, ["content-length", String(body.length)]);
+    this.#sendHeadersOnce(error ? statusOf[error.code][0] : 200, ["content-length", String(body.length)]);
     this.exchange.sendData(body, true);
   }
 
-  #head(status: number, more: readonly string[] = []): void {
+  #sendHeadersOnce(status: number, extraHeaders: readonly string[] = []): void {
     if (this.#sentHead) return;
     this.#sentHead = true;
-    this.exchange.sendHeaders([":status", String(status), ...jsonType, ...more]);
+    this.exchange.sendHeaders([":status", String(status), ...jsonType, ...extraHeaders]);
   }
 }

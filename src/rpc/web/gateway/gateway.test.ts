@@ -4,7 +4,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { seeded } from "../../../testing/seed.ts";
 import { TxnRequestSchema } from "../../gen/etcd/rpc_pb.ts";
 import { type Json, JsonError, JsonIncomplete, JsonNumber, JsonReader, readJson } from "./json.ts";
-import { jsonOf, messageOf } from "./message.ts";
+import { messageFromJson, messageToJson } from "./message.ts";
 
 /** Returns a generator of random integers below a bound. */
 function picker(): (below: number) => number {
@@ -48,7 +48,7 @@ test(`any JSON is read as JSON.parse reads it, and a prefix as incomplete`, () =
     const text = JSON.stringify(randomValue(pick), undefined, pick(3));
     const reader = new JsonReader(`${text} next`);
     expect(plain(reader.value(false))).toEqual(JSON.parse(text));
-    expect(reader.at).toBe(text.length);
+    expect(reader.offset).toBe(text.length);
     if (/^[-0-9]/.test(text)) continue;
     const part = text.slice(0, pick(text.length));
     expect(thrown(() => new JsonReader(part).value(true))).toBeInstanceOf(JsonIncomplete);
@@ -98,7 +98,7 @@ test(`a message round-trips through JSON`, () => {
   const pick = picker();
   for (let i = 0; i < 200; i++) {
     const message = create(TxnRequestSchema, txn(pick));
-    const decoded = messageOf(TxnRequestSchema, readJson(jsonOf(TxnRequestSchema, message)));
+    const decoded = messageFromJson(TxnRequestSchema, readJson(messageToJson(TxnRequestSchema, message)));
     expect(Buffer.from(toBinary(TxnRequestSchema, decoded as typeof message))).toEqual(Buffer.from(toBinary(TxnRequestSchema, message)));
   }
 });

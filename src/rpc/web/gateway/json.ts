@@ -43,7 +43,7 @@ export class JsonReader {
   }
 
   /** Where the next value would begin. */
-  get at(): number {
+  get offset(): number {
     return this.#at;
   }
 
@@ -199,5 +199,5 @@ export function readJson(text: string): Json {
   } catch (error) {
     throw error instanceof JsonIncomplete ? new JsonError("unexpected end of JSON input") : error;
   }
-  throw new JsonError(`invalid character ${quoted(text[reader.at]!)} after top-level value`);
+  throw new JsonError(`invalid character ${quoted(text[reader.offset]!)} after top-level value`);
 }

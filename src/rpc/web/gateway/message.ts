@@ -29,14 +29,14 @@ interface Integer {
   readonly type: string;
   readonly min: bigint;
   readonly max: bigint;
-  readonly big: boolean;
+  readonly isBigInt: boolean;
 }
 
-const int64: Integer = { type: "int64", min: -(2n ** 63n), max: 2n ** 63n - 1n, big: true };
-const uint64: Integer = { type: "uint64", min: 0n, max: 2n ** 64n - 1n, big: true };
-const int32: Integer = { type: "int32", min: -(2n ** 31n), max: 2n ** 31n - 1n, big: false };
-const uint32: Integer = { type: "uint32", min: 0n, max: 2n ** 32n - 1n, big: false };
-const uint8: Integer = { type: "uint8", min: 0n, max: 255n, big: false };
+const int64: Integer = { type: "int64", min: -(2n ** 63n), max: 2n ** 63n - 1n, isBigInt: true };
+const uint64: Integer = { type: "uint64", min: 0n, max: 2n ** 64n - 1n, isBigInt: true };
+const int32: Integer = { type: "int32", min: -(2n ** 31n), max: 2n ** 31n - 1n, isBigInt: false };
+const uint32: Integer = { type: "uint32", min: 0n, max: 2n ** 32n - 1n, isBigInt: false };
+const uint8: Integer = { type: "uint8", min: 0n, max: 255n, isBigInt: false };
 
 const integers: Partial<Record<number, Integer>> = {
   [Scalar.INT64]: int64,
@@ -61,7 +61,7 @@ function kindOf(json: Json): string {
 const mismatch = (kind: string, type: string) => new JsonError(`json: cannot unmarshal ${kind} into Go value of type ${type}`);
 
 /** Converts a JSON value to a message. Throws JsonError. */
-export function messageOf(desc: DescMessage, json: Json): Message {
+export function messageFromJson(desc: DescMessage, json: Json): Message {
   const message = create(desc) as Message & Record<string, unknown>;
   if (json === null) return message;
   if (!(json instanceof Map)) throw mismatch(kindOf(json), "map[string]json.RawMessage");
@@ -82,7 +82,7 @@ export function messageOf(desc: DescMessage, json: Json): Message {
 function fieldValue(field: DescField, json: Json): unknown {
   switch (field.fieldKind) {
     case "message":
-      return messageOf(field.message, json);
+      return messageFromJson(field.message, json);
     case "enum":
       return enumOf(field.enum, json);
     case "scalar":
@@ -97,7 +97,7 @@ function fieldValue(field: DescField, json: Json): unknown {
 function listOf(field: DescField & { fieldKind: "list" }, json: Json): unknown[] {
   if (!Array.isArray(json)) throw mismatch(kindOf(json), "[]json.RawMessage");
   return json.map((item) => {
-    if (field.listKind === "message") return messageOf(field.message, item);
+    if (field.listKind === "message") return messageFromJson(field.message, item);
     return field.listKind === "enum" ? enumOf(field.enum, item) : scalarOf(field.scalar, item);
   });
 }
@@ -121,7 +121,7 @@ function scalarOf(type: number, json: Json): unknown {
   const integer = integers[type];
   if (integer) {
     const read = integerOf(integer, typeof json === "string" ? readJson(json) : json);
-    return integer.big ? read : Number(read);
+    return integer.isBigInt ? read : Number(read);
   }
   switch (type) {
     case Scalar.BYTES:
@@ -174,5 +174,5 @@ function corruptAt(text: string): number | undefined {
 }
 
 /** Encodes a message as JSON with the .proto field names, omitting default values. */
-export const jsonOf = (desc: DescMessage, message: Message): string =>
+export const messageToJson = (desc: DescMessage, message: Message): string =>
   protobufEs().toJsonString(desc, message, { useProtoFieldName: true });

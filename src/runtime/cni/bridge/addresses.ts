@@ -2,7 +2,7 @@
 // IP, containing the container ID.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Address, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../../api/rules/ip.ts";
+import { type Address, addressCount, formatAddress, formatNetwork, type Network, nthAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { tryLockFile } from "../../../platform/file-lock.ts";
 import { readText } from "../../../platform/files.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
@@ -47,7 +47,7 @@ export class LocalAddresses {
     const lastReservedFile = join(this.#dir, `last_reserved_ip.${rangeIndex}`);
     const lastReserved = parseAddress((readText(lastReservedFile) ?? "").trim());
     // The range excludes the network address, the gateway and the last address.
-    const count = sizeOf(subnet) - 3n;
+    const count = addressCount(subnet) - 3n;
     const from = lastReserved?.family === subnet.family && lastReserved.value >= subnet.base ? lastReserved.value - subnet.base - 1n : 0n;
     for (let i = 0n; i < count; i++) {
       const address = nthAddress(subnet, 2n + ((from + i) % count));

@@ -1,5 +1,5 @@
 // Encodes the rtnetlink(7) messages that set up a pod's network. Pure.
-import { type Address, bytesOf, type Family, type Network, widthOf } from "../../../api/rules/ip.ts";
+import { type Address, addressBits, bytesOf, type Family, type Network } from "../../../api/rules/ip.ts";
 import { attribute, type Request } from "../../../platform/linux/netlink.ts";
 
 const RTM_NEWLINK = 16;
@@ -134,7 +134,7 @@ export function addAddress(index: number, address: Address, { prefix, base }: Ne
   head.writeUInt8(prefix, 1);
   head.writeUInt32LE(index, 4);
   const bytes = bytesOf(address);
-  const broadcast = { family: address.family, value: base + (1n << BigInt(widthOf(address.family) - prefix)) - 1n };
+  const broadcast = { family: address.family, value: base + (1n << BigInt(addressBits(address.family) - prefix)) - 1n };
   const familyAttribute = address.family === "IPv4" ? attribute(Ifa.broadcast, bytesOf(broadcast)) : attribute(Ifa.flags, u32(IFA_F_NODAD));
   return {
     type: RTM_NEWADDR,

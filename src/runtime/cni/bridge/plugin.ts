@@ -67,7 +67,7 @@ export function ownBridge(config: CniCall["config"]): CniProgram | undefined {
 
 /** Applies netlink requests in order. Throws for the first error whose errno is not `ignoredErrno`. */
 function applyOrThrow(netlink: Netlink, what: string, requests: readonly Request[], ignoredErrno?: number): void {
-  for (const [, errno] of netlink.change(requests)) if (errno !== ignoredErrno) throw new SystemError(what, errno);
+  for (const [, errno] of netlink.applyBatch(requests)) if (errno !== ignoredErrno) throw new SystemError(what, errno);
 }
 
 function find(netlink: Netlink, name: string): messages.Link | undefined {
@@ -141,7 +141,7 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
       dns: {},
     };
   } catch (error) {
-    netlink.change([messages.deleteLink(host)]);
+    netlink.applyBatch([messages.deleteLink(host)]);
     await store.release(containerId, ifName, addresses.map(formatAddress));
     throw error;
   }

@@ -2,11 +2,11 @@
 import type { Command } from "../../model/command.ts";
 import type { MvccTxnResult, Op } from "../../mvcc/types.ts";
 import { assertLinearizable, type Operation, type Value } from "../../testing/linearizability.ts";
-import { assertNone, type Change, checkRevisions, type Read, type Write } from "../../testing/revisions.ts";
+import { assertNoViolations, type Change, checkRevisions, type Read, type Write } from "../../testing/revisions.ts";
 import type { ReadMode } from "../entry.ts";
 import type { Machine } from "./machine.ts";
 import type { Random } from "./random.ts";
-import type { Answer } from "./requests.ts";
+import type { RequestResult } from "./requests.ts";
 import type { Schedule } from "./schedule.ts";
 
 const keys = ["a", "b", "c"];
@@ -54,7 +54,7 @@ export class Clients {
 
   /** Throws if the clients' results are inconsistent with the store's history. */
   check(history: readonly Change[]): void {
-    assertNone("revisions", checkRevisions(history, this.#writes, this.#reads));
+    assertNoViolations("revisions", checkRevisions(history, this.#writes, this.#reads));
     assertLinearizable(this.#operations);
   }
 
@@ -64,16 +64,16 @@ export class Clients {
   }
 
   /** Puts a value through one machine, and retries until it succeeds. */
-  probe(machine: Machine, done: () => void): void {
-    const again = () => {
-      if (!answered) this.probe(machine, done);
+  writeUntilSuccess(machine: Machine, done: () => void): void {
+    const retry = () => {
+      if (!answered) this.writeUntilSuccess(machine, done);
     };
     let answered = false;
     this.#put(this.#nextClientId++, machine, this.#random.pick(keys), () => {
       answered = true;
       done();
     });
-    this.#schedule.after(this.#timeout, again);
+    this.#schedule.after(this.#timeout, retry);
   }
 
   #loop(client: number, pause: number): void {
@@ -133,7 +133,7 @@ export class Clients {
     this.#writes.push(write);
     machine.propose(command, (answer) => {
       if ("refused" in answer) {
-        this.#forget(write);
+        this.#markRejected(write);
         return;
       }
       const { revision } = answer.ok as { revision: number };
@@ -145,7 +145,7 @@ export class Clients {
   }
 
   /** A rejected write has no effect. */
-  #forget(write: Write): void {
+  #markRejected(write: Write): void {
     write.changes = [];
   }
 
@@ -195,7 +195,7 @@ export class Clients {
   #get(client: number, machine: Machine, key: string, mode: ReadMode, done: (value: Value) => void): void {
     const call = this.#begin(client);
     const request = { compare: [], success: [{ type: "range" as const, key: bytes(key) }], failure: [] };
-    machine.read(request, mode, (answer: Answer) => {
+    machine.read(request, mode, (answer: RequestResult) => {
       if ("refused" in answer) return;
       const range = (answer.ok as MvccTxnResult).results[0]!;
       if (range.type !== "range") throw new Error(`a range was answered with ${range.type}`);

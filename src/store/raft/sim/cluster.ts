@@ -11,7 +11,7 @@ export interface SimCluster {
   /** Whether new leaders are isolated or crashed. */
   disruptsLeaders: boolean;
   /** Whether removed members are shut down permanently. */
-  retires: boolean;
+  shutsDownRemovedMembers: boolean;
   machines(): readonly Machine[];
   /** Makes a client write to this machine. */
   write(machine: Machine): void;

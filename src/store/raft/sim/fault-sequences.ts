@@ -6,22 +6,22 @@ import type { SimCluster } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 
 const weights = {
-  olderTerm: 3,
-  twoSuccessors: 3,
-  halves: 3,
-  forgetfulLeader: 2,
-  unawareLeader: 4,
+  commitFromOlderTerm: 3,
+  doubleTransfer: 3,
+  partitionOldFromNewVoters: 3,
+  crashLeaderAfterCommit: 2,
+  staleLeader: 4,
   pausedLeader: 2,
   tickBurst: 2,
   leaderRemovesItself: 2,
-  install: 2,
+  crashDuringSnapshotInstall: 2,
 };
 
 /** The maximum wait for an event, in milliseconds. */
 const EVENT_TIMEOUT = 900;
 
 interface Trigger {
-  matches: (machine: Machine, what: "status" | "commit" | "configuration", status?: Status) => boolean;
+  matches: (machine: Machine, event: "status" | "commit" | "configuration", status?: Status) => boolean;
   then: (machine: Machine) => void;
 }
 
@@ -57,9 +57,9 @@ export class FaultSequences {
   }
 
   /** Called for a machine's event before any other machine learns of it. */
-  onEvent(machine: Machine, what: "status" | "commit" | "configuration", status?: Status): void {
+  onEvent(machine: Machine, event: "status" | "commit" | "configuration", status?: Status): void {
     const trigger = this.#trigger;
-    if (!trigger?.matches(machine, what, status)) return;
+    if (!trigger?.matches(machine, event, status)) return;
     this.#trigger = undefined;
     trigger.then(machine);
   }
@@ -69,7 +69,7 @@ export class FaultSequences {
    * its entry. The first leader is reconnected, re-elected, and isolated again as soon as its commit index advances. The second
    * leader is then reconnected and campaigns, which must not overwrite a committed entry.
    */
-  olderTerm(first: Machine): void {
+  commitFromOlderTerm(first: Machine): void {
     const { network } = this.#cluster;
     this.#isolate(first);
     this.#write(first);
@@ -80,7 +80,7 @@ export class FaultSequences {
         this.#isolate(rival);
         this.#keepCampaigning(first);
         this.#when(
-          (m, what) => m === first && what === "commit" && m.leads,
+          (m, event) => m === first && event === "commit" && m.isLeader,
           () => {
             network.heal();
             this.#isolate(first);
@@ -93,7 +93,7 @@ export class FaultSequences {
   }
 
   /** A leader transfers leadership to two members, and voters crash before their votes are durable. */
-  twoSuccessors(leader: Machine): void {
+  doubleTransfer(leader: Machine): void {
     const { random } = this.#cluster;
     const machines = random.shuffled(this.#cluster.machines());
     const slow = random.between(2, 60);
@@ -107,7 +107,7 @@ export class FaultSequences {
   }
 
   /** Most voters are replaced. As soon as that commits, the new voters are partitioned from the old. */
-  halves(leader: Machine): void {
+  partitionOldFromNewVoters(leader: Machine): void {
     const { random, network, machines } = this.#cluster;
     const { voters, outgoing } = leader.raft!.configuration;
     if (outgoing.length > 0 || machines().length > 10) return this.#finish();
@@ -117,10 +117,10 @@ export class FaultSequences {
       ...joining.map(({ id }) => ({ type: "addVoter", id }) as const),
       ...leaving.map((id) => ({ type: "remove", id }) as const),
     ];
-    leader.change({ changes, transition: random.pick(["auto", "joint", "explicit"]), context: new Uint8Array(0) });
+    leader.proposeConfChange({ changes, transition: random.pick(["auto", "joint", "explicit"]), context: new Uint8Array(0) });
     const side = new Set([leader.id, ...joining.map((m) => m.id)]);
     this.#when(
-      (m, what) => m === leader && what === "configuration",
+      (m, event) => m === leader && event === "configuration",
       () => {
         for (const a of machines()) {
           for (const b of machines()) if (side.has(a.id) !== side.has(b.id)) network.cut(a.id, b.id);
@@ -133,14 +133,14 @@ export class FaultSequences {
   }
 
   /** A leader with a slow disk crashes right after a commit. */
-  forgetfulLeader(leader: Machine): void {
+  crashLeaderAfterCommit(leader: Machine): void {
     const { random, machines } = this.#cluster;
     const slow = random.between(20, 150);
     leader.disk.latency = () => random.between(slow / 2, slow);
     this.#afterDelay(0, 20, () => {
       this.#write(leader);
       this.#when(
-        (m, what) => m === leader && what === "commit",
+        (m, event) => m === leader && event === "commit",
         () => {
           const others = machines().filter((m) => m !== leader);
           if (others.length > 0) this.#isolate(random.pick(others));
@@ -156,7 +156,7 @@ export class FaultSequences {
   }
 
   /** A partitioned member campaigns. Once it can win, the leader is isolated. */
-  unawareLeader(leader: Machine): void {
+  staleLeader(leader: Machine): void {
     const { random, network, machines } = this.#cluster;
     const others = random.shuffled(machines().filter((m) => m !== leader && m.up));
     const [rival] = others;
@@ -168,7 +168,7 @@ export class FaultSequences {
     this.#afterDelay(0, 10, () => (all ? this.#isolate(leader) : network.cut(leader.id, rival.id)));
     for (const m of all ? others : [rival]) this.#keepCampaigning(m);
     this.#when(
-      (m, what, status) => m !== leader && what === "status" && (status?.role === "candidate" || status?.role === "leader"),
+      (m, event, status) => m !== leader && event === "status" && (status?.role === "candidate" || status?.role === "leader"),
       (m) => {
         this.#isolate(leader);
         this.#write(m);
@@ -181,7 +181,7 @@ export class FaultSequences {
   /** The leader is paused during an election, and gets requests as soon as it resumes. */
   pausedLeader(leader: Machine): void {
     const { random, electionMillis } = this.#cluster;
-    leader.stop(random.between(0.9, 3) * electionMillis);
+    leader.pause(random.between(0.9, 3) * electionMillis);
     this.#whenOtherLeads(leader, (m) => {
       for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
       this.#afterDelay(50, 300, () => this.#finish());
@@ -192,7 +192,7 @@ export class FaultSequences {
   tickBurst(leader: Machine): void {
     const { random, machines } = this.#cluster;
     this.#isolate(leader);
-    for (const m of machines()) if (m !== leader) m.burst(10 + random.below(15));
+    for (const m of machines()) if (m !== leader) m.tickBurst(10 + random.below(15));
     this.#whenOtherLeads(leader, (m) => {
       for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
       this.#afterDelay(50, 300, () => this.#finish());
@@ -207,9 +207,9 @@ export class FaultSequences {
     if (outgoing.length > 0 || voters.length < 2) return this.#finish();
     const others = random.shuffled(voters.filter((id) => id !== leader.id)).slice(1 + random.below(2));
     const changes = [leader.id, ...others].map((id) => ({ type: "remove", id }) as const);
-    leader.change({ changes, transition: "auto", context: new Uint8Array(0) });
+    leader.proposeConfChange({ changes, transition: "auto", context: new Uint8Array(0) });
     this.#when(
-      (m, what) => m === leader && what === "configuration" && !membersOf(m.raft!.configuration).includes(m.id),
+      (m, event) => m === leader && event === "configuration" && !membersOf(m.raft!.configuration).includes(m.id),
       () => {
         this.#isolate(leader);
         this.#afterDelay(50, 500, () => this.#finish());
@@ -218,7 +218,7 @@ export class FaultSequences {
   }
 
   /** An isolated leader's long log is replaced by a snapshot, and it crashes during the installation. */
-  install(leader: Machine): void {
+  crashDuringSnapshotInstall(leader: Machine): void {
     const { random, network } = this.#cluster;
     this.#isolate(leader);
     for (let i = 5 + random.below(20); i > 0; i--) this.#write(leader);
@@ -244,13 +244,13 @@ export class FaultSequences {
 
   /** Campaigns repeatedly, until the machine leads or the sequence ends. */
   #keepCampaigning(machine: Machine): void {
-    if (!this.#busy || machine.leads) return;
+    if (!this.#busy || machine.isLeader) return;
     machine.campaign();
     this.#afterDelay(1, 8, () => this.#keepCampaigning(machine));
   }
 
   #whenOtherLeads(except: Machine, then: (machine: Machine) => void): void {
-    this.#when((m, what, status) => m !== except && what === "status" && status?.role === "leader", then);
+    this.#when((m, event, status) => m !== except && event === "status" && status?.role === "leader", then);
   }
 
   #when(matches: Trigger["matches"], then: Trigger["then"]): void {
@@ -292,7 +292,7 @@ export class FaultSequences {
   }
 
   #newestLeader(): Machine | undefined {
-    const leaders = this.#cluster.machines().filter((m) => m.leads);
+    const leaders = this.#cluster.machines().filter((m) => m.isLeader);
     return leaders.sort((a, b) => b.raft!.status.term - a.raft!.status.term)[0];
   }
 }

@@ -66,38 +66,39 @@ export class Faults {
     });
   }
 
-  status(machine: Machine, status: Status): void {
+  onStatusChange(machine: Machine, status: Status): void {
     this.#sequences.onEvent(machine, "status", status);
     if (status.role === "leader") this.#disruptLeader(machine);
     else this.#retire(machine);
   }
 
-  commits(machine: Machine): void {
+  onCommit(machine: Machine): void {
     this.#sequences.onEvent(machine, "commit");
   }
 
-  configured(machine: Machine): void {
+  onConfigurationChange(machine: Machine): void {
     this.#sequences.onEvent(machine, "configuration");
   }
 
   /** May crash a machine in the middle of a snapshot installation. */
-  installs(machine: Machine): void {
+  onSnapshotInstall(machine: Machine): void {
     const { schedule, random } = this.#cluster;
     if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 5), () => this.#reboot(machine));
   }
 
   /** An operator may shut down removed members as soon as the change is applied. */
-  removes(machine: Machine, ids: readonly bigint[]): void {
+  onMembersRemoved(machine: Machine, ids: readonly bigint[]): void {
     const { schedule, random } = this.#cluster;
     for (const m of this.#cluster.machines()) if (ids.includes(m.id)) this.#retire(m, m !== machine);
     if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 3), () => this.#reboot(machine));
   }
 
-  /** Permanently shuts down a removed member. A member that knows of its own removal keeps running until Raft reports it as dismissed. */
+  /** Permanently shuts down a removed member. A member that knows of its own removal keeps running until the removal is complete. */
   #retire(machine: Machine, isRemovalApplied = false): void {
-    const { retires, schedule, random } = this.#cluster;
-    const canRetire = () => !machine.retired && !machine.leads && (machine.isRemoved ? machine.raft?.dismissed : isRemovalApplied);
-    if (!retires || !canRetire()) return;
+    const { shutsDownRemovedMembers, schedule, random } = this.#cluster;
+    const canRetire = () =>
+      !machine.retired && !machine.isLeader && (machine.isRemoved ? machine.raft?.isRemovalComplete : isRemovalApplied);
+    if (!shutsDownRemovedMembers || !canRetire()) return;
     schedule.after(random.pick([0, random.between(0, 300)]), () => {
       if (canRetire()) machine.retire();
     });
@@ -122,12 +123,12 @@ export class Faults {
   }
 
   #newestLeader(): Machine | undefined {
-    const leaders = this.#cluster.machines().filter((m) => m.leads);
+    const leaders = this.#cluster.machines().filter((m) => m.isLeader);
     return leaders.sort((a, b) => b.raft!.status.term - a.raft!.status.term)[0];
   }
 
   /** Repairs all faults. */
-  end(normal: NetworkConditions): void {
+  stopAndHeal(normal: NetworkConditions): void {
     const { network, machines } = this.#cluster;
     this.#ended = true;
     this.#sequences.end();
@@ -156,13 +157,13 @@ export class Faults {
         for (const m of machines) if (!m.up && random.chance(0.7)) m.start();
         break;
       case "stop":
-        machine.stop(random.between(0, 3 * electionMillis));
+        machine.pause(random.between(0, 3 * electionMillis));
         break;
       case "partition":
         this.#partition(machines);
         break;
       case "isolate": {
-        const leader = machines.find((m) => m.leads);
+        const leader = machines.find((m) => m.isLeader);
         if (leader) this.#isolate(leader);
         break;
       }
@@ -204,7 +205,7 @@ export class Faults {
         if (machine.up) machine.snapshot();
         break;
       case "transfer":
-        for (const m of machines) if (m.leads) m.transfer(random.pick(machines).id);
+        for (const m of machines) if (m.isLeader) m.transfer(random.pick(machines).id);
         break;
       case "campaign":
         machine.campaign();
@@ -269,10 +270,10 @@ export class Faults {
   /** Proposes a conf change on a leader, which may be stale. */
   #change(machines: readonly Machine[]): void {
     const { random } = this.#cluster;
-    const leader = random.shuffled(machines).find((m) => m.leads);
+    const leader = random.shuffled(machines).find((m) => m.isLeader);
     if (!leader) return;
     const change = this.#choose(leader.raft!.configuration, machines);
-    if (change) leader.change(change);
+    if (change) leader.proposeConfChange(change);
   }
 
   #choose(c: Configuration, machines: readonly Machine[]): ConfChange | undefined {
@@ -281,7 +282,7 @@ export class Faults {
     if (c.outgoing.length > 0) return { changes: [], transition: "auto", context };
     const members = membersOf(c);
     // Machines that will be shut down are not added again.
-    const spare = this.#cluster.retires ? [] : machines.filter((m) => !members.includes(m.id));
+    const spare = this.#cluster.shutsDownRemovedMembers ? [] : machines.filter((m) => !members.includes(m.id));
     const newcomer = () => (spare.shift() ?? this.#cluster.newMachine()).id;
     const changes: MemberChange[] = [];
     const add = () => changes.push({ type: random.chance(0.6) ? "addLearner" : "addVoter", id: newcomer() });
@@ -318,7 +319,7 @@ function randomConditions(random: Random): NetworkConditions {
     maxDelay: from + random.between(0.1, random.pick([10, 10, 10, 100, 400])),
     drop: random.chance(0.5) ? random.between(0, 0.2) : 0,
     duplicate: random.chance(0.3) ? random.between(0, 0.2) : 0,
-    late: random.chance(0.2) ? random.between(0, 0.1) : 0,
+    lateDuplicate: random.chance(0.2) ? random.between(0, 0.1) : 0,
     ordered: random.chance(0.5),
   };
 }

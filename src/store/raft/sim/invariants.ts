@@ -10,7 +10,7 @@ export class Violation extends Error {
   override name = "Violation";
 }
 
-interface Seen {
+interface AppendedEntry {
   entry: Entry;
   prevTerm: number;
 }
@@ -20,9 +20,9 @@ const same = (a: Entry, b: Entry) => a.term === b.term && a.type === b.type && B
 export class Observer {
   readonly #leaders = new Map<number, bigint>();
   /** By index, then by term. */
-  readonly #appended: Map<number, Seen>[] = [];
+  readonly #appended: Map<number, AppendedEntry>[] = [];
   /** By index: the committed entry's term, and the lowest term in which a member saw it committed. */
-  readonly #committed: ({ term: number; by: number } | undefined)[] = [];
+  readonly #committed: ({ term: number; committedInTerm: number } | undefined)[] = [];
   /** By index: the entry that was first applied. */
   readonly #applied: Entry[] = [];
   /** Proposals that were reported as dropped. */
@@ -32,7 +32,7 @@ export class Observer {
   #revision = 1;
 
   /** The highest index that any member knows to be committed. */
-  get committed(): number {
+  get commitIndex(): number {
     return Math.max(0, this.#committed.length - 1);
   }
 
@@ -45,7 +45,7 @@ export class Observer {
     for (let index = this.#committed.length - 1; index > 0; index--) {
       const committed = this.#committed[index];
       // A leader only needs the entries committed in earlier terms. Delayed votes can elect it after a later term has committed more.
-      if (!committed || committed.by >= term) continue;
+      if (!committed || committed.committedInTerm >= term) continue;
       const leaderEntryTerm = termAt(index);
       if (leaderEntryTerm === Infinity) return;
       if (leaderEntryTerm !== committed.term) {
@@ -58,7 +58,7 @@ export class Observer {
    * Checks log matching: an index and a term identify an entry and its predecessor. It only covers entries that were
    * sent or recovered from disk.
    */
-  appends(id: bigint, { term }: Position, entries: readonly Entry[]): void {
+  onAppend(id: bigint, { term }: Position, entries: readonly Entry[]): void {
     let prevTerm = term;
     for (const entry of entries) {
       this.#append(id, entry, prevTerm);
@@ -80,17 +80,17 @@ export class Observer {
   }
 
   /** Checks that all members commit the same entry at an index. */
-  commits(id: bigint, index: number, term: number | undefined, by: number): void {
+  onCommit(id: bigint, index: number, term: number | undefined, committedInTerm: number): void {
     if (term === undefined) throw new Violation(`${id} commits entry ${index}, which it has not got`);
     const seen = this.#committed[index];
     if (seen && seen.term !== term) {
       throw new Violation(`state machine safety: ${id} commits entry ${index} of term ${term}, another one of term ${seen.term}`);
     }
-    if (!seen || by < seen.by) this.#committed[index] = { term, by };
+    if (!seen || committedInTerm < seen.committedInTerm) this.#committed[index] = { term, committedInTerm };
   }
 
   /** State machine safety: no two members apply different entries at one index. */
-  applies(id: bigint, entry: Entry): void {
+  onApply(id: bigint, entry: Entry): void {
     const seen = this.#applied[entry.index];
     if (!seen) this.#applied[entry.index] = entry;
     else if (!same(seen, entry)) {
@@ -105,17 +105,17 @@ export class Observer {
   }
 
   /** Checks that a dropped proposal is never applied. */
-  appliesProposal(id: bigint, proposal: number): void {
+  onProposalApplied(id: bigint, proposal: number): void {
     if (this.#refused.has(proposal)) throw new Violation(`${id} applies proposal ${proposal}, which was refused`);
   }
 
   /** Checks that a read's index covers everything committed before the read started. */
-  reads(id: bigint, index: number, minIndex: number): void {
+  onReadIndex(id: bigint, index: number, minIndex: number): void {
     if (index < minIndex) throw new Violation(`stale read: ${id} may read at ${index}, and ${minIndex} were committed before it asked`);
   }
 
   /** Records new revisions before they are compacted. */
-  records({ mvcc }: StateMachine): void {
+  recordRevisions({ mvcc }: StateMachine): void {
     while (this.#revision < mvcc.revision) {
       const revision = ++this.#revision;
       mvcc.log.visit(revision, ({ type, kv }) => {

@@ -11,8 +11,8 @@ import type { ConfChange, Ready, Status, StoredState } from "../types.ts";
 import { type Frame, type SavedState, SimDisk } from "./disk.ts";
 import { Violation } from "./invariants.ts";
 import type { Packet } from "./network.ts";
-import { type Answer, Requests, TAG, tagOf } from "./requests.ts";
-import { load, save } from "./snapshots.ts";
+import { type RequestResult, Requests, TAG_SIZE, tagOf } from "./requests.ts";
+import { loadSnapshot, saveSnapshot } from "./snapshots.ts";
 import type { World } from "./world.ts";
 
 /** Milliseconds after which a full disk is tried again. */
@@ -28,8 +28,8 @@ export class Machine {
   #raft: Raft | undefined;
   #state = new StateMachine();
   #epoch = 0;
-  #stoppedUntil = 0;
-  /** Inputs that arrived while the process was stopped. */
+  #pausedUntil = 0;
+  /** Inputs that arrived while the process was paused. */
   #backlog: (() => void)[] = [];
   readonly #requests: Requests;
   /** The terms of the machine's log, by index. A snapshot covers everything below the base. */
@@ -49,11 +49,11 @@ export class Machine {
     this.#world = world;
     this.id = id;
     this.disk = new SimDisk(world.random, world.schedule, stored, {
-      synced: (write) => this.#input((raft) => this.#synced(raft, write)),
-      failed: (frames, broken) => this.#input((raft) => this.#failed(raft, frames, broken)),
+      synced: (write) => this.#input((raft) => this.#onSynced(raft, write)),
+      failed: (frames, broken) => this.#input((raft) => this.#onWriteFailed(raft, frames, broken)),
     });
     this.#requests = new Requests(id, world, (millis, run) => this.#after(millis, () => this.#input(run)));
-    this.#rate = world.rate();
+    this.#rate = world.nextClockRate();
     this.#offset = world.random.between(0, 1e6);
     this.#configuration = stored.base.configuration;
   }
@@ -66,12 +66,12 @@ export class Machine {
     return this.#raft;
   }
 
-  get leads(): boolean {
+  get isLeader(): boolean {
     return this.#raft?.status.role === "leader";
   }
 
-  get stopped(): boolean {
-    return this.#world.schedule.now < this.#stoppedUntil;
+  get isPaused(): boolean {
+    return this.#world.schedule.now < this.#pausedUntil;
   }
 
   get state(): StateMachine {
@@ -90,7 +90,7 @@ export class Machine {
     this.#terms = [];
     this.#base = this.#commit = stored.base.index;
     for (const e of entries) this.#terms[e.index] = e.term;
-    observer.appends(this.id, stored.base, entries);
+    observer.onAppend(this.id, stored.base, entries);
     this.#configuration = stored.base.configuration;
     this.#input(() => {});
     this.#scheduleTick();
@@ -102,20 +102,20 @@ export class Machine {
     this.#raft = undefined;
     this.disk.crash();
     this.#backlog = [];
-    this.#stoppedUntil = 0;
+    this.#pausedUntil = 0;
     this.#requests.clear();
     this.#received.clear();
     this.#installs.clear();
   }
 
   /** Pauses the process, like SIGSTOP. */
-  stop(millis: number): void {
+  pause(millis: number): void {
     const until = this.#world.schedule.now + millis;
-    if (!this.#raft || until <= this.#stoppedUntil) return;
+    if (!this.#raft || until <= this.#pausedUntil) return;
     this.#world.trace(() => `${this.id} is stopped for ${millis.toFixed(0)} ms`);
-    this.#stoppedUntil = until;
+    this.#pausedUntil = until;
     this.#after(millis, () => {
-      if (this.stopped) return;
+      if (this.isPaused) return;
       const backlog = this.#world.random.shuffled(this.#backlog);
       this.#backlog = [];
       for (const run of backlog) run();
@@ -138,12 +138,12 @@ export class Machine {
   }
 
   /** Proposes a command. `answer` is called if it is rejected, or applied here before the process crashes. */
-  propose(command: Command, answer: (answer: Answer) => void): void {
+  propose(command: Command, answer: (answer: RequestResult) => void): void {
     this.#input((raft) => this.#requests.propose(raft, command, answer));
   }
 
   /** Performs a linearizable read. */
-  read(txn: TxnRequest, mode: ReadMode, answer: (answer: Answer) => void): void {
+  read(txn: TxnRequest, mode: ReadMode, answer: (answer: RequestResult) => void): void {
     this.readIndex(
       mode,
       () => answer({ ok: this.#state.read(txn) }),
@@ -153,15 +153,17 @@ export class Machine {
 
   /** Requests a read index without reading anything. */
   readIndex(mode: ReadMode, done: () => void = () => {}, refuse: (reason: string) => void = () => {}): void {
-    const minIndex = this.#world.observer.committed;
+    const minIndex = this.#world.observer.commitIndex;
     this.#input((raft) => this.#requests.read(raft, mode, minIndex, done, refuse));
   }
 
-  change(change: ConfChange): void {
+  proposeConfChange(change: ConfChange): void {
     this.#input((raft) => {
       const proposed = raft.proposeConfChange(change);
       const what = change.changes.map((c) => `${c.type} ${c.id}`).join(", ") || "leave";
-      this.#world.trace(() => `${this.id} proposes to change members: ${what} (${change.transition}): ${JSON.stringify(proposed, idText)}`);
+      this.#world.trace(
+        () => `${this.id} proposes to change members: ${what} (${change.transition}): ${JSON.stringify(proposed, bigintReplacer)}`,
+      );
     });
   }
 
@@ -173,7 +175,7 @@ export class Machine {
   }
 
   /** Delivers several ticks at once. */
-  burst(ticks: number): void {
+  tickBurst(ticks: number): void {
     this.#input((raft) => this.#tick(raft, ticks));
   }
 
@@ -188,7 +190,7 @@ export class Machine {
   /** Takes a snapshot and compacts the log. */
   snapshot(): void {
     this.#input((raft) => {
-      const saved = save(this.#state, raft);
+      const saved = saveSnapshot(this.#state, raft);
       if (!saved) return;
       this.#world.trace(() => `${this.id} takes a snapshot at ${saved.meta.index}`);
       this.disk.save(saved);
@@ -224,7 +226,7 @@ export class Machine {
   #input(run: (raft: Raft) => void): void {
     const epoch = this.#epoch;
     if (!this.#raft) return;
-    if (this.stopped) {
+    if (this.isPaused) {
       this.#backlog.push(() => {
         if (epoch === this.#epoch) this.#input(run);
       });
@@ -236,22 +238,22 @@ export class Machine {
 
   #pump(raft: Raft): void {
     for (let ready = raft.ready(); ready; ready = raft.ready()) this.#processReady(raft, ready);
-    this.#committed(raft);
+    this.#checkCommit(raft);
   }
 
   #processReady(raft: Raft, ready: Ready): void {
     const { trace, events } = this.#world;
-    if (ready.status) this.#status(ready.status);
+    if (ready.status) this.#onStatusChange(ready.status);
     if (ready.configuration) {
-      trace(() => `${this.id} has configuration ${JSON.stringify(ready.configuration, idText)}`);
-      events.configured(this);
+      trace(() => `${this.id} has configuration ${JSON.stringify(ready.configuration, bigintReplacer)}`);
+      events.onConfigurationChange(this);
     }
     if (ready.write !== undefined) this.#write(ready);
-    this.#committed(raft);
+    this.#checkCommit(raft);
     if (ready.status?.role === "leader") {
       this.#world.observer.onLeader(this.id, ready.status, (index) => (index <= this.#base ? Infinity : this.#terms[index]));
     }
-    if (ready.status) events.status(this, ready.status);
+    if (ready.status) events.onStatusChange(this, ready.status);
     for (const message of ready.messages) this.#send(raft, message);
     for (const entry of ready.committed) this.#apply(raft, entry);
     if (ready.committed.length > 0) raft.appliedTo(ready.committed.at(-1)!.index);
@@ -260,20 +262,20 @@ export class Machine {
     this.#requests.answerReads(() => this.#state.index);
   }
 
-  #status({ role, term, leader }: Status): void {
+  #onStatusChange({ role, term, leader }: Status): void {
     this.#world.trace(() => `${this.id} is ${role} in term ${term}, leader ${leader}`);
     this.#requests.leaderChanged();
   }
 
-  #committed(raft: Raft): void {
+  #checkCommit(raft: Raft): void {
     const { commit, status } = raft;
     if (commit < this.#commit) throw new Violation(`monotone commit: ${this.id} went back from ${this.#commit} to ${commit}`);
     if (commit === this.#commit) return;
     for (let i = Math.max(this.#commit, this.#base) + 1; i <= commit; i++) {
-      this.#world.observer.commits(this.id, i, this.#terms[i], status.term);
+      this.#world.observer.onCommit(this.id, i, this.#terms[i], status.term);
     }
     this.#commit = commit;
-    if (status.role === "leader") this.#world.events.commits(this);
+    if (status.role === "leader") this.#world.events.onCommit(this);
   }
 
   #write({ write, snapshot, hardState, entries }: Ready): void {
@@ -283,7 +285,7 @@ export class Machine {
       this.#installs.set(write!, saved);
       this.#base = snapshot.index;
       this.#terms = [];
-      this.#world.events.installs(this);
+      this.#world.events.onSnapshotInstall(this);
     }
     this.#received.clear();
     if (entries.length > 0) this.#terms.length = entries[0]!.index;
@@ -291,22 +293,22 @@ export class Machine {
     this.disk.write({ write: write!, snapshot: saved, hardState, entries });
   }
 
-  #synced(raft: Raft, write: number): void {
+  #onSynced(raft: Raft, write: number): void {
     for (const [at, saved] of this.#installs) {
       if (at > write) continue;
       this.#installs.delete(at);
       this.#world.trace(() => `${this.id} installs the snapshot at ${saved.meta.index}`);
       this.#load(saved);
       raft.appliedTo(saved.meta.index);
-      this.#configured(saved.meta.configuration);
+      this.#applyConfiguration(saved.meta.configuration);
     }
-    raft.durable(write);
+    raft.reportDurable(write);
   }
 
   /** As in the driver, a single member with a full disk retracts the failed entries. In a larger cluster, the write is retried. */
-  #failed(raft: Raft, frames: readonly Frame[], broken: boolean): void {
+  #onWriteFailed(raft: Raft, frames: readonly Frame[], broken: boolean): void {
     this.#world.trace(() => `the disk of ${this.id} ${broken ? "breaks" : "is full"}`);
-    const isOnlyMember = this.leads && membersOf(raft.configuration).every((id) => id === this.id);
+    const isOnlyMember = this.isLeader && membersOf(raft.configuration).every((id) => id === this.id);
     const entries = frames.flatMap((f) => f.entries);
     if (!broken && (entries.length === 0 ? isOnlyMember : raft.retract(entries[0]!.index))) {
       this.disk.discard();
@@ -321,36 +323,38 @@ export class Machine {
   #send(raft: Raft, message: Ready["messages"][number]): void {
     const { network, random, observer } = this.#world;
     if (message.type !== "snapshot") {
-      if (message.type === "append") observer.appends(this.id, { index: message.prevIndex, term: message.prevTerm }, message.entries);
-      const arrives = network.send({ message, state: undefined });
-      if (arrives === undefined && random.chance(0.2)) {
+      if (message.type === "append") observer.onAppend(this.id, { index: message.prevIndex, term: message.prevTerm }, message.entries);
+      const deliveryDelay = network.send({ message, state: undefined });
+      if (deliveryDelay === undefined && random.chance(0.2)) {
         this.#after(random.between(1, 50), () => this.#input(() => raft.reportUnreachable(message.to)));
       }
       return;
     }
-    const state = save(this.#state, raft);
-    const arrives = state && network.send({ message: { ...message, meta: state.meta }, state });
+    const state = saveSnapshot(this.#state, raft);
+    const deliveryDelay = state && network.send({ message: { ...message, meta: state.meta }, state });
     // The transport may report the result before or after the follower's response.
-    this.#after((arrives ?? 20) + random.between(0, 20), () => this.#input(() => raft.reportSnapshot(message.to, arrives !== undefined)));
+    this.#after((deliveryDelay ?? 20) + random.between(0, 20), () =>
+      this.#input(() => raft.reportSnapshot(message.to, deliveryDelay !== undefined)),
+    );
   }
 
   #apply(raft: Raft, entry: Entry): void {
     const { observer } = this.#world;
-    observer.applies(this.id, entry);
+    observer.onApply(this.id, entry);
     const expected = this.#state.index + 1;
     if (entry.index !== Math.max(expected, this.#base + 1) && entry.index !== expected) {
       throw new Violation(`${this.id} applies entry ${entry.index} after ${this.#state.index}`);
     }
     if (entry.type !== EntryType.normal) this.#state.advance(entry.index, entry.term);
-    if (entry.type === EntryType.confChange) this.#configured(raft.metaAt(entry.index)!.configuration);
+    if (entry.type === EntryType.confChange) this.#applyConfiguration(raft.snapshotMetaAt(entry.index)!.configuration);
     if (entry.type !== EntryType.normal) return;
     const tag = tagOf(entry);
-    observer.appliesProposal(this.id, tag);
-    let answer: Answer;
+    observer.onProposalApplied(this.id, tag);
+    let answer: RequestResult;
     try {
-      const command = decodeCommand(entry.data.subarray(TAG));
+      const command = decodeCommand(entry.data.subarray(TAG_SIZE));
       answer = { ok: this.#state.apply(entry.index, entry.term, command, this.#clock()) };
-      observer.records(this.#state);
+      observer.recordRevisions(this.#state);
       if (command.type === "compact") this.#state.mvcc.prune();
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
@@ -359,15 +363,15 @@ export class Machine {
     this.#requests.answer(tag, answer);
   }
 
-  #configured(applied: Configuration): void {
+  #applyConfiguration(applied: Configuration): void {
     const members = membersOf(applied);
     const removed = membersOf(this.#configuration).filter((id) => !members.includes(id));
     this.#configuration = applied;
-    if (removed.length > 0) this.#world.events.removes(this, removed);
+    if (removed.length > 0) this.#world.events.onMembersRemoved(this, removed);
   }
 
   #load(saved: SavedState | undefined): void {
-    this.#state = load(saved, this.#clock());
+    this.#state = loadSnapshot(saved, this.#clock());
   }
 
   /** Whether the member has applied its own removal. */
@@ -376,4 +380,4 @@ export class Machine {
   }
 }
 
-export const idText = (_: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);
+export const bigintReplacer = (_: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);

@@ -76,7 +76,7 @@ export const mutants: readonly Mutant[] = [
   {
     rare: true,
     name: "the leader counts itself before its disk does",
-    edits: [{ file: "leader.ts", find: "this.tracker.quorumValue(disk.durable, ", replace: "this.tracker.quorumValue(log.last, " }],
+    edits: [{ file: "leader.ts", find: "this.tracker.quorumValue(disk.durableIndex, ", replace: "this.tracker.quorumValue(log.last, " }],
   },
   {
     name: "a vote for a log that is behind",
@@ -206,8 +206,8 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "node.ts",
-        find: "this.#heardAt = this.term > 1 ? options.clock() : Number.NEGATIVE_INFINITY;",
-        replace: "this.#heardAt = Number.NEGATIVE_INFINITY;",
+        find: "this.#lastLeaderContact = this.term > 1 ? options.clock() : Number.NEGATIVE_INFINITY;",
+        replace: "this.#lastLeaderContact = Number.NEGATIVE_INFINITY;",
       },
     ],
   },
@@ -243,11 +243,11 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "node.ts",
-        find: "this.options.clock() - this.#heardAt < this.promise",
+        find: "this.options.clock() - this.#lastLeaderContact < this.leaseMillis",
         replace: "this.ticks < this.options.electionTicks",
       },
-      { file: "node.ts", find: "    this.#heardAt = this.options.clock();", replace: "    this.ticks = 0;" },
-      { file: "node.ts", find: "  #heardAt: number;", replace: "  ticks = 0;\n  #heardAt: number;" },
+      { file: "node.ts", find: "    this.#lastLeaderContact = this.options.clock();", replace: "    this.ticks = 0;" },
+      { file: "node.ts", find: "  #lastLeaderContact: number;", replace: "  ticks = 0;\n  #lastLeaderContact: number;" },
       { file: "raft.ts", find: "    this.#node.role.tick();", replace: "    this.#node.ticks++;\n    this.#node.role.tick();" },
     ],
   },
@@ -295,7 +295,7 @@ export const mutants: readonly Mutant[] = [
   {
     rare: true,
     name: "a change of members is applied before the disk knows that it is committed",
-    edits: [{ file: "raft.ts", find: "if (!isSaved && configuredAt > this.#applying)", replace: "if (false)" }],
+    edits: [{ file: "raft.ts", find: "if (!isHardStateDurable && configurationIndex > this.#applying)", replace: "if (false)" }],
   },
   {
     name: "a leader that is removed takes another change before it goes",

@@ -18,12 +18,12 @@ export interface NetworkConditions {
   drop: number;
   duplicate: number;
   /** The probability that a copy arrives much later. */
-  late: number;
+  lateDuplicate: number;
   /** Whether messages of a link keep their order, as on a connection. */
   ordered: boolean;
 }
 
-export const healthyNetwork: NetworkConditions = { minDelay: 0.2, maxDelay: 2, drop: 0, duplicate: 0, late: 0, ordered: true };
+export const healthyNetwork: NetworkConditions = { minDelay: 0.2, maxDelay: 2, drop: 0, duplicate: 0, lateDuplicate: 0, ordered: true };
 
 /** Encodes a directed link as a number. String keys took a fifth of the run time. */
 const linkOf = (from: bigint, to: bigint): number => Number(from) * 0x10000 + Number(to);
@@ -60,14 +60,14 @@ export class SimNetwork {
   /** Sends a packet, and returns its delay in milliseconds, or undefined if it is lost. */
   send(packet: Packet): number | undefined {
     const { from, to } = packet.message;
-    const { drop, duplicate, late } = this.conditions;
+    const { drop, duplicate, lateDuplicate } = this.conditions;
     const mayDuplicate = packet.message.type !== "propose";
-    if (mayDuplicate && late > 0 && this.#random.chance(late)) this.#arrive(packet, this.#random.between(50, 1500));
+    if (mayDuplicate && lateDuplicate > 0 && this.#random.chance(lateDuplicate)) this.#arrive(packet, this.#random.between(50, 1500));
     if (this.isCut(from, to) || this.#random.chance(drop)) return undefined;
-    const arrives = this.#transmit(this.#encodes ? this.#encoded(packet) : packet);
+    const delay = this.#transmit(this.#encodes ? this.#encoded(packet) : packet);
     // Proposals are not idempotent, and real connections do not duplicate them.
     if (mayDuplicate && this.#random.chance(duplicate)) this.#transmit(packet);
-    return arrives;
+    return delay;
   }
 
   #encoded({ message, state }: Packet): Packet {

@@ -6,7 +6,7 @@ import type { Raft } from "../raft.ts";
 import type { RefusedProposal } from "../types.ts";
 import type { World } from "./world.ts";
 
-export type Answer = { ok: unknown } | { refused: string };
+export type RequestResult = { ok: unknown } | { refused: string };
 
 interface PendingRead {
   /** The commit index when the read started. */
@@ -18,21 +18,21 @@ interface PendingRead {
 }
 
 /** The size of the unique tag in front of a command. */
-export const TAG = 8;
+export const TAG_SIZE = 8;
 
 export const tagOf = ({ data }: Entry): number => new DataView(data.buffer, data.byteOffset).getFloat64(0);
 
 export class Requests {
   readonly #id: bigint;
-  readonly #world: Pick<World<never>, "random" | "observer" | "unique">;
+  readonly #world: Pick<World<never>, "random" | "observer" | "nextId">;
   /** Schedules a callback that a crash cancels. */
   readonly #later: (millis: number, run: () => void) => void;
-  readonly #proposals = new Map<number, (answer: Answer) => void>();
+  readonly #proposals = new Map<number, (answer: RequestResult) => void>();
   /** The proposals that were forwarded to the leader, by context. */
   readonly #forwarded = new Map<number, { tag: number; data: Uint8Array }>();
   readonly #reads = new Map<number, PendingRead>();
 
-  constructor(id: bigint, world: Pick<World<never>, "random" | "observer" | "unique">, later: (millis: number, run: () => void) => void) {
+  constructor(id: bigint, world: Pick<World<never>, "random" | "observer" | "nextId">, later: (millis: number, run: () => void) => void) {
     this.#id = id;
     this.#world = world;
     this.#later = later;
@@ -44,12 +44,12 @@ export class Requests {
     this.#reads.clear();
   }
 
-  propose(raft: Raft, command: Command, answer: (answer: Answer) => void): void {
-    const tag = this.#world.unique();
+  propose(raft: Raft, command: Command, answer: (answer: RequestResult) => void): void {
+    const tag = this.#world.nextId();
     const body = encodeCommand(command);
-    const data = new Uint8Array(TAG + body.length);
+    const data = new Uint8Array(TAG_SIZE + body.length);
     new DataView(data.buffer).setFloat64(0, tag);
-    data.set(body, TAG);
+    data.set(body, TAG_SIZE);
     this.#proposals.set(tag, answer);
     this.#propose(raft, tag, data);
   }
@@ -66,24 +66,24 @@ export class Requests {
     this.answer(tag, { refused });
   }
 
-  answer(tag: number, answer: Answer): void {
+  answer(tag: number, answer: RequestResult): void {
     this.#proposals.get(tag)?.(answer);
     this.#proposals.delete(tag);
   }
 
   /** Retries or fails a forwarded proposal that was dropped. */
-  onDropped(raft: Raft, { context, refusal }: RefusedProposal): void {
+  onDropped(raft: Raft, { context, reason }: RefusedProposal): void {
     const forwarded = this.#forwarded.get(context);
     if (!forwarded) return;
     this.#forwarded.delete(context);
     const { random } = this.#world;
-    if (random.chance(0.5)) return this.refuse(forwarded.tag, refusal);
+    if (random.chance(0.5)) return this.refuse(forwarded.tag, reason);
     this.#later(random.between(0, 50), () => this.#propose(raft, forwarded.tag, forwarded.data));
   }
 
   /** @param minIndex the commit index when the read started */
   read(raft: Raft, mode: ReadMode, minIndex: number, done: () => void, refuse: (reason: string) => void): void {
-    const context = this.#world.unique();
+    const context = this.#world.nextId();
     this.#reads.set(context, { minIndex, index: undefined, done, refuse });
     if (raft.readIndex(context, mode)) return;
     this.#reads.delete(context);
@@ -103,7 +103,7 @@ export class Requests {
   setReadIndex(context: number, index: number): void {
     const read = this.#reads.get(context);
     if (!read) return;
-    this.#world.observer.reads(this.#id, index, read.minIndex);
+    this.#world.observer.onReadIndex(this.#id, index, read.minIndex);
     read.index = index;
   }
 

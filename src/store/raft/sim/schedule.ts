@@ -1,18 +1,18 @@
 // An event queue in virtual time. Events with equal times run in the order of scheduling.
 import { Heap } from "../../../platform/heap.ts";
 
-interface Planned {
+interface ScheduledEvent {
   at: number;
   order: number;
   run: () => void;
 }
 
-const before = (a: Planned, b: Planned) => a.at < b.at || (a.at === b.at && a.order < b.order);
+const before = (a: ScheduledEvent, b: ScheduledEvent) => a.at < b.at || (a.at === b.at && a.order < b.order);
 
 export class Schedule {
   #now = 0;
   #order = 0;
-  readonly #heap = new Heap<Planned>(before);
+  readonly #heap = new Heap<ScheduledEvent>(before);
 
   /** Milliseconds since the start. */
   get now(): number {

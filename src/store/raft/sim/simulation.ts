@@ -1,6 +1,6 @@
 // A deterministic simulation of members, clients and faults in virtual time. It checks invariants at every step, and
 // the whole history at the end.
-import { bootstrap, joining, membersOf } from "../configuration.ts";
+import { bootstrap, joiningState, membersOf } from "../configuration.ts";
 import { Clients } from "./clients.ts";
 import { Faults } from "./faults.ts";
 import { Observer, Violation } from "./invariants.ts";
@@ -28,10 +28,10 @@ export interface SimulationOptions {
 }
 
 const TICK = 20;
-const ELECTION = 10;
+const ELECTION_TICKS = 10;
 const FAULT_DURATION = 4000;
 /** The cluster must make progress within this time after all faults are repaired. */
-const RECOVERY = 200 * ELECTION * TICK;
+const RECOVERY_TIMEOUT = 200 * ELECTION_TICKS * TICK;
 
 /**
  * Runs one simulation, which the seed fully determines.
@@ -70,7 +70,7 @@ class Simulation {
       observer: new Observer(),
       options: {
         tickMillis: TICK,
-        electionTicks: ELECTION,
+        electionTicks: ELECTION_TICKS,
         maxClockDrift: drift,
         heartbeatTicks: random.pick([1, 2]),
         // Use limits that are small enough for short histories to reach.
@@ -80,28 +80,28 @@ class Simulation {
         catchUpEntries: random.pick([0, 5, 50, 5000]),
         catchUpBytes: random.pick([500, 5000, 1 << 26]),
       },
-      unique: () => ++unique,
-      rate: ratesOf(random, drift),
+      nextId: () => ++unique,
+      nextClockRate: ratesOf(random, drift),
       trace: (line) => trace?.(schedule.now, line()),
       events: {
-        status: (machine, status) => this.#faults.status(machine, status),
-        commits: (machine) => this.#faults.commits(machine),
-        configured: (machine) => this.#faults.configured(machine),
-        installs: (machine) => this.#faults.installs(machine),
-        removes: (machine, ids) => this.#faults.removes(machine, ids),
+        onStatusChange: (machine, status) => this.#faults.onStatusChange(machine, status),
+        onCommit: (machine) => this.#faults.onCommit(machine),
+        onConfigurationChange: (machine) => this.#faults.onConfigurationChange(machine),
+        onSnapshotInstall: (machine) => this.#faults.onSnapshotInstall(machine),
+        onMembersRemoved: (machine, ids) => this.#faults.onMembersRemoved(machine, ids),
       },
     };
-    this.#clients = new Clients(random, schedule, () => this.#up(), 2.5 * ELECTION * TICK);
+    this.#clients = new Clients(random, schedule, () => this.#up(), 2.5 * ELECTION_TICKS * TICK);
     this.#faults = new Faults({
       random,
       schedule,
       network,
-      electionMillis: ELECTION * TICK,
+      electionMillis: ELECTION_TICKS * TICK,
       disruptsLeaders,
-      retires: random.chance(0.5),
+      shutsDownRemovedMembers: random.chance(0.5),
       write: (machine) => this.#clients.writeTo(machine),
       machines: () => this.#machines,
-      newMachine: () => this.#add(joining()),
+      newMachine: () => this.#add(joiningState()),
       trace: this.#world.trace,
     });
     const count = random.pick(disruptsLeaders ? [3, 5, 5] : [1, 2, 3, 3, 3, 3, 4, 5, 5]);
@@ -116,32 +116,32 @@ class Simulation {
     this.#probeLeaders();
     this.#schedule.run(FAULT_DURATION);
     trace(() => "everything works again");
-    this.#faults.end(healthyNetwork);
+    this.#faults.stopAndHeal(healthyNetwork);
     this.#clients.stop();
     this.#recover();
-    const best = this.#anyMember();
+    const member = this.#anyMember();
     this.#clients.check(this.#world.observer.history);
     return {
       seed: this.#seed,
       millis: this.#schedule.now,
       members: this.#machines.length,
       answered: this.#clients.answered,
-      entries: best.raft!.commit,
-      term: best.raft!.status.term,
+      entries: member.raft!.commit,
+      term: member.raft!.status.term,
     };
   }
 
   /** Sends reads to detect stale leaders, mostly while several members consider themselves the leader. */
   #probeLeaders(): void {
     this.#schedule.after(this.#random.between(2, 8), () => {
-      const leaders = this.#machines.filter((m) => m.leads);
+      const leaders = this.#machines.filter((m) => m.isLeader);
       const targets = leaders.length > 1 ? leaders : this.#random.chance(0.03) ? [this.#random.pick(this.#machines)] : [];
-      for (const m of targets) if (!m.stopped || this.#random.chance(0.1)) m.readIndex(this.#random.chance(0.8) ? "lease" : "quorum");
+      for (const m of targets) if (!m.isPaused || this.#random.chance(0.1)) m.readIndex(this.#random.chance(0.8) ? "lease" : "quorum");
       this.#probeLeaders();
     });
   }
 
-  #add(stored: ReturnType<typeof joining>): Machine {
+  #add(stored: ReturnType<typeof joiningState>): Machine {
     const machine = new Machine(this.#world, BigInt(this.#machines.length + 1), stored);
     this.#machines.push(machine);
     machine.start();
@@ -155,13 +155,13 @@ class Simulation {
 
   /** Returns the leader with the highest term. */
   #leader(): Machine | undefined {
-    const leaders = this.#machines.filter((m) => m.leads);
+    const leaders = this.#machines.filter((m) => m.isLeader);
     return leaders.sort((a, b) => b.raft!.status.term - a.raft!.status.term)[0];
   }
 
   /** Waits until there is a leader, and all members have caught up and respond. */
   #recover(): void {
-    const deadline = this.#schedule.now + RECOVERY;
+    const deadline = this.#schedule.now + RECOVERY_TIMEOUT;
     if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#describeMembers()}`);
     const probed = new Set<Machine>();
     const answered = new Set<Machine>();
@@ -170,7 +170,7 @@ class Simulation {
       for (const m of this.#members()) {
         if (probed.has(m)) continue;
         probed.add(m);
-        this.#clients.probe(m, () => answered.add(m));
+        this.#clients.writeUntilSuccess(m, () => answered.add(m));
       }
       return this.#leader() !== undefined && this.#members().every((m) => answered.has(m));
     };

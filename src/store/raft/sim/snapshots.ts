@@ -5,13 +5,13 @@ import type { Raft } from "../raft.ts";
 import type { SavedState } from "./disk.ts";
 
 /** Snapshots the current state. Returns undefined if Raft has compacted the last applied entry. */
-export function save(state: StateMachine, raft: Raft): SavedState | undefined {
-  const meta = raft.metaAt(state.index);
+export function saveSnapshot(state: StateMachine, raft: Raft): SavedState | undefined {
+  const meta = raft.snapshotMetaAt(state.index);
   return meta && { meta, chunks: Array.from(snapshotOf(state).chunks, copyOf) };
 }
 
 /** Creates a state machine from a snapshot. Lease TTLs start at `now`, in milliseconds. */
-export function load(saved: SavedState | undefined, now: number): StateMachine {
+export function loadSnapshot(saved: SavedState | undefined, now: number): StateMachine {
   const state = new StateMachine();
   if (!saved) return state;
   const loader = new SnapshotLoader(state, saved.meta);

@@ -12,17 +12,17 @@ export interface World<Machine> {
   observer: Observer;
   options: Omit<RaftConfig, "id" | "random" | "clock"> & { tickMillis: number };
   /** Returns a unique ID for a proposal or read. */
-  unique(): number;
+  nextId(): number;
   /** Returns the clock rate for a new machine, relative to virtual time (1 means no drift). */
-  rate(): number;
+  nextClockRate(): number;
   trace(line: () => string): void;
   /** Called for a machine's events before any other machine learns of them. */
   events: {
-    status(machine: Machine, status: Status): void;
-    commits(machine: Machine): void;
-    configured(machine: Machine): void;
-    installs(machine: Machine): void;
+    onStatusChange(machine: Machine, status: Status): void;
+    onCommit(machine: Machine): void;
+    onConfigurationChange(machine: Machine): void;
+    onSnapshotInstall(machine: Machine): void;
     /** A conf change that removes these members was applied. */
-    removes(machine: Machine, ids: readonly bigint[]): void;
+    onMembersRemoved(machine: Machine, ids: readonly bigint[]): void;
   };
 }

@@ -30,11 +30,11 @@ Bun.plugin({
 });
 
 async function failingScript(): Promise<string | undefined> {
-  const { rewrite } = await import("./script.ts");
+  const { runScript } = await import("./script.ts");
   const dir = join(raft, "testdata");
   return readdirSync(dir).find((name) => {
     const script = readFileSync(join(dir, name), "utf8");
-    return rewrite(script) !== script;
+    return runScript(script) !== script;
   });
 }
 

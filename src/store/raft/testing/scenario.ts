@@ -6,7 +6,7 @@ import { Raft } from "../raft.ts";
 import type { HardState, RaftConfig, Ready, StoredState } from "../types.ts";
 import { configurationText, entriesText, hardStateText, messageText } from "./text.ts";
 
-interface Written {
+interface PendingWrite {
   write: number;
   snapshot: SnapshotMeta | undefined;
   hardState: HardState | undefined;
@@ -22,11 +22,11 @@ export class Member {
   /** The entries on disk. */
   entries: Entry[];
   /** The writes that are not synced yet. */
-  pending: Written[] = [];
+  pending: PendingWrite[] = [];
   /** Whether the disk only syncs when the script says so. */
-  slow = false;
+  manualSync = false;
   /** Milliseconds by which this member's clock is ahead of the others. */
-  ahead = 0;
+  clockOffset = 0;
 
   constructor(id: bigint, stored: StoredState, options: Partial<RaftConfig>) {
     this.id = id;
@@ -40,7 +40,7 @@ export class Member {
     return { hardState: this.hardState, base: this.base, entries: this.entries };
   }
 
-  keep({ snapshot, hardState, entries }: Written): void {
+  persist({ snapshot, hardState, entries }: PendingWrite): void {
     if (snapshot) {
       this.base = snapshot;
       this.entries = [];
@@ -94,7 +94,7 @@ export class Scenario {
   }
 
   start(member: Member): void {
-    const options: RaftConfig = { ...member.options, id: member.id, random: () => 0, clock: () => this.#clock + member.ahead };
+    const options: RaftConfig = { ...member.options, id: member.id, random: () => 0, clock: () => this.#clock + member.clockOffset };
     member.raft = new Raft(options, member.stored);
     this.#drainReady(member);
   }
@@ -115,7 +115,7 @@ export class Scenario {
 
   /** Advances only this member's clock, by one tick. */
   tick(id: bigint): void {
-    this.member(id).ahead += TICK;
+    this.member(id).clockOffset += TICK;
     this.input(id, (raft) => raft.tick());
   }
 
@@ -134,17 +134,17 @@ export class Scenario {
   sync(member: Member): void {
     const written = member.pending;
     member.pending = [];
-    for (const w of written) member.keep(w);
+    for (const w of written) member.persist(w);
     const last = written.at(-1);
     if (last && member.raft) {
       if (written.some((w) => w.snapshot)) member.raft.appliedTo(member.base.index);
-      member.raft.durable(last.write);
+      member.raft.reportDurable(last.write);
       this.#drainReady(member);
     }
   }
 
   /** Simulates a full disk. A cluster's only member retracts the entries. A member of a larger cluster keeps them for a retry. */
-  refuse(member: Member): void {
+  failPendingWrites(member: Member): void {
     const first = member.pending.flatMap((w) => w.entries)[0];
     const retracted = first !== undefined && member.raft!.retract(first.index);
     this.print(`${member.id} ${retracted ? "takes back" : "keeps"} what its disk refuses`);
@@ -171,7 +171,7 @@ export class Scenario {
   }
 
   /** Drops pending messages. */
-  lose(links: readonly string[]): void {
+  dropMessages(links: readonly string[]): void {
     const lost = this.#network.filter((m) => links.length === 0 || links.includes(`${m.from}->${m.to}`));
     this.#network = this.#network.filter((m) => !lost.includes(m));
     for (const m of lost) this.print(`${m.from}->${m.to} ${messageText(m)} (lost)`);
@@ -212,9 +212,9 @@ export class Scenario {
     }
     if (ready.configuration) this.print(`${id} has ${configurationText(ready.configuration)}`);
     for (const read of ready.reads) this.print(`${id} may answer read ${read.context} at ${read.index}`);
-    for (const { refusal } of ready.refused) this.print(`${id} hears that its proposal is refused: ${refusal}`);
+    for (const { reason } of ready.refused) this.print(`${id} hears that its proposal is refused: ${reason}`);
     this.#network.push(...ready.messages);
-    if (!member.slow) this.sync(member);
+    if (!member.manualSync) this.sync(member);
   }
 
   #write(member: Member, { write, snapshot, hardState, entries }: Ready): void {

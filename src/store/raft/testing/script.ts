@@ -1,6 +1,6 @@
 // Runs the data-driven scripts in testdata/*.txt. Blank lines separate blocks, which have commands, a line `----`, and
 // the expected output. Lines that start with # are comments. `KUBUN_REWRITE=1 bun test` updates the output.
-import { bootstrap, joining } from "../configuration.ts";
+import { bootstrap, joiningState } from "../configuration.ts";
 import type { ReadMode } from "../entry.ts";
 import type { ConfChange, MemberChange, RaftConfig } from "../types.ts";
 import { Scenario, withLog } from "./scenario.ts";
@@ -45,7 +45,7 @@ function changeOf({ words }: Arguments): ConfChange {
   return { changes, transition, context: new Uint8Array(0) };
 }
 
-function proposed(s: Scenario, result: object | undefined): void {
+function printProposeResult(s: Scenario, result: object | undefined): void {
   if (result && "refused" in result) s.print(`refused: ${result.refused}`);
   if (result && "forwarded" in result) s.print(`forwarded to ${result.forwarded}`);
 }
@@ -63,19 +63,19 @@ const commands: Record<string, Command> = {
     for (const m of ids) s.add(m, stored, limitsOf(a));
   },
   /** add-joining ID: adds an empty member. */
-  "add-joining": (s, a) => s.add(id(a.words[0]), joining(), limitsOf(a)),
+  "add-joining": (s, a) => s.add(id(a.words[0]), joiningState(), limitsOf(a)),
   campaign: (s, a) => s.input(id(a.words[0]), (raft) => raft.campaign()),
   /** propose ID DATA… */
   propose: (s, a) => {
     const [member, ...datas] = a.words;
-    proposed(
+    printProposeResult(
       s,
       s.input(id(member), (raft) => raft.propose(datas.map((d) => Buffer.from(d)))),
     );
   },
   /** propose-bytes ID N: proposes one entry of N bytes. */
   "propose-bytes": (s, a) =>
-    proposed(
+    printProposeResult(
       s,
       s.input(id(a.words[0]), (raft) => raft.propose([Buffer.alloc(Number(a.words[1]), "x")])),
     ),
@@ -83,15 +83,15 @@ const commands: Record<string, Command> = {
   "conf-change": (s, a) => {
     const [member, ...words] = a.words;
     const change = changeOf({ words, options: a.options });
-    proposed(
+    printProposeResult(
       s,
       s.input(id(member), (raft) => raft.proposeConfChange(change)),
     );
   },
   /** read ID quorum|lease NUMBER */
   read: (s, a) => {
-    const known = s.input(id(a.words[0]), (raft) => raft.readIndex(Number(a.words[2]), a.words[1] as ReadMode));
-    if (known === false) s.print("no leader is known");
+    const hasLeader = s.input(id(a.words[0]), (raft) => raft.readIndex(Number(a.words[2]), a.words[1] as ReadMode));
+    if (hasLeader === false) s.print("no leader is known");
   },
   "transfer-leadership": (s, a) => {
     const started = s.input(id(a.words[0]), (raft) => raft.transferLeader(id(a.options.get("to"))));
@@ -101,7 +101,7 @@ const commands: Record<string, Command> = {
   deliver: (s, a) => {
     s.deliver(a.words);
   },
-  lose: (s, a) => s.lose(a.words),
+  lose: (s, a) => s.dropMessages(a.words),
   stabilize: (s) => s.stabilize(),
   tick: (s, a) => {
     for (let i = 0; i < Number(a.words[1] ?? 1); i++) s.tick(id(a.words[0]));
@@ -135,15 +135,15 @@ const commands: Record<string, Command> = {
     for (const m of selectedMembers(s, a.words)) s.start(m);
   },
   "slow-disk": (s, a) => {
-    s.member(id(a.words[0])).slow = true;
+    s.member(id(a.words[0])).manualSync = true;
   },
   /** refuse-writes ID: the disk is full. */
-  "refuse-writes": (s, a) => s.refuse(s.member(id(a.words[0]))),
+  "refuse-writes": (s, a) => s.failPendingWrites(s.member(id(a.words[0]))),
   "crash-installing": (s, a) => s.crashInstalling(s.member(id(a.words[0]))),
   /** meta ID INDEX…: prints the snapshot metadata at each index. */
   meta: (s, a) => {
     for (const index of a.words.slice(1)) {
-      const meta = s.member(id(a.words[0])).raft!.metaAt(Number(index));
+      const meta = s.member(id(a.words[0])).raft!.snapshotMetaAt(Number(index));
       s.print(meta ? `${index}/${meta.term} ${configurationText(meta.configuration)}` : `${index} is not known`);
     }
   },
@@ -191,7 +191,7 @@ function run(scenario: Scenario, line: string): void {
 }
 
 /** Runs a script, and returns it with the actual output. */
-export function rewrite(script: string): string {
+export function runScript(script: string): string {
   const scenario = new Scenario();
   const blocks = script.split(/\n\n+/).map((block) => {
     const lines = block.trim().split("\n");

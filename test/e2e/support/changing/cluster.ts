@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type * as core from "../../../../src/api/gen/core/v1.ts";
 import { condition, isReady } from "../../../../src/api/rules/conditions.ts";
 import { bytesOf, formatAddress, parseAddress } from "../../../../src/api/rules/ip.ts";
-import { MACHINE_ADDRESS } from "../../../../src/api/rules/node-join.ts";
+import { MACHINE_ADDRESS_ANNOTATION } from "../../../../src/api/rules/node-join.ts";
 import { allocationsOf } from "../../../../src/calico/ipam/block.ts";
 import type { IpamBlock } from "../../../../src/calico/ipam/model/resources.ts";
 import { inNamespace } from "../../../../src/platform/linux/netns.ts";
@@ -210,7 +210,7 @@ export class ChangingCluster implements AsyncDisposable {
         true,
         "False",
       ]);
-      must(`the address of machine ${name}`, node.metadata.annotations?.[MACHINE_ADDRESS]?.split(",")[0], address);
+      must(`the address of machine ${name}`, node.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0], address);
       must(`the InternalIP of node ${name}`, node.status?.addresses?.[0]?.address, i === 0 ? "10.244.0.1" : address);
       must(
         `the IP of pod ${name}`,

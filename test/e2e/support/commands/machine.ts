@@ -2,7 +2,7 @@
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { readText } from "../../../../src/platform/files.ts";
-import { shellWord } from "../../../../src/platform/shell-word.ts";
+import { shellQuote } from "../../../../src/platform/shell-word.ts";
 import { executable } from "../../../../src/testing/executable.ts";
 import type { Result } from "../cluster.ts";
 import type { TestHost, TestNetwork } from "../hosts.ts";
@@ -48,7 +48,7 @@ export class Machine {
     const command = host.inside([process.execPath, join(import.meta.dirname, "agent.ts"), machine.#socket]);
     const agent = Bun.spawn(command, { env: { ...process.env, KUBECONFIG: undefined, SHARED: machine.shared }, stderr: "inherit" });
     await agent.stdout.getReader().read();
-    script.push(`boot ${name} ${host.address} ${shellWord(program)}`);
+    script.push(`boot ${name} ${host.address} ${shellQuote(program)}`);
     await machine.ok(`mount -t tmpfs -o mode=755,size=${DISK_SIZE} tmpfs /var/lib; mkdir ${PROJECT}`, "/");
     machine.#initialTraces = await machine.#traces();
     return machine;
@@ -81,7 +81,7 @@ export class Machine {
 
   /** Adds the equivalent of what the test has done in another way. */
   record(line: string, cwd = PROJECT): void {
-    this.#script.push(`on ${this.name} ${cwd} ${shellWord(line.replaceAll(this.shared, "$SHARED"))}`);
+    this.#script.push(`on ${this.name} ${cwd} ${shellQuote(line.replaceAll(this.shared, "$SHARED"))}`);
   }
 
   /** A path of this machine, as the test sees it. */
