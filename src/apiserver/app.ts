@@ -326,6 +326,7 @@ export class App {
   }
 
   async #authenticate(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
+    if (incoming.preauthenticatedUser) return incoming.preauthenticatedUser;
     const proxyUser = this.#options.frontProxy?.authenticate(incoming);
     if (proxyUser) return proxyUser;
     const authenticatedUser = await this.#options.authenticator.authenticate({

@@ -13,6 +13,7 @@ import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
 import { AutoRegisterController } from "./aggregation/registration.ts";
 import { remoteServiceOf } from "./aggregation/service-resolver.ts";
 import { bootstrap } from "./bootstrap.ts";
+import type { FetchOptions } from "./fetch-handler.ts";
 import { healthChecks } from "./health-checks.ts";
 import { loopbackUser, type UserInfo } from "./model/request.ts";
 import { apiServerOptions } from "./model/settings.ts";
@@ -209,6 +210,11 @@ export class ApiServer implements Component {
   async fetchAs(user: UserInfo, url: string, init: RequestInit): Promise<Response> {
     const [app, { localFetch }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
     return localFetch(app, user)(url, init);
+  }
+
+  /** Serves a Fetch API request through the whole handler chain, as a listener would. */
+  async fetch(request: Request, options: FetchOptions): Promise<Response> {
+    return (await this.#serving.fetchHandler()).fetch(request, options);
   }
 
   /** Returns an in-process transport that acts as this user. */

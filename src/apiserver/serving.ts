@@ -10,6 +10,8 @@ import { lacksRequire } from "../platform/program.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { FlowController } from "./fairness/fairness.ts";
+import type { FetchHandler } from "./fetch-handler.ts";
+import type { GrpcHandlerOptions } from "./grpc/mod.ts";
 import type { HistoryRecorder } from "./history/recorder.ts";
 import type { HealthChecks } from "./http/health.ts";
 import type { InFlight } from "./http/inflight.ts";
@@ -36,6 +38,7 @@ export class SecureServing {
   /** Renewed certificates, for listeners that are added later. */
   readonly renewedTls: { cert?: string; key?: string; clientCa?: string } = {};
   #app: Promise<App> | undefined;
+  #fetchHandler: Promise<FetchHandler> | undefined;
   #audit: Audit | undefined;
   #recorder: StatsRecorder | undefined;
   #address: string | undefined;
@@ -117,7 +120,7 @@ export class SecureServing {
   /** Opens a listener, and returns a function that closes it. Port 0 reuses the first listener's port, or else picks a free port. */
   async listen({ host, port }: { host: string; port: number }): Promise<() => Promise<void>> {
     const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
-    const recorder = this.#recorderOf(app);
+    const grpcOptions = this.#grpcOptions(app);
     const origins = this.#options.corsAllowedOrigins;
     const hsts = this.#options.strictTransportSecurityDirectives.join("; ");
     const listener = new Listener({
@@ -136,21 +139,7 @@ export class SecureServing {
       timeoutResponse: (request) => app.timeoutResponse(request),
       handshakeFailed: () => app.metrics.handshakeFailed(),
       upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
-      createGrpcHandler: (shutdownHooks) =>
-        loadGrpcServices().createGrpcHandler({
-          rest: app,
-          api: this.#components.api,
-          documents: this.#components.documents,
-          timeout: this.#options.requestTimeout,
-          shutdownHooks,
-          explainers: this.#options.explainers,
-          store: this.#options.store,
-          recorder,
-          testing: this.#options.testing,
-          history: this.history,
-          execThroughProxy: this.#options.grpcExecThroughProxy,
-          kubeletTls: this.#components.clientTls.kubelet,
-        }),
+      createGrpcHandler: (shutdownHooks) => loadGrpcServices().createGrpcHandler({ ...grpcOptions, shutdownHooks }),
     });
     const bound = await listener.listen();
     this.#listeners.push(listener);
@@ -161,7 +150,35 @@ export class SecureServing {
     };
   }
 
-  /** Samples are only served over the network, so the recorder is created with a listener. */
+  /** The counterpart of a listener for Fetch API requests. */
+  fetchHandler(): Promise<FetchHandler> {
+    this.#fetchHandler ??= Promise.all([this.app(), import("./fetch-handler.ts")]).then(
+      ([app, { FetchHandler }]) =>
+        new FetchHandler(app, this.#options.requestTimeout, () => {
+          if (!this.#recorder) this.#recorderOf(app).start();
+          return this.#grpcOptions(app);
+        }),
+    );
+    return this.#fetchHandler;
+  }
+
+  #grpcOptions(app: App): Omit<GrpcHandlerOptions, "shutdownHooks"> {
+    return {
+      rest: app,
+      api: this.#components.api,
+      documents: this.#components.documents,
+      timeout: this.#options.requestTimeout,
+      explainers: this.#options.explainers,
+      store: this.#options.store,
+      recorder: this.#recorderOf(app),
+      testing: this.#options.testing,
+      history: this.history,
+      execThroughProxy: this.#options.grpcExecThroughProxy,
+      kubeletTls: this.#components.clientTls.kubelet,
+    };
+  }
+
+  /** Only the gRPC services serve the samples, so a server with only in-process clients has no recorder. */
   #recorderOf(app: App): StatsRecorder {
     const sizeOf = (plural: string) => () => this.#components.registry.resources.mustFind("", "v1", plural).watchCache.size;
     this.#recorder ??= new StatsRecorder({
@@ -185,6 +202,7 @@ export class SecureServing {
     // Requests that wait out an injected delay would hold up the shutdown.
     this.#options.testing?.faults.clear();
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(timeout)));
+    await (await this.#fetchHandler)?.close();
     this.#components.registry.resources.tunnels.close();
     await this.#audit?.close();
     this.#recorder?.stop();

@@ -59,6 +59,9 @@ function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo |
   return { ...user, uid: uids[0]! };
 }
 
+/** Returns the token in an Authorization header, or undefined unless the header has the Bearer scheme. */
+export const bearerTokenOf = (authorization = ""): string | undefined => /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
+
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
   /** Users by token. For duplicates, the first wins. */
@@ -79,8 +82,7 @@ export class Authenticator {
       if (certificateError !== undefined) throw unauthorized();
       return anonymous;
     };
-    if (authorization === undefined) return unauthenticated();
-    const token = /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
+    const token = bearerTokenOf(authorization);
     // As upstream, schemes other than Bearer are ignored.
     if (token === undefined) return unauthenticated();
     const { serviceAccounts } = this.#options;

@@ -8,10 +8,16 @@ import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";
 import type { SubscribeToRevocation } from "../auth/node-revocation.ts";
 import type { RegisteredWatch } from "../faults/injector.ts";
+import type { UserInfo } from "../model/request.ts";
 import { WaitTracker } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
 
 const none: readonly string[] = [];
+
+/** A client that the program which embeds the API server may already have authenticated. */
+export interface ApiPeer extends Peer {
+  readonly user?: UserInfo | undefined;
+}
 
 export class Incoming {
   readonly method: string;
@@ -42,11 +48,11 @@ export class Incoming {
   /** Bytes of the response body sent so far. */
   bytesSent = 0;
   #body: Promise<Uint8Array | undefined> | undefined;
-  readonly #peer: Peer | undefined;
+  readonly #peer: ApiPeer | undefined;
   readonly #exchange: Exchange | undefined;
 
   /** @param complete true if the request has no body */
-  constructor(fields: readonly string[], complete: boolean, peer?: Peer, exchange?: Exchange) {
+  constructor(fields: readonly string[], complete: boolean, peer?: ApiPeer, exchange?: Exchange) {
     this.fields = fields;
     this.bodyReader = new BodyReader(complete, exchange);
     this.#peer = peer;
@@ -64,6 +70,11 @@ export class Incoming {
   /** "https://host" and the request's target. */
   get url(): string {
     return `https://apiserver${this.target}`;
+  }
+
+  /** The user that the embedding program has authenticated, if any. */
+  get preauthenticatedUser(): UserInfo | undefined {
+    return this.#peer?.user;
   }
 
   /** The verified client certificate in DER. */
