@@ -14,14 +14,26 @@ const TURNS = 5;
 const MAX_ROUNDS = 20;
 
 export class OffsetClock implements Clock {
-  #offset = 0;
+  #offset: number;
   readonly #pendingTimers = new Set<PendingTimer>();
   readonly #pendingIo: () => Promise<unknown> | undefined;
   #advancing: Promise<unknown> = Promise.resolve();
 
-  /** @param pendingIo returns a promise that resolves when the pending I/O is done, or undefined if no I/O is pending */
-  constructor(pendingIo: () => Promise<unknown> | undefined = () => undefined) {
+  /**
+   * @param pendingIo returns a promise that resolves when the pending I/O is done, or undefined if no I/O is pending
+   * @param offset the initial offset in milliseconds
+   */
+  constructor(pendingIo: () => Promise<unknown> | undefined = () => undefined, offset = 0) {
     this.#pendingIo = pendingIo;
+    this.#offset = offset;
+  }
+
+  /**
+   * The milliseconds by which the clock is ahead of real time.
+   * @internal
+   */
+  get offset(): number {
+    return this.#offset;
   }
 
   now(): number {

@@ -20,17 +20,21 @@ export interface ClusterOptions extends SpecOptions {
   from?: string;
 }
 
-export interface Backend {
+/** The part of a backend that needs no operating system. */
+export interface BaseBackend<Clone = unknown> {
   readonly clock: OffsetClock;
   /** Returns a transport that is authenticated as the given user and groups. */
   transport(user: string, ...groups: string[]): ApiTransport;
-  /** Opens a port on the first call, and resolves with the path of a kubeconfig. */
-  kubeconfig(): Promise<string>;
   addFault(rule: FaultRule): Promise<InjectedFault>;
   listFaults(): Promise<InjectedFault[]>;
   removeFault(id: number): Promise<void>;
   clearFaults(): Promise<void>;
   /** Starts an independent copy. */
-  clone(): Promise<Backend>;
+  clone(): Promise<Clone>;
   stop(): Promise<void>;
+}
+
+export interface Backend extends BaseBackend<Backend> {
+  /** Opens a port on the first call, and resolves with the path of a kubeconfig. */
+  kubeconfig(): Promise<string>;
 }

@@ -15,7 +15,7 @@ import type { MemoryStore } from "../store/memory.ts";
 
 const DAY = 86_400_000;
 
-export interface ControlPlane extends Pick<RunningPlane, "transport"> {
+export interface ControlPlane extends Pick<RunningPlane, "api" | "transport"> {
   readonly ca: KeyPair;
   readonly faults: FaultInjector;
   /** Starts a second API server on the same store, which listens at `address` for external clients. It stops with the control plane. */
@@ -23,7 +23,7 @@ export interface ControlPlane extends Pick<RunningPlane, "transport"> {
   stop(): Promise<void>;
 }
 
-function newPki(): PlanePki {
+export function newPki(): PlanePki {
   const keys = generateEcKeys();
   const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + 3650 * DAY) };
   return {
@@ -38,8 +38,8 @@ export async function startControlPlane(
   clock: OffsetClock,
   store: MemoryStore,
   dataDir?: string,
+  pki: PlanePki = newPki(),
 ): Promise<ControlPlane> {
-  const pki = newPki();
   const group = new ComponentGroup();
   group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
   const faults = new FaultInjector();
@@ -52,19 +52,20 @@ export async function startControlPlane(
     issuer: "https://kubernetes.default.svc",
     useServiceAccountCredentials: true,
   };
-  const { transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), placement));
+  const { api, transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), placement));
   return {
+    api,
     ca: pki.ca,
     faults,
     transport,
     stop: () => group.stop(),
     async serve(current) {
       const serving = { current, onRenewed() {} };
-      const api = await createApiServer(spec, { ...pki, serving }, store.client(), {
+      const listening = await createApiServer(spec, { ...pki, serving }, store.client(), {
         ...placement,
         listen: [{ host: "127.0.0.1", port: 0 }],
       });
-      return { address: (await group.start(api)).address! };
+      return { address: (await group.start(listening)).address! };
     },
   };
 }

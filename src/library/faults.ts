@@ -1,7 +1,7 @@
 // Fault injection for the library's clusters.
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
-import type { Backend } from "./backend.ts";
+import type { BaseBackend } from "./backend.ts";
 import { intercept, type Verb } from "./intercept.ts";
 
 /** The request that a Fault decides on. */
@@ -24,7 +24,7 @@ export interface FaultRules {
   clear(): Promise<void>;
 }
 
-export function faultRules(backend: Backend): FaultRules {
+export function faultRules(backend: BaseBackend): FaultRules {
   return {
     async add(rule) {
       const fault = await backend.addFault(rule);

@@ -10,5 +10,6 @@ export type {
 } from "../client/offset-clock.ts";
 export type { Stage } from "../simulation/mod.ts";
 export type { ClusterOptions } from "./backend.ts";
-export { Cluster, type KindOrCollection, type ObjectOf } from "./cluster.ts";
+export type { KindOrCollection, ObjectOf } from "./base-cluster.ts";
+export { Cluster } from "./cluster.ts";
 export type { Fault, FaultRules, FaultyRequest } from "./faults.ts";

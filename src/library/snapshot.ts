@@ -4,38 +4,16 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
-import type { StoreClient } from "../client/etcd.ts";
-import { readPages, stateOfObjects } from "../cluster/backup/read-objects.ts";
 import { edited } from "../cluster/backup/separate.ts";
-import { pathOf, prefixOf } from "../cluster/backup/state.ts";
-import { withoutIdentity } from "../cluster/clone/identity.ts";
+import { pathOf } from "../cluster/backup/state.ts";
 import type { Snapshot } from "../cluster/clone/rewind.ts";
 import { readSource } from "../cluster/clone/source.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
-import { type ClusterSpec, ENCRYPTION_ARGUMENT } from "../cluster/model/spec.ts";
+import { ENCRYPTION_ARGUMENT } from "../cluster/model/spec.ts";
 import { namedDir, readableJson, readIndex, stateDirs } from "../cluster/model/state-dir.ts";
 import { readJson } from "../platform/files.ts";
-import { MemoryStore } from "../store/memory.ts";
-
-export interface InitialState {
-  spec: ClusterSpec;
-  /** The directory against which relative file paths in the spec are resolved. */
-  dataDir?: string | undefined;
-  store: MemoryStore;
-  simulatedNodes: number;
-  /** Whether the source cluster had nodes with a real container runtime. The clone simulates those nodes. */
-  hadRealNodes: boolean;
-}
-
-/** Builds a store from a snapshot. Stored values are immutable, so the clone shares their buffers with the source. */
-const storeOf = ({ objects, prefix, revision }: Snapshot): MemoryStore =>
-  new MemoryStore(undefined, stateOfObjects(withoutIdentity(objects, prefix, new Set()), revision));
-
-export async function copyStore(store: StoreClient, spec: ClusterSpec): Promise<MemoryStore> {
-  const prefix = prefixOf(spec);
-  const pages = await Array.fromAsync(readPages(store, prefix));
-  return storeOf({ prefix, revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) });
-}
+import { storeOf } from "./copy-store.ts";
+import type { InitialState } from "./portable-backend.ts";
 
 function findDataDir(source: string): string {
   const isNamed = (path: string): boolean => {

@@ -4,8 +4,9 @@ import { StatusError } from "../api/status.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
+import { apiServerApp } from "./hono-app.ts";
 
-const viewer = { name: "viewer", groups: ["system:masters", "system:authenticated"] };
+const viewer = { name: "viewer", groups: ["system:masters"] };
 
 const readOnlyError = (method: string): StatusError =>
   new StatusError({
@@ -64,18 +65,9 @@ function encode(object: KubeObject): Buffer {
 export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {
   const crds = objects.filter(isCrd);
   const stored = new Map(objects.map((object) => [keyOf(object, crds), encode(object)]));
-  let started: Promise<ApiServer> | undefined;
-  return async ({ method, url, headers, signal }) => {
-    try {
-      if (method !== "GET" && method !== "HEAD") throw readOnlyError(method);
-      const { pathname, search } = new URL(url);
-      // Start lazily, because workerd allows no timers and no random numbers before the first request.
-      started ??= start(stored);
-      const api = await started;
-      return await api.fetchAs(viewer, `http://apiserver${pathname}${search}`, { method, headers, signal });
-    } catch (error) {
-      if (!(error instanceof StatusError)) throw error;
-      return Response.json(error.status, { status: error.code });
-    }
-  };
+  const app = apiServerApp(() => start(stored), { token: false, user: () => viewer });
+  return async (request) =>
+    request.method === "GET" || request.method === "HEAD"
+      ? app.fetch(request)
+      : Response.json(readOnlyError(request.method).status, { status: 405 });
 }

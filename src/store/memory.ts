@@ -1,4 +1,4 @@
-// An in-memory store for clusters that end with their process. It uses the same state machine, without Raft or a WAL.
+// An in-memory store for the library. It uses the same state machine, without Raft or a WAL.
 import type { StoreClient } from "../client/etcd.ts";
 import { DirectClient, type DirectHost } from "./direct.ts";
 import { LeaseExpirer, type LeaseTimeSource, unrefClock } from "./lease/clock.ts";
@@ -10,6 +10,9 @@ import { StateMachine } from "./state/machine.ts";
 
 const REVISIONS_PER_YIELD = 512;
 
+/** Makes a command durable, and then calls `apply`, in the order of the commands. If it rejects, it has not called `apply`. */
+export type Commit = <T>(command: Command, apply: () => T) => Promise<T>;
+
 class MemoryHost implements DirectHost {
   readonly state: StateMachine;
   readonly watches: Watches;
@@ -19,10 +22,12 @@ class MemoryHost implements DirectHost {
   readonly leaseKeeper = { renew: async (id: bigint) => this.#leases.renew(id)?.ttl ?? 0 };
   readonly #time: LeaseTimeSource;
   readonly #leases: LeaseExpirer;
+  readonly #commit: Commit | undefined;
   #running = true;
   #publishing = false;
 
-  constructor(time: LeaseTimeSource, state: StateMachine) {
+  constructor(time: LeaseTimeSource, state: StateMachine, commit: Commit | undefined) {
+    this.#commit = commit;
     this.state = state;
     this.watches = new Watches(state.mvcc, REVISIONS_PER_YIELD);
     this.#time = time;
@@ -37,6 +42,10 @@ class MemoryHost implements DirectHost {
   /** Rejects with Refused. */
   async propose<C extends Command>(command: C): Promise<ResultOf<C>> {
     if (!this.#running) throw new Refused("unavailable");
+    return this.#commit ? this.#commit(command, () => this.#apply(command)) : this.#apply(command);
+  }
+
+  #apply<C extends Command>(command: C): ResultOf<C> {
     const answer = this.state.apply(this.state.index + 1, 1, command, this.#time.elapsed());
     this.#leases.reschedule();
     this.#publish();
@@ -74,9 +83,12 @@ class MemoryHost implements DirectHost {
 export class MemoryStore extends DirectClient {
   readonly #host: MemoryHost;
 
-  /** @param time the clock for lease expiry */
-  constructor(time: LeaseTimeSource = unrefClock, state: StateMachine = new StateMachine()) {
-    const host = new MemoryHost(time, state);
+  /**
+   * @param time the clock for lease expiry
+   * @param commit without it, the data ends with the process
+   */
+  constructor(time: LeaseTimeSource = unrefClock, state: StateMachine = new StateMachine(), commit?: Commit) {
+    const host = new MemoryHost(time, state, commit);
     super(host);
     this.#host = host;
   }
@@ -86,7 +98,7 @@ export class MemoryStore extends DirectClient {
     return new DirectClient(this.#host);
   }
 
-  /** Ends all watches. No data is persisted. */
+  /** Ends all watches. */
   stop(): void {
     this.#host.stop();
   }

@@ -15,7 +15,7 @@ import { DataDir } from "../model/data-dir.ts";
 import { decodeArchive, encodeArchive } from "./archive.ts";
 import { stateOfSnapshot } from "./from-snapshot.ts";
 import { backupsToPrune } from "./location.ts";
-import { readPages } from "./read-objects.ts";
+import { readPages } from "./pages.ts";
 import { headerOf, readState } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";

@@ -9,13 +9,13 @@ import { formatNetwork, networkOf, parseAddress } from "../../api/rules/ip.ts";
 import { minorOf, nearestVersion } from "../../api/version.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
-import { currentVersions } from "../../store/backup/create.ts";
 import { openSnapshot } from "../../store/backup/file.ts";
 import { loadBackend } from "../../store/backup/load.ts";
+import { currentVersions } from "../../store/state/build.ts";
 import { StateMachine } from "../../store/state/machine.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { defaultNetworks, defaultNetworksV6 } from "../model/network-settings.ts";
-import { objectsOf } from "./read-objects.ts";
+import { objectsOf } from "./pages.ts";
 import { headerOf, readFiles } from "./read-state.ts";
 import { type Part, prefixOf } from "./state.ts";
 

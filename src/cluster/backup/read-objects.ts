@@ -1,11 +1,9 @@
 // Reads all objects of a cluster at one revision: from a running control plane, an external etcd, or a stopped cluster's etcd files.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { prefixEnd } from "../../apiserver/storage/prefix.ts";
-import { type KeyValue, StoreError } from "../../client/etcd.ts";
+import { StoreError } from "../../client/etcd.ts";
 import { etcdTls } from "../../client/external-etcd.ts";
-import { buildStateMachine, currentVersions } from "../../store/backup/create.ts";
-import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
 import { isIntact, mostRecent, type SalvageResult, salvage } from "../../store/repair/salvage.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
 import { DirectoryLocked, lockForReading } from "../../store/wal/lock.ts";
@@ -13,58 +11,8 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
-import { type Objects, prefixOf, type StoredObject } from "./state.ts";
-
-/** Pages are small, because an API server that shares a thread with the store is blocked while a page is read. */
-const PAGE_BYTES = 2 ** 20;
-const MAX_PAGE = 500;
-const FIRST_PAGE = 16;
-
-const toStoredObject = ({ key, value, createRevision, modRevision, version, lease }: KeyValue): StoredObject => ({
-  key,
-  value,
-  createRevision,
-  modRevision,
-  version,
-  isLeased: BigInt(lease) !== 0n,
-});
-
-/** Reads all keys under the prefix in pages. The first read is linearizable, so every acknowledged write is included. */
-export async function* readPages(store: StoreReader, prefix: string): AsyncGenerator<Objects> {
-  const end = prefixEnd(prefix);
-  let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];
-  for (;;) {
-    const { kvs, more, revision: currentRevision } = await store.range(key, { end, limit, revision, skipCount: true });
-    revision ||= currentRevision;
-    yield { type: "objects", revision, objects: kvs.map(toStoredObject) };
-    const last = kvs.at(-1);
-    if (!more || !last) return;
-    key = Buffer.concat([last.key, Buffer.of(0)]);
-    const bytes = kvs.reduce((sum, { value }) => sum + value.length, 1);
-    limit = Math.max(1, Math.min(MAX_PAGE, 2 * limit, Math.floor((limit * PAGE_BYTES) / bytes)));
-  }
-}
-
-export function* objectsOf(state: StateMachine, prefix: string): Generator<Objects> {
-  const { revision } = state.mvcc;
-  let [objects, bytes]: [StoredObject[], number] = [[], 0];
-  for (const version of currentVersions(state).filter(({ keyString }) => keyString.startsWith(prefix))) {
-    objects.push(toStoredObject(version));
-    bytes += version.valueLength;
-    if (bytes < PAGE_BYTES) continue;
-    yield { type: "objects", revision, objects };
-    [objects, bytes] = [[], 0];
-  }
-  yield { type: "objects", revision, objects };
-}
-
-/** Converts objects back to a store's state. All objects that expire share one lease. */
-export function stateOfObjects(objects: readonly StoredObject[], revision: number): StateMachine {
-  const versions = objects.map(
-    (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? 1n : NO_LEASE, 0),
-  );
-  return buildStateMachine(versions, revision);
-}
+import { objectsOf, readPages } from "./pages.ts";
+import { type Objects, prefixOf } from "./state.ts";
 
 async function readFiles(dir: { path: string }, note: (line: string) => void): Promise<StateMachine> {
   const dirs = memberDirs(dir).filter((member) => existsSync(join(member, "wal")));

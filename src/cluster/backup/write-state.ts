@@ -21,7 +21,7 @@ import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
 import { networksFor } from "./adapt.ts";
-import { stateOfObjects } from "./read-objects.ts";
+import { stateOfObjects } from "./pages.ts";
 import { CannotRenumber, type Move, renumber, swapPodCidrs } from "./renumber.ts";
 import { restoredCluster, restoredObjects, restoredRevision } from "./restored.ts";
 import { type Header, type Part, prefixOf, type StoredObject } from "./state.ts";

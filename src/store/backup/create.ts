@@ -5,51 +5,14 @@ import { dirname, join } from "node:path";
 import { syncDirectory } from "../../platform/files.ts";
 import { DEFAULT_PEER_URL } from "../member/cluster-options.ts";
 import { type NewCluster, newCluster } from "../membership/bootstrap.ts";
-import type { Version } from "../mvcc/types.ts";
 import { snapshotOf } from "../snapshot/content.ts";
 import { writeSnapshot } from "../snapshot/file.ts";
-import { StateMachine } from "../state/machine.ts";
+import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import { Wal } from "../wal/wal.ts";
 
 /** Added to the revision when a store is rolled back. The result exceeds any revision that clients have seen, and they must relist. */
 export const REVISION_BUMP = 1_000_000_000;
-
-/** The TTL in seconds for leases whose TTL is unknown. */
-export const UNKNOWN_TTL = 3600;
-
-/** Returns the latest version of every non-deleted key, in key order. */
-export function currentVersions({ mvcc }: StateMachine): Version[] {
-  const versions: Version[] = [];
-  mvcc.keys.scan({ start: "", end: undefined }, ({ latest }) => {
-    if (latest.version !== 0) versions.push(latest);
-    return true;
-  });
-  return versions;
-}
-
-/**
- * Builds a state machine without history.
- *
- * @param versions one for each key, in any order
- * @param revision becomes both the current and the compacted revision
- */
-export function buildStateMachine(
-  versions: readonly Version[],
-  revision: number,
-  leases: Iterable<{ id: bigint; ttl: number }> = [],
-): StateMachine {
-  const state = new StateMachine();
-  const now = performance.now();
-  for (const { id, ttl } of leases) state.lessor.grant(id, ttl, now);
-  for (const { lease } of versions) if (lease !== 0n && !state.lessor.has(lease)) state.lessor.grant(lease, UNKNOWN_TTL, now);
-  state.mvcc.restore(
-    revision,
-    versions.toSorted((a, b) => (a.keyString < b.keyString ? -1 : 1)),
-    [],
-  );
-  return state;
-}
 
 /** The random cluster ID keeps members of the original cluster from connecting. */
 export const singleMemberCluster = (name: string, peerUrls: readonly string[] = [DEFAULT_PEER_URL]): NewCluster =>

@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../mod.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
-import { buildStateMachine, createStore, singleMemberCluster } from "./create.ts";
+import { buildStateMachine } from "../state/build.ts";
+import { createStore, singleMemberCluster } from "./create.ts";
 import { offlineSnapshot } from "./offline.ts";
 import { restoreSnapshot } from "./restore.ts";
 

@@ -3,15 +3,9 @@ import { closeSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, openSync, 
 import { dirname, join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
-import {
-  buildStateMachine,
-  currentVersions,
-  REVISION_BUMP,
-  singleMemberCluster,
-  writeEmptyLog,
-  writeStateSnapshot,
-} from "../backup/create.ts";
+import { REVISION_BUMP, singleMemberCluster, writeEmptyLog, writeStateSnapshot } from "../backup/create.ts";
 import { removeOlderSnapshots, snapshotIdOf } from "../snapshot/file.ts";
+import { buildStateMachine, currentVersions } from "../state/build.ts";
 import { listSegments } from "../wal/segments.ts";
 import type { SalvageResult } from "./salvage.ts";
 

@@ -1,5 +1,5 @@
 // Describes the data that a repair has lost.
-import { currentVersions } from "../backup/create.ts";
+import { currentVersions } from "../state/build.ts";
 import type { SalvageResult } from "./salvage.ts";
 
 const MAX_KEYS = 20;

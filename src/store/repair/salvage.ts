@@ -1,6 +1,5 @@
 // Recovers the state that a stopped member's files still contain, without modifying them.
 import { join } from "node:path";
-import { buildStateMachine, currentVersions, UNKNOWN_TTL } from "../backup/create.ts";
 import { commandOffset } from "../consensus/envelope.ts";
 import { decodeBaseRecord } from "../membership/members.ts";
 import { decodeCommand } from "../model/codec.ts";
@@ -10,6 +9,7 @@ import { decodeConfChange } from "../raft/configuration.ts";
 import { EntryType } from "../raft/entry.ts";
 import { SnapshotLoader, visitChunkVersions } from "../snapshot/content.ts";
 import { chunkCodec } from "../snapshot/file.ts";
+import { buildStateMachine, currentVersions, UNKNOWN_TTL } from "../state/build.ts";
 import { StateMachine } from "../state/machine.ts";
 import { BASE_RECORD, type Entry, type Identity } from "../wal/format.ts";
 import { GapReplayer } from "./after-gap.ts";

@@ -1,0 +1,19 @@
+// Copies the objects of a cluster into the store of its clone.
+
+import type { StoreClient } from "../client/etcd.ts";
+import { readPages, stateOfObjects } from "../cluster/backup/pages.ts";
+import { prefixOf } from "../cluster/backup/state.ts";
+import { withoutIdentity } from "../cluster/clone/identity.ts";
+import type { Snapshot } from "../cluster/clone/rewind.ts";
+import type { ClusterSpec } from "../cluster/model/spec.ts";
+import { MemoryStore } from "../store/memory.ts";
+
+/** Builds a store from a snapshot. Stored values are immutable, so the clone shares their buffers with the source. */
+export const storeOf = ({ objects, prefix, revision }: Snapshot): MemoryStore =>
+  new MemoryStore(undefined, stateOfObjects(withoutIdentity(objects, prefix, new Set()), revision));
+
+export async function copyStore(store: StoreClient, spec: ClusterSpec): Promise<MemoryStore> {
+  const prefix = prefixOf(spec);
+  const pages = await Array.fromAsync(readPages(store, prefix));
+  return storeOf({ prefix, revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) });
+}

@@ -1,0 +1,68 @@
+// The backend of `kubun/web`: it serves Fetch API requests, and can keep its state in a ClusterStorage.
+import { serviceUnavailable } from "../api/status.ts";
+import type { FetchOptions } from "../apiserver/fetch-handler.ts";
+import { OffsetClock } from "../client/offset-clock.ts";
+import { MemoryStore } from "../store/memory.ts";
+import type { ClusterStorage } from "../store/persistence/storage.ts";
+import type { BaseBackend, ClusterOptions } from "./backend.ts";
+import { checkNodeOptions, PortableBackend, type StartOptions } from "./portable-backend.ts";
+import { specOf } from "./spec.ts";
+import { openStoredCluster } from "./stored-cluster.ts";
+
+/** The library's options that can refer to files. */
+const unsupportedOptions = ["from", "apiServerArgs", "controllerManagerArgs", "schedulerArgs", "schedulerConfig"] as const;
+
+/** The options of `Cluster.start` in `kubun/web`. */
+export interface WebClusterOptions extends Omit<ClusterOptions, (typeof unsupportedOptions)[number]> {
+  /** Keeps the cluster's objects, keys and time across restarts. By default they are only in memory. */
+  storage?: ClusterStorage | undefined;
+}
+
+export interface WebBackend extends BaseBackend<WebBackend> {
+  /**
+   * Rejects with a StatusError if the cluster has stopped.
+   * @internal
+   */
+  fetch(request: Request, options: FetchOptions): Promise<Response>;
+}
+
+class FetchBackend extends PortableBackend implements WebBackend {
+  readonly #closeStorage: (() => Promise<void>) | undefined;
+
+  constructor(options: StartOptions, closeStorage?: () => Promise<void>) {
+    super(options);
+    this.#closeStorage = closeStorage;
+  }
+
+  async fetch(request: Request, options: FetchOptions): Promise<Response> {
+    const { api } = this.controlPlane;
+    if (api.notReady()) throw serviceUnavailable("the cluster has stopped");
+    return api.fetch(request, options);
+  }
+
+  async clone(): Promise<FetchBackend> {
+    return new FetchBackend(await this.cloneOptions()).start();
+  }
+
+  override stop(): Promise<void> {
+    return super.stop().finally(this.#closeStorage);
+  }
+}
+
+/** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
+export async function startWebBackend(options: WebClusterOptions): Promise<WebBackend> {
+  const unsupported = unsupportedOptions.find((name) => (options as ClusterOptions)[name] !== undefined);
+  if (unsupported) throw new RangeError(`kubun/web does not support ${unsupported}: import Cluster from "kubun" on Bun, Deno or Node.js`);
+  checkNodeOptions(options);
+  const { nodes = 0, simulated, stages, strict, storage, ...specOptions } = options;
+  const simulation = { simulatedNodes: nodes, stages, strict };
+  if (!storage)
+    return new FetchBackend({ ...simulation, spec: specOf(specOptions), store: new MemoryStore(), clock: new OffsetClock() }).start();
+  const { close, ...stored } = await openStoredCluster(storage, specOptions);
+  try {
+    return await new FetchBackend({ ...simulation, ...stored }, close).start();
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
