@@ -1,8 +1,7 @@
-// The udp backend at each level of kernel offload, and its WebAssembly kernel against the TypeScript twin. All variants
-// run in one session, because a machine's speed varies between sessions.
+// The udp backend at each level of kernel offload. All variants run in one session, because a machine's speed varies
+// between sessions.
 import type { TestNetwork } from "../src/flannel/testing.ts";
-import { compareKernels } from "./overlay/kernels.ts";
-import { connectBy, dataPathNames, twoHosts } from "./overlay/networks.ts";
+import { connectBy, dataPathNames, type PeerName, peerTitles, twoHosts } from "./overlay/networks.ts";
 import { roundTrips, transfer } from "./overlay/traffic.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "./report.ts";
 
@@ -44,9 +43,10 @@ async function once(network: TestNetwork, name: string, seconds: number): Promis
 }
 
 /** What is compared, and the aim for each measure that has one. */
-const comparisons: readonly [ours: string, peer: string, aims: Partial<Record<keyof typeof measures, string>>][] = [
+const comparisons: readonly [ours: string, peer: PeerName, aims: Partial<Record<keyof typeof measures, string>>][] = [
   [OFFLOAD, "vxlan", {}],
   [OFFLOAD, "veth", {}],
+  [OFFLOAD, "passthrough", {}],
   [OFFLOAD, "flanneld", {}],
   [DATAGRAMS, "vxlan", { stream: "≥ 1.5 Gbit/s" }],
   [DATAGRAMS, "flanneld", {}],
@@ -68,13 +68,17 @@ export default async function offload({ quick }: BenchOptions): Promise<Row[]> {
     for (const [key, { metric, unit, ...rest }] of Object.entries(measures) as [keyof typeof measures, Measure][]) {
       const [a, b] = [of(ours, key), of(peer, key).median];
       const ratio = rest.lowerIsBetter ? b / a.median : a.median / b;
-      rows.push({ name: "offload", metric: `${metric}: ${ours}`, unit, ours: a, peer, peerValue: b, ratio, aim: aims[key] ?? "-" });
+      rows.push({
+        name: "offload",
+        metric: `${metric}: ${ours}`,
+        unit,
+        ours: a,
+        peer: peerTitles[peer],
+        peerValue: b,
+        ratio,
+        aim: aims[key] ?? "-",
+      });
     }
   }
-  for (const { what, unit, wasm, twin } of await compareKernels(quick ? 500 : 1500))
-    rows.push({
-      ...{ name: "offload", metric: `WebAssembly: ${what}`, unit, ours: spread([wasm]) },
-      ...{ peer: "TypeScript", peerValue: twin, ratio: wasm / twin, aim: "≥ 3×" },
-    });
   return rows;
 }

@@ -1,35 +1,45 @@
-// Flannel's udp backend beside the kernel's vxlan and the udp backend of upstream's
-// flanneld (KUBUN_FLANNELD, or on PATH). Each has its own pair of hosts, and they
-// take turns in short rounds, so that a change in the machine's speed affects all.
+// Flannel's udp backend beside kernel VXLAN, its own system calls with no packet processing, and the udp backend of
+// upstream's flanneld. Each has its own pair of hosts, and they take turns in short rounds, so that a change in the
+// machine's speed affects all.
 import type { TestNetwork } from "../src/flannel/testing.ts";
-import { connectBy, type DataPath, dataPathNames, twoHosts } from "./overlay/networks.ts";
+import { connectBy, type DataPath, dataPathNames, disableLinkOffloads, type PeerName, peerTitles, twoHosts } from "./overlay/networks.ts";
 import { idleCpu, roundTrips, transfer } from "./overlay/traffic.ts";
 import { type BenchOptions, type Row, spread } from "./report.ts";
 
 const OURS = "udp with offload";
 
+/** The link between the two hosts. */
+interface Link {
+  name: string;
+  hasOffloads: boolean;
+  peers: readonly PeerName[];
+}
+
+const links: readonly Link[] = [
+  { name: "with offloads", hasOffloads: true, peers: ["vxlan", "passthrough", "flanneld"] },
+  { name: "without offloads", hasOffloads: false, peers: ["vxlan"] },
+];
+
 interface Measure {
   metric: string;
   unit: string;
   lowerIsBetter: boolean;
-  /** Compared with vxlan. */
-  aim?: string;
+  aims?: Partial<Record<PeerName, string>>;
 }
 
 const measures = {
-  stream: { metric: "TCP, 1 stream", unit: "Gbit/s", lowerIsBetter: false, aim: "≥ 0.8×" },
-  streams: { metric: "TCP, 4 streams", unit: "Gbit/s", lowerIsBetter: false, aim: "≥ 0.8×" },
+  stream: { metric: "TCP, 1 stream", unit: "Gbit/s", lowerIsBetter: false, aims: { vxlan: "≥ 0.8×", passthrough: "≥ 0.9×" } },
+  streams: { metric: "TCP, 4 streams", unit: "Gbit/s", lowerIsBetter: false, aims: { vxlan: "≥ 0.8×", passthrough: "≥ 0.9×" } },
   cpu: { metric: "CPU, TCP with 1 stream", unit: "ms/Gbit", lowerIsBetter: true },
-  p50: { metric: "round trip, back to back, p50", unit: "µs", lowerIsBetter: true, aim: "at most 60 µs more" },
+  p50: { metric: "round trip, back to back, p50", unit: "µs", lowerIsBetter: true, aims: { vxlan: "at most 60 µs more" } },
   p99: { metric: "round trip, back to back, p99", unit: "µs", lowerIsBetter: true },
-  sparseP50: { metric: "round trip, every 2 ms, p50", unit: "µs", lowerIsBetter: true, aim: "at most 60 µs more" },
+  sparseP50: { metric: "round trip, every 2 ms, p50", unit: "µs", lowerIsBetter: true, aims: { vxlan: "at most 60 µs more" } },
   sparseP99: { metric: "round trip, every 2 ms, p99", unit: "µs", lowerIsBetter: true },
   idle: { metric: "idle CPU per host", unit: "ms/s", lowerIsBetter: true },
 } satisfies Record<string, Measure>;
 type Key = keyof typeof measures;
 
 interface Subject {
-  name: string;
   network: TestNetwork;
   dataPath: DataPath;
   samples: Partial<Record<Key, number>>[];
@@ -49,26 +59,34 @@ async function round({ network, dataPath }: Subject): Promise<Omit<Record<Key, n
   };
 }
 
-export default async function overlay({ quick }: BenchOptions): Promise<Row[]> {
+async function compareOn(link: Link, quick: boolean): Promise<Row[]> {
   await using stack = new AsyncDisposableStack();
   const subjects: Subject[] = [];
-  for (const name of [OURS, "vxlan", "flanneld"].filter((name) => dataPathNames.includes(name))) {
+  const peers = link.peers.filter((name) => dataPathNames.includes(name));
+  for (const name of [OURS, ...peers]) {
     const network = stack.use(await twoHosts());
-    subjects.push({ name, network, dataPath: stack.use(await connectBy(name, network)), samples: [] });
+    if (!link.hasOffloads) await disableLinkOffloads(network);
+    subjects.push({ network, dataPath: stack.use(await connectBy(name, network)), samples: [] });
   }
   for (let i = 0; i < (quick ? 1 : 5); i++) for (const subject of subjects) subject.samples.push(await round(subject));
   await Promise.all(subjects.map(async ({ dataPath, samples }) => samples.push({ idle: await idleCpu(dataPath, quick ? 2 : 5) })));
 
   const of = ({ samples }: Subject, key: Key) => spread(samples.flatMap((sample) => sample[key] ?? []));
-  return subjects.slice(1).flatMap((peer) =>
-    (Object.entries(measures) as [Key, Measure][]).map(([key, { metric, unit, lowerIsBetter, aim }]): Row => {
-      const [ours, peerValue] = [of(subjects[0]!, key), of(peer, key).median];
+  return peers.flatMap((peer, i) =>
+    (Object.entries(measures) as [Key, Measure][]).map(([key, { metric, unit, lowerIsBetter, aims }]): Row => {
+      const [ours, peerValue] = [of(subjects[0]!, key), of(subjects[i + 1]!, key).median];
       const ratio = lowerIsBetter ? peerValue / ours.median : ours.median / peerValue;
       return {
-        ...{ name: "overlay", metric, unit, ours, peer: peer.name, peerValue },
+        ...{ name: `overlay, ${link.name}`, metric, unit, ours, peer: peerTitles[peer], peerValue },
         ratio: key === "idle" ? null : ratio,
-        aim: (peer.name === "vxlan" && aim) || "-",
+        aim: aims?.[peer] ?? "-",
       };
     }),
   );
+}
+
+export default async function overlay({ quick, only }: BenchOptions): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (const link of links) if (only.test(link.name)) rows.push(...(await compareOn(link, quick)));
+  return rows;
 }

@@ -1,11 +1,13 @@
 // The data paths between two hosts that are compared.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { release, tmpdir } from "node:os";
 import { join } from "node:path";
+import { installPackages } from "../../src/cluster/doctor/packages.ts";
 import { connect, dualStack, TestNetwork } from "../../src/flannel/testing.ts";
 import { startBackend } from "../../src/flannel/udp/testing/process.ts";
 import type { Offload } from "../../src/flannel/udp/udp.ts";
 import { Vxlan } from "../../src/flannel/vxlan/vxlan.ts";
+import { findPeer } from "../peers.ts";
 
 export interface DataPath extends AsyncDisposable {
   /** The pods' MTU. */
@@ -65,7 +67,19 @@ async function udp({ hosts }: TestNetwork, offload: Offload): Promise<DataPath> 
   return { mtu: 1472, pids: processes.map((p) => p.pid), [Symbol.asyncDispose]: () => end(processes) };
 }
 
-const flanneldPath = process.env.KUBUN_FLANNELD ?? Bun.which("flanneld");
+/** The udp backend's system calls with no packet processing. */
+async function passthrough({ hosts }: TestNetwork): Promise<DataPath> {
+  const command = [process.execPath, join(import.meta.dirname, "passthrough.ts")];
+  const processes = hosts.map((host, i) => Bun.spawn([...host.prefix, ...command, host.address, hosts[1 - i]!.address]));
+  const firstOutputs = await Promise.all(processes.map((p) => p.stdout.getReader().read()));
+  if (firstOutputs.some(({ done }) => done)) {
+    await end(processes);
+    throw new Error("passthrough.ts exited before it was ready");
+  }
+  return { mtu: 1472, pids: processes.map((p) => p.pid), [Symbol.asyncDispose]: () => end(processes) };
+}
+
+const flanneldPeer = findPeer("flanneld");
 
 /** Upstream's flanneld, with its leases in an etcd on the first host. */
 async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath> {
@@ -99,18 +113,42 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath>
 const dataPaths: Readonly<Record<string, (network: TestNetwork) => Promise<DataPath>>> = {
   veth: plain,
   vxlan,
+  passthrough,
   "udp with offload": (network) => udp(network, "all"),
   "udp by datagrams": (network) => udp(network, "device"),
   "udp by packets": (network) => udp(network, "none"),
-  ...(flanneldPath ? { flanneld: (network: TestNetwork) => flanneld(network, flanneldPath) } : {}),
+  ...(flanneldPeer ? { flanneld: (network: TestNetwork) => flanneld(network, flanneldPeer.path) } : {}),
 };
 export const dataPathNames: readonly string[] = Object.keys(dataPaths);
+
+const linux = `Linux ${/^[\d.]+/.exec(release())![0]}`;
+
+/** How reports name the data paths that serve as peers. */
+export const peerTitles = {
+  veth: `no overlay, ${linux}`,
+  vxlan: `VXLAN of ${linux}`,
+  passthrough: `the system calls alone, ${linux}`,
+  flanneld: flanneldPeer?.title ?? "flanneld",
+};
+export type PeerName = keyof typeof peerTitles;
 
 /** Two hosts on a switch, which has no firewall. */
 export async function twoHosts(): Promise<TestNetwork> {
   const network = await TestNetwork.make([0, 0]);
   await network.run("sh", "-c", "for f in /proc/sys/net/bridge/bridge-nf-call-*; do [ ! -e $f ] || echo 0 > $f; done");
   return network;
+}
+
+/** Makes Linux segment, checksum and coalesce the hosts' packets in software, as it does for a NIC without offloads. */
+export async function disableLinkOffloads(network: TestNetwork): Promise<void> {
+  installPackages([{ name: "ethtool", why: "turns off a link's offloads", files: ["ethtool"] }]);
+  const offloads = ["rx", "tx", "tso", "tx-udp-segmentation", "tx-udp_tnl-segmentation", "tx-udp_tnl-csum-segmentation"];
+  const settings = offloads.flatMap((offload) => [offload, "off"]);
+  for (const host of network.hosts) {
+    await network.run("ethtool", "--features", `h${host.n}`, ...settings);
+    // GRO is done in software. It is on by default for a NIC, but not for veth.
+    await host.run("ethtool", "--features", "eth0", ...settings, "gro", "on");
+  }
 }
 
 /** Connects the hosts' pods by the named data path, until it is disposed. */

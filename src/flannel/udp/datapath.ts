@@ -3,8 +3,8 @@
 import { Waker } from "../../platform/linux/wake.ts";
 import { logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
+import type { WorkerTask } from "./forward.ts";
 import type { OverlayMemory } from "./memory.ts";
-import type { WorkerTask } from "./worker.ts";
 
 const log = logger("flannel");
 
