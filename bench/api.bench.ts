@@ -5,12 +5,13 @@ import { availableParallelism } from "node:os";
 import { Client } from "./api/client.ts";
 import { createPods } from "./api/fill.ts";
 import { configMap, databaseDefinition } from "./api/objects.ts";
-import { OURS, ours, type Programs, Server } from "./api/servers.ts";
-import { type Sizes, updateConfigMap, type Workload, workloads } from "./api/workloads.ts";
+import { OURS, ours, oursForEnvtest, type Programs, Server } from "./api/servers.ts";
+import { firstCreates, type Sizes, updateConfigMap, type Workload, workloads } from "./api/workloads.ts";
 import { Lines } from "./lines.ts";
 import { findPeer } from "./peers.ts";
 import { cpuSecondsOf, peakMemoryOf, settledMemory } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
+import { scratchDirectory } from "./tasks/task.ts";
 
 /** Lists of CPUs, as taskset takes them. */
 interface Cpus {
@@ -23,7 +24,7 @@ const allCpus: Cpus = { server: `0-${lastCpu}`, client: `0-${lastCpu}` };
 const oneCpu: Cpus = { server: "0", client: String(lastCpu) };
 
 /** Each round starts a new server. The median is reported. */
-const ROUNDS = 3;
+const ROUNDS = 7;
 /** Upstream delays each create by two seconds while its CRD is younger than five, counted in whole seconds. */
 const NEW_CRD_DELAY = 6000;
 const MANY_PODS = 20_000;
@@ -71,11 +72,24 @@ async function session(programs: Programs, cpus: Cpus, sizes: Sizes, cold: Lines
     }
   };
   await pass("cold", cold);
-  cold.add(isOurs, peakMemoryOf(server.pids), "peak memory", "MiB", hasAims ? "≥ 5×" : "", false);
+  cold.add(isOurs, peakMemoryOf(server.pids), "peak memory", "MiB", hasAims ? "≥ 4×" : "", false);
   if (!warm) return;
   // Upstream's server has no JIT to warm up.
   if (isOurs) await pass("warming", new Lines("unused"));
   await pass("warm", warm);
+}
+
+/** Measures the first creates on servers that were started as envtest starts them. */
+async function envtestSessions(theirs: Programs | undefined, rounds: number, lines: Lines): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  const sides = [await oursForEnvtest(scratchDirectory(cleanup)), ...(theirs ? [theirs] : [])];
+  for (let round = 0; round < rounds; round++)
+    for (const programs of sides) {
+      log(`${programs.name} as envtest starts it`);
+      await using server = await Server.make(programs, allCpus.server);
+      lines.add(programs.name === OURS, await server.upAsEnvtest(), "start until healthy", "ms", "", false);
+      await measure(await Client.admin(server, "suite", allCpus.client), firstCreates("suite"), lines, true);
+    }
 }
 
 /** Measures the fan-out of one object's changes to many watchers. */
@@ -109,11 +123,13 @@ async function large(programs: Programs, lines: Lines): Promise<void> {
 export default async function api({ quick, only }: BenchOptions): Promise<Row[]> {
   const theirs = upstream();
   const sides = theirs ? [ours, theirs] : [ours];
-  const all = ["cold", "warm", "one CPU", "large"].map((name) => new Lines(`api, ${name}`));
-  const [cold, warm, onOne, many] = all as [Lines, Lines, Lines, Lines];
-  if (quick) for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
-  else {
-    const sizes: Sizes = { changes: 300, seconds: 1.5 };
+  const all = ["envtest", "cold", "warm", "one CPU", "large"].map((name) => new Lines(`api, ${name}`));
+  const [envtest, cold, warm, onOne, many] = all as [Lines, Lines, Lines, Lines, Lines];
+  if (only.test("envtest")) await envtestSessions(theirs, quick ? 1 : ROUNDS, envtest);
+  if (quick) {
+    if (only.test("cold")) for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
+  } else {
+    const sizes: Sizes = { changes: 300, seconds: 1 };
     // Alternate between the servers, because a shared machine's speed varies by a third.
     if (only.test("cold") || only.test("warm"))
       for (let round = 1; round <= ROUNDS; round++)

@@ -20,6 +20,8 @@ interface Figures {
 
 /** Milliseconds after which an idle cluster has released its JIT code. */
 const IDLE_TIME = 20_000;
+/** Only this many rounds wait for that, because memory varies much less than start time. */
+const IDLE_ROUNDS = 3;
 
 async function once(program: string, waitsForIdle: boolean): Promise<Figures> {
   const kubun = (...args: string[]): Promise<string> => ok([program, ...args]);
@@ -90,7 +92,7 @@ export default async function boot({ quick, baseline }: BenchOptions): Promise<R
   const lines = new Lines("boot");
   for (let round = 0; round < (quick ? 3 : 7); round++)
     for (const program of programs) {
-      const figures = await once(program, !quick || round === 0);
+      const figures = await once(program, round < (quick ? 1 : IDLE_ROUNDS));
       for (const [figure, ...metric] of metrics) {
         const value = figures[figure];
         if (value !== undefined) lines.add(program === executable, value, ...metric, false);

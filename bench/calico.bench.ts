@@ -2,8 +2,8 @@
 import { bgp } from "./calico/bgp.ts";
 import { networkSets } from "./calico/network-sets.ts";
 import { policies } from "./calico/policies.ts";
-import type { BenchOptions, Row } from "./report.ts";
+import { type BenchOptions, type Row, runGroups } from "./report.ts";
 
-export default async function calico(options: BenchOptions): Promise<Row[]> {
-  return [...(await bgp(options)), ...(await policies(options)), ...(await networkSets(options))];
+export default function calico(options: BenchOptions): Promise<Row[]> {
+  return runGroups({ bgp, policies, "network sets": networkSets }, options);
 }

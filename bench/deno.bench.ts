@@ -60,7 +60,7 @@ const benchmark: Benchmark = async ({ quick }) => {
       metric,
       unit,
       ours,
-      peer: "Bun",
+      peer: `Bun ${Bun.version}`,
       peerValue: peer,
       ratio: isRate ? ours.median / peer : peer / ours.median,
       aim: "-",

@@ -23,6 +23,9 @@ const loads: readonly Load[] = [
   { name: "HTTP/1.1, 100 kB", tls: false, path: "/large", flags: ["--h1", "--clients=64"] },
 ];
 
+const WARM_UP_SECONDS = 4;
+const ROUND_SECONDS = 2;
+
 type Figure = Parameters<Lines["add"]> extends [boolean, ...infer Rest] ? Rest : never;
 
 const h2load = ({ port }: Contender, { tls, path, flags }: Load) => [
@@ -86,7 +89,8 @@ export default async function gateway({ quick }: BenchOptions): Promise<Row[]> {
   for (let round = 0; round <= (quick ? 1 : 5); round++)
     for (const load of loads)
       for (const { contender, pid, figures } of running) {
-        const found = await measure([...inside, ...h2load(contender, load)], pid, load, quick ? 1 : 5, join(dir, "requests.log"));
+        const seconds = round === 0 ? WARM_UP_SECONDS : ROUND_SECONDS;
+        const found = await measure([...inside, ...h2load(contender, load)], pid, load, quick ? 1 : seconds, join(dir, "requests.log"));
         if (round > 0) figures.push(...found, [memoryOf([pid]).rss, "resident memory, under load", "MiB", "", false]);
       }
 

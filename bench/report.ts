@@ -14,7 +14,7 @@ export interface Row {
   metric: string;
   unit: string;
   ours: Spread;
-  /** The program compared with, in the same run; null where there is none. */
+  /** The program compared with in the same run, and its version; null where there is none. */
   peer: string | null;
   peerValue: number | null;
   /** How many times better ours is than the peer; null without a peer. */
@@ -33,6 +33,13 @@ export interface BenchOptions {
 }
 
 export type Benchmark = (options: BenchOptions) => Promise<Row[]>;
+
+/** Runs the groups of a benchmark whose names match `--only`, in order. */
+export async function runGroups(groups: Readonly<Record<string, Benchmark>>, options: BenchOptions): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (const [name, run] of Object.entries(groups)) if (options.only.test(name)) rows.push(...(await run(options)));
+  return rows;
+}
 
 export function spread(values: number[]): Spread {
   const sorted = [...values].sort((a, b) => a - b);

@@ -2,6 +2,7 @@
 // 1,000 streams.
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import manifest from "../package.json" with { type: "json" };
 import { connect, createClient } from "../src/rpc/client.ts";
 import { KV } from "../src/rpc/gen/etcd/rpc_pb.ts";
 import { FrameReader } from "../src/rpc/http2/frame.ts";
@@ -123,7 +124,16 @@ export default async function rpc({ quick }: BenchOptions): Promise<Row[]> {
   const add = (metric: string, unit: string, ours: number[], peer: number | null, more: boolean, aim: string) => {
     const all = spread(ours);
     const ratio = peer === null ? null : more ? all.median / peer : peer / all.median;
-    rows.push({ name: "rpc", metric, unit, ours: all, peer: peer === null ? null : "grpc-js", peerValue: peer, ratio, aim });
+    rows.push({
+      name: "rpc",
+      metric,
+      unit,
+      ours: all,
+      peer: peer === null ? null : `grpc-js ${manifest.devDependencies["@grpc/grpc-js"]}`,
+      peerValue: peer,
+      ratio,
+      aim,
+    });
   };
   for (const clients of [1, 1024]) {
     const requests = (quick ? 1 : 4) * (clients === 1 ? 10_000 : 100_000);

@@ -10,7 +10,7 @@ import { type Benchmark, type Row, table } from "./report.ts";
 
 const flags = {
   quick: bool(false, "end within a minute"),
-  only: text("REGEX", "", "of api, tasks and scheduler, run only the workloads whose names match"),
+  only: text("REGEX", "", "run only the workloads or groups of rows whose names match"),
   baseline: text("COMMIT", "", "compare boot with the executable of this commit"),
   json: text("FILE", "", "write the rows there too"),
 };

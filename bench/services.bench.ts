@@ -1,12 +1,18 @@
 // Services, compared with kube-proxy and HAProxy from KUBUN_KUBE_PROXY, KUBUN_HAPROXY or PATH. Each file in services/
 // measures one thing.
-import type { BenchOptions, Row } from "./report.ts";
+import { type BenchOptions, type Row, runGroups } from "./report.ts";
 import { changes } from "./services/changes.ts";
 import { connections } from "./services/connections.ts";
 import { flows } from "./services/flows.ts";
 
-export default async function services(options: BenchOptions): Promise<Row[]> {
-  const rows: Row[] = [];
-  for (const measure of [connections, flows, changes]) rows.push(...(await measure(options)));
-  return rows;
+export default function services(options: BenchOptions): Promise<Row[]> {
+  return runGroups(
+    {
+      connections,
+      flows,
+      changes: ({ quick }) => changes([100, 1000], quick),
+      large: async ({ quick }) => (quick ? [] : changes([10_000], false)),
+    },
+    options,
+  );
 }

@@ -1,4 +1,4 @@
-// The store beside Debian's etcd: each alone on one CPU and the load on another,
+// The store beside etcd: each alone on one CPU and the load on another,
 // then both with all CPUs, one run of each in turn. Writes are fsynced by both,
 // on the same file system.
 import { availableParallelism } from "node:os";
@@ -7,10 +7,10 @@ import { connect, createClient } from "../src/rpc/client.ts";
 import { KV } from "../src/rpc/gen/etcd/rpc_pb.ts";
 import { Lines } from "./lines.ts";
 import { cpuSecondsOf, memoryOf, settledMemory } from "./processes.ts";
-import type { BenchOptions, Row } from "./report.ts";
+import { type BenchOptions, type Row, runGroups } from "./report.ts";
 import { get, getSerializable, keyOf, put, txn } from "./store/frames.ts";
 import { type LoadResult, load, noH2load } from "./store/h2load.ts";
-import { Cluster, type Cpus, type Kind } from "./store/servers.ts";
+import { Cluster, type Cpus, etcdPeer, type Kind } from "./store/servers.ts";
 import type { WatchResult } from "./store/watchers.ts";
 
 const kinds: readonly Kind[] = ["ours", "etcd"];
@@ -203,13 +203,13 @@ async function hundredThousand(rounds: number, cpus: Cpus, peer: string): Promis
   return lines.rows(peer);
 }
 
-export default async function store({ quick }: BenchOptions): Promise<Row[]> {
-  const missing = noH2load ?? (Bun.which("etcd") ? undefined : "no etcd on PATH (Debian package etcd-server)");
-  if (missing) {
-    log(`skipped: ${missing}`);
+export default async function store(options: BenchOptions): Promise<Row[]> {
+  const { quick } = options;
+  if (noH2load || !etcdPeer) {
+    log(`skipped: ${noH2load ?? "etcd is missing"}`);
     return [];
   }
-  const peer = `etcd ${/Version: (\S+)/.exec(Bun.spawnSync(["etcd", "--version"]).stdout.toString())![1]}`;
+  const peer = etcdPeer.title;
   const count = availableParallelism();
   const one: Cpus = count > 1 ? { server: "0", client: count > 2 ? `1-${count - 1}` : "1" } : { server: "0", client: "0" };
   const all: Cpus = { server: `0-${count - 1}`, client: one.client };
@@ -228,17 +228,15 @@ export default async function store({ quick }: BenchOptions): Promise<Row[]> {
         [100, 5000],
         [1000, 500],
       ];
+  const rounds = quick ? 1 : 3;
+  const single = { size: 1, rounds, seconds: quick ? 0.5 : 1, inFlight, watches, warmUp: 60_000 };
   // With three members on two CPUs, JIT compilation still takes a sixth of the CPU time after 40,000 puts.
-  const warmUp = 120_000;
-  const single = { size: 1, rounds: quick ? 1 : 5, seconds: quick ? 0.5 : 2, inFlight: inFlight, watches, warmUp };
-  const rows = await traffic({ ...single, cpus: one, suffix: "" }, peer);
-  rows.push(...(await hundredThousand(quick ? 1 : 5, one, peer)));
-  if (!quick) rows.push(...(await traffic({ ...single, cpus: all, suffix: " (all CPUs)" }, peer)));
-  const three = { ...single, size: 3, inFlight: quick ? [64] : inFlight, watches: quick ? [] : watches };
-  try {
-    rows.push(...(await traffic({ ...three, cpus: all, suffix: " (3 members, all CPUs)" }, peer)));
-  } catch (error) {
-    log(`3 members: not possible: ${(error as Error).message}`);
-  }
-  return rows;
+  const three = { ...single, size: 3, inFlight: quick ? [64] : inFlight, watches: quick ? [] : watches, warmUp: 120_000 };
+  const groups = {
+    "one CPU": () => traffic({ ...single, cpus: one, suffix: "" }, peer),
+    large: () => hundredThousand(rounds, one, peer),
+    "all CPUs": async () => (quick ? [] : traffic({ ...single, cpus: all, suffix: " (all CPUs)" }, peer)),
+    "3 members": () => traffic({ ...three, cpus: all, suffix: " (3 members, all CPUs)" }, peer),
+  };
+  return runGroups(groups, options);
 }

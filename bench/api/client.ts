@@ -1,4 +1,4 @@
-// A benchmark client: a service account with a Role in its own namespace. Separate processes generate its load.
+// A benchmark client in its own namespace, usually a service account with a Role. Separate processes generate its load.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
@@ -40,6 +40,12 @@ export class Client {
     const allowed = () => server.request(`${core}/pods`, undefined, token).catch(() => undefined);
     await until(`${server.name} does not authorize the service account`, 30, allowed, 10);
     return new Client(server, namespace, token, cpus);
+  }
+
+  /** A client in system:masters, as that of an envtest suite is. */
+  static async admin(server: Server, namespace: string, cpus: string): Promise<Client> {
+    await server.request("/api/v1/namespaces", { metadata: { name: namespace } });
+    return new Client(server, namespace, server.token, cpus);
   }
 
   load(load: Load): Promise<Running<LoadResult>> {

@@ -1,10 +1,12 @@
 // The API servers that are compared, each with its store, on given CPUs.
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { Pki } from "../../src/cluster/certificates/pki.ts";
+import { readText } from "../../src/platform/files.ts";
+import { mustRun } from "../../src/platform/process.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { until } from "../processes.ts";
@@ -20,6 +22,15 @@ export const OURS = "ours";
 
 /** The executable of `npm run build`, as upstream's programs are executables. */
 export const ours: Programs = { name: OURS, store: [executable, "store"], apiserver: [executable, "apiserver"] };
+
+/** Has `kubun envtest` write its programs to a directory, and returns them. */
+export async function oursForEnvtest(dir: string): Promise<Programs> {
+  await mustRun([executable, "envtest", `--dir=${dir}`]);
+  return { name: OURS, store: [join(dir, "etcd")], apiserver: [join(dir, "kube-apiserver")] };
+}
+
+/** Milliseconds between envtest's health checks. */
+const ENVTEST_POLL_INTERVAL = 100;
 
 export class Server implements AsyncDisposable {
   readonly token = "bench-token";
@@ -57,39 +68,21 @@ export class Server implements AsyncDisposable {
   /** Starts etcd and the API server. Resolves with the milliseconds until it is ready. */
   async up(): Promise<number> {
     const startedAt = performance.now();
-    const client = `http://${this.store}`;
     const peer = `http://127.0.0.1:${this.#peerPort}`;
-    this.#spawn("store", this.#programs.store, [
-      "--name=m0",
-      `--data-dir=${join(this.#dir, "data")}`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${peer}`,
-      `--initial-advertise-peer-urls=${peer}`,
-      `--initial-cluster=m0=${peer}`,
-    ]);
-    const pki = (name: string) => join(this.#dir, "pki", name);
-    this.#spawn("apiserver", this.#programs.apiserver, [
-      `--etcd-servers=${client}`,
-      "--bind-address=127.0.0.1",
-      `--secure-port=${this.host.split(":")[1]}`,
-      `--tls-cert-file=${pki("apiserver.crt")}`,
-      `--tls-private-key-file=${pki("apiserver.key")}`,
-      `--client-ca-file=${pki("ca.crt")}`,
-      `--token-auth-file=${join(this.#dir, "tokens")}`,
-      "--authorization-mode=Node,RBAC",
-      "--service-account-issuer=https://kubernetes.default.svc",
-      `--service-account-signing-key-file=${pki("sa.key")}`,
-      `--service-account-key-file=${pki("sa.pub")}`,
-      "--service-cluster-ip-range=10.96.0.0/16",
-    ]);
-    const ready = async () => {
-      if (this.#running.some((p) => p.exitCode !== null))
-        throw new Error(`${this.name} ended:\n${this.#log("store")}${this.#log("apiserver")}`);
-      return this.request("/readyz").catch(() => undefined);
-    };
+    this.#spawnStore(["--name=m0", `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=m0=${peer}`]);
+    this.#spawnApiServer(["--authorization-mode=Node,RBAC"]);
     // Poll slowly, because each request costs the server a TLS handshake.
-    await until(`${this.name} is not ready`, 120, ready, 10);
+    await this.#waitUntilOk(() => this.request("/readyz"), 10);
+    return performance.now() - startedAt;
+  }
+
+  /** Like `up`, but with envtest's flags, and as envtest does, it starts the API server only once etcd is healthy. */
+  async upAsEnvtest(): Promise<number> {
+    const startedAt = performance.now();
+    this.#spawnStore(["--unsafe-no-fsync=true"]);
+    await this.#waitUntilOk(() => fetch(`http://${this.store}/health`), ENVTEST_POLL_INTERVAL);
+    this.#spawnApiServer(["--authorization-mode=RBAC", "--allow-privileged=true", "--disable-admission-plugins=ServiceAccount"]);
+    await this.#waitUntilOk(() => this.request("/healthz"), ENVTEST_POLL_INTERVAL);
     return performance.now() - startedAt;
   }
 
@@ -126,12 +119,50 @@ export class Server implements AsyncDisposable {
     rmSync(this.#dir, { recursive: true, force: true });
   }
 
+  #spawnStore(flags: readonly string[]): void {
+    this.#spawn("store", this.#programs.store, [
+      `--data-dir=${join(this.#dir, "data")}`,
+      `--listen-client-urls=http://${this.store}`,
+      `--advertise-client-urls=http://${this.store}`,
+      `--listen-peer-urls=http://127.0.0.1:${this.#peerPort}`,
+      ...flags,
+    ]);
+  }
+
+  #spawnApiServer(flags: readonly string[]): void {
+    const pki = (name: string) => join(this.#dir, "pki", name);
+    this.#spawn("apiserver", this.#programs.apiserver, [
+      `--etcd-servers=http://${this.store}`,
+      "--bind-address=127.0.0.1",
+      `--secure-port=${this.host.split(":")[1]}`,
+      `--tls-cert-file=${pki("apiserver.crt")}`,
+      `--tls-private-key-file=${pki("apiserver.key")}`,
+      `--client-ca-file=${pki("ca.crt")}`,
+      `--token-auth-file=${join(this.#dir, "tokens")}`,
+      "--service-account-issuer=https://kubernetes.default.svc",
+      `--service-account-signing-key-file=${pki("sa.key")}`,
+      `--service-account-key-file=${pki("sa.pub")}`,
+      "--service-cluster-ip-range=10.96.0.0/16",
+      ...flags,
+    ]);
+  }
+
+  /** Repeats a health check every `interval` milliseconds until it passes. Throws if a process exits first. */
+  async #waitUntilOk(healthCheck: () => Promise<Response>, interval: number): Promise<void> {
+    const isOk = async () => {
+      if (this.#running.some((p) => p.exitCode !== null))
+        throw new Error(`${this.name} ended:\n${this.#log("store")}${this.#log("apiserver")}`);
+      return (await healthCheck().catch(() => undefined))?.ok || undefined;
+    };
+    await until(`${this.name} is not ready`, 120, isOk, interval);
+  }
+
   #spawn(name: string, program: string[], flags: string[]): void {
     const log = Bun.file(join(this.#dir, `${name}.log`));
     this.#running.push(Bun.spawn(["taskset", "-c", this.#cpus, ...program, ...flags], { stdout: log, stderr: log }));
   }
 
   #log(name: string): string {
-    return readFileSync(join(this.#dir, `${name}.log`), "utf8");
+    return readText(join(this.#dir, `${name}.log`)) ?? "";
   }
 }

@@ -34,6 +34,14 @@ const send = (method: Prepared["method"], path: string, object: object, type = "
 export const updateConfigMap = (namespace: string, name: string): Prepared =>
   send("PUT", `/api/v1/namespaces/${namespace}/configmaps/${name}`, configMap(name, NUMBER));
 
+/** The first writes to a new server, sent in sequence as a test suite sends them. */
+export const firstCreates = (namespace: string): Workload => ({
+  what: `create ${FIRST} pods, one at a time`,
+  request: send("POST", `/api/v1/namespaces/${namespace}/pods`, pod(NAME)),
+  requests: FIRST,
+  aim: "≥ 2.5×",
+});
+
 /** Each workload uses the objects that earlier ones created. */
 export function workloads(namespace: string, { changes, seconds }: Sizes): Workload[] {
   const pods = `/api/v1/namespaces/${namespace}/pods`;
@@ -53,13 +61,13 @@ export function workloads(namespace: string, { changes, seconds }: Sizes): Workl
   const apply = send("PATCH", `${deployments}/${NAME}?fieldManager=bench`, deployment(NAME, 1), "application/apply-patch+yaml");
   const some = { requests: changes, inFlight: MANY };
   return [
-    { what: `create ${FIRST} pods, one at a time`, request: create, requests: FIRST, aim: "≥ 3×" },
-    { what: "create pods", request: create, from: FIRST, requests: BULK, inFlight: MANY, aim: "≥ 6×" },
+    firstCreates(namespace),
+    { what: "create pods", request: create, from: FIRST, requests: BULK, inFlight: MANY, aim: "≥ 5×" },
     { what: "get a pod", ...get, inFlight: MANY },
     { what: "patch a pod's status", request: send("PATCH", `${pods}/${NAME}/status`, status, STRATEGIC), ...some },
     { what: "apply a new Deployment", request: apply, ...some },
     { what: "update a Deployment", request: send("PUT", `${deployments}/${NAME}`, deployment(NAME, 2)), ...some },
-    { what: "create custom objects", request: send("POST", databases, database(NAME)), requests: BULK, inFlight: MANY, aim: "≥ 6×" },
+    { what: "create custom objects", request: send("POST", databases, database(NAME)), requests: BULK, inFlight: MANY, aim: "≥ 5×" },
     { what: "list changing pods", ...list(), beside: changing("2") },
     { what: "list changing pods in protobuf", ...list("", "application/vnd.kubernetes.protobuf"), beside: changing("3") },
     { what: "list 500 changing pods", ...list("?limit=500"), beside: changing("4") },

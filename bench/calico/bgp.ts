@@ -1,15 +1,17 @@
 // Measures how long routes from BIRD take to reach a neighbor's RIB and kernel, for kubun's speaker and for another
 // BIRD. It also simulates the convergence of a cluster's speakers.
-import { readFileSync } from "node:fs";
+import { readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { calico, documents, type Host, Lab, node, until } from "../../src/calico/bgp/interop/testing.ts";
 import { neighbor, ownRoute, Simulation } from "../../src/calico/bgp/testing.ts";
+import { titleWithVersion } from "../peers.ts";
+import { until as pollUntil } from "../processes.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
 
 const routes = (count: number) => Array.from({ length: count }, (_, i) => `${20 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`);
 
 interface Figures {
-  /** Seconds since the session was established. */
+  /** Seconds since the speakers connected. */
   table: number;
   kernel: number;
   /** Seconds until the sender has learned this speaker's routes. */
@@ -27,6 +29,15 @@ function usage(pid: number): { cpu: number; memory: number } {
   const fields = readFileSync(`/proc/${pid}/stat`, "latin1").split(") ")[1]!.split(" ");
   const memory = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1];
   return { cpu: (Number(fields[11]) + Number(fields[12])) / HERTZ, memory: Number(memory) / 1024 };
+}
+
+/** Whether a process has entered its own network namespace, and that namespace has an established TCP connection. */
+function hasTcpConnection(pid: number): boolean {
+  if (readlinkSync(`/proc/${pid}/ns/net`) === readlinkSync("/proc/self/ns/net")) return false;
+  const [names, values] = readFileSync(`/proc/${pid}/net/snmp`, "utf8")
+    .match(/^Tcp:.*/gm)!
+    .map((line) => line.split(" "));
+  return Number(values![names!.indexOf("CurrEstab")]) > 0;
 }
 
 const COMMON = "connect delay time 1; connect retry time 1; error wait time 1,2;";
@@ -69,12 +80,8 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
     ? learner.kubun(documents(node(learner, own), calico("BGPPeer", "peer", { peerIP: source.address, asNumber: 64_512 })))
     : birdLearner(learner, own);
   const socket = isOurs ? "kubun.ctl" : "bird.ctl";
-  await until(
-    "a session",
-    () => learner.birdc("show protocols", socket),
-    (t) => t.includes("Established"),
-    120,
-  );
+  // Asking the speaker would start the clock late, because it may answer only after it has processed many routes.
+  await pollUntil("the speakers do not connect", 120, async () => hasTcpConnection(child.pid) || undefined);
   const [startedAt, before] = [performance.now(), usage(child.pid)];
   const since = () => (performance.now() - startedAt) / 1000;
   const hasRoutes = async (host: Host, at: string) =>
@@ -128,10 +135,11 @@ export async function bgp({ quick }: BenchOptions): Promise<Row[]> {
       found[from].bird.push(await learn(count, false, from));
       found[from].ours.push(await learn(count, true, from));
     }
+  const peer = titleWithVersion("BIRD", ["bird", "--version"]);
   const row = (metric: string, unit: string, key: keyof Figures, aim: string, from: Source = "BIRD"): Row => {
     const of = (who: "ours" | "bird"): Spread => spread(found[from][who].map((f) => f[key]));
     const [ours, peerValue] = [of("ours"), of("bird").median];
-    return { name: "calico", metric, unit, ours, peer: "BIRD", peerValue, ratio: peerValue / ours.median, aim };
+    return { name: "calico", metric, unit, ours, peer, peerValue, ratio: peerValue / ours.median, aim };
   };
   const size = `${count / 1000} 000 routes`;
   const rows = [

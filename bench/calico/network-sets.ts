@@ -6,6 +6,7 @@ import { run } from "../../src/platform/process.ts";
 import { TestNode } from "../../src/proxy/testing.ts";
 import { MemoryApi } from "../../src/testing/memory-api.ts";
 import { unmet } from "../../src/testing/needs.ts";
+import { titleWithVersion } from "../peers.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
 
 const NETWORKS = 100_000;
@@ -101,7 +102,7 @@ export async function networkSets({ quick }: BenchOptions): Promise<Row[]> {
   for (let i = 0; i < (quick ? 1 : 3); i++) rounds.push(await once());
   const of = (key: keyof Figures) => spread(rounds.map((r) => r[key]));
   const row = (metric: string, ours: Spread, peer: Spread): Row => ({
-    ...{ name: "calico", metric, unit: "ms", ours, peer: "nft alone" },
+    ...{ name: "calico", metric, unit: "ms", ours, peer: `${titleWithVersion("nft", ["nft", "--version"])} alone` },
     ...{ peerValue: peer.median, ratio: ours.median / peer.median, aim: "at most 2×" },
   });
   return [

@@ -114,12 +114,15 @@ export class Manager implements AsyncDisposable {
     return (1000 * spec.replicas!) / (performance.now() - startedAt);
   }
 
-  /** Objects per second in a namespace deletion. */
-  async empty(objects: number): Promise<number> {
-    const name = "full";
+  /** Creates a namespace with this many ConfigMaps. */
+  async fillNamespace(name: string, objects: number): Promise<void> {
     await this.#api.create(namespaces, { metadata: { name }, spec: {} });
     for (let i = 0; i < objects; i++)
       await this.#api.create({ ...configMaps, namespace: name }, { metadata: { name: `c-${i}` }, data: { a: "b" } });
+  }
+
+  /** Returns the seconds until the namespace is gone. */
+  async deleteNamespace(name: string): Promise<number> {
     const startedAt = performance.now();
     await resource(this.#api, namespaces).delete(name);
     await this.#until("the namespace stays", () =>
@@ -130,7 +133,7 @@ export class Manager implements AsyncDisposable {
           (error: unknown) => (isNotFound(error) ? true : Promise.reject(error)),
         ),
     );
-    return (1000 * objects) / (performance.now() - startedAt);
+    return (performance.now() - startedAt) / 1000;
   }
 
   async metricsText(): Promise<string> {

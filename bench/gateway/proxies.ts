@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
+import { findPeer, type Peer } from "../peers.ts";
 
 /** An address in the benchmark's network namespace, because an EndpointSlice cannot have a loopback address. */
 export const IP = "198.51.100.2";
@@ -56,7 +57,7 @@ function ours(dir: string, kubeconfig: string, pair: { cert: string; key: string
   };
 }
 
-function traefik(path: string, dir: string): Contender {
+function traefik({ path, title }: Peer, dir: string): Contender {
   const router = { rule: `Host(\`${HOST}\`)`, service: "bench" };
   const routes = {
     http: {
@@ -72,14 +73,14 @@ function traefik(path: string, dir: string): Contender {
     "--entryPoints.https.address=127.0.0.1:9011",
   ];
   return {
-    name: "Traefik",
+    name: title,
     port: 9010,
     command: [path, ...flags, `--providers.file.filename=${file(dir, "traefik.yaml", JSON.stringify(routes))}`],
   };
 }
 
 /** One process, as the gateway is. */
-function nginx(path: string, dir: string): Contender {
+function nginx({ path, title }: Peer, dir: string): Contender {
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${dir}/${name};`);
   const config = `daemon off; master_process off; user root root; pid ${dir}/nginx.pid; events {}
 http {
@@ -95,7 +96,7 @@ http {
     }
   }
 }`;
-  return { name: "nginx", port: 9020, command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)] };
+  return { name: title, port: 9020, command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)] };
 }
 
 /** Ours first, then the peers that are installed. @param inside runs a command in the namespace of the cluster */
@@ -111,8 +112,8 @@ export async function prepareContenders(dir: string, kubeconfig: string, inside:
   const gateway = ours(dir, kubeconfig, pair);
   await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", gateway.objects]);
   const peers = [
-    [traefik, process.env.KUBUN_TRAEFIK ?? Bun.which("traefik")],
-    [nginx, process.env.KUBUN_NGINX ?? Bun.which("nginx")],
+    [traefik, findPeer("traefik", "version")],
+    [nginx, findPeer("nginx", "-v")],
   ] as const;
-  return [gateway, ...peers.flatMap(([make, path]) => (path ? [make(path, dir)] : []))];
+  return [gateway, ...peers.flatMap(([make, peer]) => (peer ? [make(peer, dir)] : []))];
 }

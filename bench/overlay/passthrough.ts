@@ -1,8 +1,8 @@
 // `passthrough.ts LOCAL_IP REMOTE_IP` runs the udp backend's loop of system calls with no packet processing, which is the
 // upper limit for any WebAssembly kernel. It prints "ready", and forwards until it is killed.
 //
-// Each read from the TUN device is sent unchanged as one UDP GSO message, including its virtio-net header. This works
-// only over a veth link with offloads, which delivers such a message in one piece.
+// Packets from the TUN device are sent unchanged in UDP GSO messages, each with its length and its virtio-net header.
+// This works only over a veth link with offloads, which delivers such a message in one piece.
 import { type ForwardingKernel, forward } from "../../src/flannel/udp/forward.ts";
 import { loadKernel } from "../../src/flannel/udp/kernel.ts";
 import { OverlayMemory } from "../../src/flannel/udp/memory.ts";
@@ -22,11 +22,15 @@ const SOL_UDP = 17;
 const UDP_SEGMENT = 103;
 /** The offset of iov_len in a struct iovec. */
 const IOVEC_LENGTH = 8;
+/** The size of the length that precedes each packet in a message. */
+const PREFIX_BYTES = 4;
+const MAX_UDP_PAYLOAD = 65_507;
 
 /** Returns a kernel that only fills in the arguments of the system calls. `remote` is the other host's sockaddr. */
 function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): ForwardingKernel {
   const words = new Uint32Array(memory.buffer);
-  const origin = Number(new DataView(memory.buffer).getBigUint64(L.ORIGIN, true));
+  const view = new DataView(memory.buffer);
+  const origin = Number(view.getBigUint64(L.ORIGIN, true));
   const setPointer = (field: number, target: number): void => {
     words[field / 4] = (origin + target) >>> 0;
     words[field / 4 + 1] = (origin + target) / 2 ** 32;
@@ -34,6 +38,13 @@ function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): Forw
   const setIovec = (iovec: number, start: number, length: number): void => {
     setPointer(iovec, start);
     words[(iovec + IOVEC_LENGTH) / 4] = length;
+  };
+  const setWrite = (index: number, start: number, length: number): void => {
+    const iovec = L.AREA_IN + L.WRITE_IOVECS + index * L.IOVEC_BYTES;
+    const record = (L.AREA_IN + L.WRITES + index * L.WRITE_BYTES) / 4;
+    setIovec(iovec, start, length);
+    words[record] = iovec;
+    words[record + 1] = 1;
   };
   // The loop reads these counters to decide whether to poll or to sleep.
   const countForwarded = (counters: number, length: number): void => {
@@ -51,32 +62,42 @@ function passthroughKernel(memory: WebAssembly.Memory, remote: Uint8Array): Forw
     words[(message + L.MESSAGE_IOVEC_COUNT) / 4] = 1;
   }
 
-  let queuedMessages = 0;
+  let [queuedMessages, queuedPackets, messageStart] = [0, 0, 0];
   return {
     // The real kernel still prepares the receive buffers and counts failed calls.
     ...loadKernel(memory),
     takeOut(start, length) {
-      setIovec(sendIovec(queuedMessages++), start, length);
+      const end = start + length;
+      view.setUint32(start - PREFIX_BYTES, length);
+      if (queuedMessages === 0 || end - messageStart > MAX_UDP_PAYLOAD) {
+        messageStart = start - PREFIX_BYTES;
+        queuedMessages++;
+      }
+      queuedPackets++;
+      setIovec(sendIovec(queuedMessages - 1), messageStart, end - messageStart);
       countForwarded(L.COUNTERS, length);
       // A GSO packet ends the batch, as it does in the real kernel.
-      return length > L.HEADER_BYTES + MTU || queuedMessages === L.OUT_MAX ? 0 : start + length;
+      return length > L.HEADER_BYTES + MTU || queuedPackets === L.OUT_MAX ? 0 : end + PREFIX_BYTES;
     },
     messagesOut: () => queuedMessages,
     moreOut() {
       queuedMessages = 0;
+      queuedPackets = 0;
       return L.NOTHING;
     },
-    takeIn(count) {
-      for (let i = 0; i < count; i++) {
-        const length = words[(L.AREA_IN + L.MESSAGES + i * L.MESSAGE_BYTES + L.MESSAGE_LENGTH) / 4]!;
-        const iovec = L.AREA_IN + L.WRITE_IOVECS + i * L.IOVEC_BYTES;
-        setIovec(iovec, L.AREA_IN + L.ARENA + i * L.IN_BUFFER_BYTES, length);
-        const writeRecord = (L.AREA_IN + L.WRITES + i * L.WRITE_BYTES) / 4;
-        words[writeRecord] = iovec;
-        words[writeRecord + 1] = 1;
-        countForwarded(L.COUNTERS + L.COUNTERS_BYTES, length);
+    takeIn(messages) {
+      let writes = 0;
+      for (let i = 0; i < messages; i++) {
+        let offset = L.AREA_IN + L.ARENA + i * L.IN_BUFFER_BYTES;
+        const end = offset + words[(L.AREA_IN + L.MESSAGES + i * L.MESSAGE_BYTES + L.MESSAGE_LENGTH) / 4]!;
+        while (offset < end) {
+          const length = view.getUint32(offset);
+          setWrite(writes++, offset + PREFIX_BYTES, length);
+          countForwarded(L.COUNTERS + L.COUNTERS_BYTES, length);
+          offset += PREFIX_BYTES + length;
+        }
       }
-      return count;
+      return writes;
     },
   };
 }

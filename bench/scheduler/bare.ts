@@ -2,7 +2,7 @@
 import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 import { Store } from "../../src/client/store.ts";
 import { Cache } from "../../src/scheduler/cache.ts";
-import { MAX_BATCH } from "../../src/scheduler/columns.ts";
+import { Columns, MAX_BATCH } from "../../src/scheduler/columns.ts";
 import { Cycle } from "../../src/scheduler/cycle.ts";
 import { diagnose } from "../../src/scheduler/diagnosis.ts";
 import { type PodInfo, podInfo } from "../../src/scheduler/pod-info.ts";
@@ -20,7 +20,7 @@ export interface Measured {
 }
 
 export class Bare {
-  readonly #cache = new Cache();
+  readonly #cache: Cache;
   readonly #queue = new SchedulingQueue({ maxUnschedulableDuration: 300_000 });
   readonly #topology: Topology;
   readonly #cycle: Cycle;
@@ -31,7 +31,8 @@ export class Bare {
   #others = 0;
 
   /** @param max caps the initial pods and the measured pods, but not the nodes */
-  constructor(workload: Workload, max: number) {
+  constructor(workload: Workload, max: number, columns = new Columns()) {
+    this.#cache = new Cache(columns);
     this.#workload = workload;
     this.#maxPods = max;
     const services = new Store<coreV1.Service>();

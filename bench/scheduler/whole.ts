@@ -14,6 +14,8 @@ import { gatedPod, nodeOf, otherPod, pauseOf, pod, podOf, serviceOf } from "./ob
 import type { Workload } from "./workloads.ts";
 
 const CONCURRENCY = 64;
+/** Milliseconds for which a scheduler may work on a full queue. Its rate is known by then, even if pods remain. */
+const MAX_BINDING_TIME = 5000;
 const PROBE = "probe";
 /** There are no service accounts, PriorityClasses or kubelets here. */
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
@@ -143,15 +145,18 @@ export async function bind(command: readonly string[], workload: Workload, max: 
     disturb();
     timer = setInterval(disturb, pauseOf(workload));
     if (workload.arrival) await arrive(api, workload, measured, sent);
-    await waitUntil("bound all pods", () => waiting.size === 0 || undefined);
-    const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / measured;
+    const deadline = workload.arrival ? Number.POSITIVE_INFINITY : at + MAX_BINDING_TIME;
+    await waitUntil("bound all pods", () => waiting.size === 0 || last > deadline || undefined);
+    const boundPods = measured - waiting.size;
+    const rate = (1000 * boundPods) / (last - at);
+    const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / boundPods;
     // The first victim of a short run may not be gone yet.
     if (workload.preempts) await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
-    return { rate: (1000 * measured) / (last - at), waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
+    return { rate, waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
   } finally {
     clearInterval(timer);
     await background;
-    scheduler.kill("SIGTERM");
+    scheduler.kill("SIGKILL");
     await scheduler.exited;
   }
 }

@@ -1,6 +1,6 @@
 // The latency from an endpoint change to nftables, with many Services.
 import { Lines } from "../lines.ts";
-import type { BenchOptions, Row } from "../report.ts";
+import type { Row } from "../report.ts";
 import { kubeProxy, Machine, ours } from "./machine.ts";
 
 /** Per Service. */
@@ -46,12 +46,12 @@ class Changes implements Disposable {
   }
 }
 
-export async function changes({ quick }: BenchOptions): Promise<Row[]> {
+export async function changes(serviceCounts: readonly number[], quick: boolean): Promise<Row[]> {
   const rows: Row[] = [];
   await using machine = await Machine.make(0);
   let created = 0;
   let moves = 0;
-  for (const count of quick ? [100, 1000] : [100, 1000, 10_000]) {
+  for (const count of serviceCounts) {
     await machine.fill(created, count, endpoints);
     created = count;
     const lines = new Lines("services");
@@ -60,7 +60,7 @@ export async function changes({ quick }: BenchOptions): Promise<Row[]> {
       using seen = new Changes(machine);
       // A proxy may do a full resync after it starts.
       await Bun.sleep(quick ? 2500 : 5000);
-      for (let round = 0; round < (quick ? 3 : 10); round++) {
+      for (let round = 0; round < (quick ? 3 : 7); round++) {
         await Bun.sleep(PAUSE);
         const startedAt = performance.timeOrigin + performance.now();
         const all = endpoints(round);
@@ -76,7 +76,7 @@ export async function changes({ quick }: BenchOptions): Promise<Row[]> {
         );
       }
     }
-    rows.push(...lines.rows("kube-proxy"));
+    rows.push(...lines.rows(kubeProxy?.name ?? null));
   }
   return rows;
 }

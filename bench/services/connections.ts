@@ -1,13 +1,12 @@
 // The cost of connecting through a Service instead of directly to a pod.
 import { Lines } from "../lines.ts";
+import { findPeer } from "../peers.ts";
 import type { BenchOptions, Row } from "../report.ts";
 import { kubeProxy, Machine, ours } from "./machine.ts";
 
 const client = new URL("client.ts", import.meta.url).pathname;
 const PORT = 8080;
 
-/** Null if HAProxy is not installed. */
-const haproxy = process.env.KUBUN_HAPROXY ?? Bun.which("haproxy");
 const HAPROXY_PORT = 18_080;
 
 async function startHaproxy(machine: Machine, path: string): Promise<AsyncDisposable> {
@@ -41,8 +40,8 @@ export async function connections({ quick }: BenchOptions): Promise<Row[]> {
     const lines = new Lines("services");
     // Wait until the target accepts connections.
     while ((await rates(0.1, target))[0] === 0) await Bun.sleep(50);
-    for (let i = 0; i < (quick ? 3 : 10); i++)
-      for (const [n, rate] of (await rates(quick ? 1 : 3, target, direct)).entries())
+    for (let i = 0; i < (quick ? 1 : 7); i++)
+      for (const [n, rate] of (await rates(1, target, direct)).entries())
         lines.add(n === 0, rate, `connections through ${what}`, "1/s", "within 3 % of direct");
     rows.push(...lines.rows("direct"));
   };
@@ -50,9 +49,10 @@ export async function connections({ quick }: BenchOptions): Promise<Row[]> {
     await using _proxy = await machine.proxy(program);
     await compare(program === ours ? "a ClusterIP" : `a ClusterIP of ${program.name}`, `${machine.addressOf(0)}:80`);
   }
+  const haproxy = findPeer("haproxy", "-v");
   if (haproxy) {
-    await using _haproxy = await startHaproxy(machine, haproxy);
-    await compare("haproxy", `10.99.0.1:${HAPROXY_PORT}`);
+    await using _haproxy = await startHaproxy(machine, haproxy.path);
+    await compare(haproxy.title, `10.99.0.1:${HAPROXY_PORT}`);
   }
   return rows;
 }

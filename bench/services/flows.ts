@@ -54,7 +54,7 @@ export async function flows({ quick }: BenchOptions): Promise<Row[]> {
         );
       }
     }
-    return lines.rows("kube-proxy");
+    return lines.rows(kubeProxy?.name ?? null);
   } finally {
     serving.kill();
   }

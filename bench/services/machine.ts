@@ -5,6 +5,7 @@ import type { ApiTransport } from "../../src/client/transport.ts";
 import { sh, slice, TestNode } from "../../src/proxy/testing.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
 import { executable } from "../../src/testing/executable.ts";
+import { findPeer } from "../peers.ts";
 
 const [HOST_IP, NODE_IP] = ["169.254.218.1", "169.254.218.2"];
 
@@ -15,7 +16,7 @@ export interface ProxyProgram {
 }
 
 export const ours: ProxyProgram = { name: "ours", command: [executable, "proxy", "--nftables-table=bench"] };
-const upstream = process.env.KUBUN_KUBE_PROXY ?? Bun.which("kube-proxy");
+const upstream = findPeer("kube-proxy");
 /** Conntrack limits are global, and cannot be set from a namespace. */
 const unlimited = [
   "--conntrack-max-per-core=0",
@@ -25,7 +26,7 @@ const unlimited = [
 ];
 /** Undefined if kube-proxy is not installed. */
 export const kubeProxy: ProxyProgram | undefined = upstream
-  ? { name: "kube-proxy", command: [upstream, "--proxy-mode=nftables", ...unlimited] }
+  ? { name: upstream.title, command: [upstream.path, "--proxy-mode=nftables", ...unlimited] }
   : undefined;
 
 const nameOf = (i: number) => `s${i}`;

@@ -8,9 +8,13 @@ import { connect, createClient } from "../../src/rpc/client.ts";
 import { KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { freePort } from "../../src/testing/ports.ts";
+import { findPeer, type Peer } from "../peers.ts";
 import { until } from "../processes.ts";
 
 export type Kind = "ours" | "etcd";
+
+/** Undefined if etcd is not installed. */
+export const etcdPeer: Peer | undefined = findPeer("etcd");
 
 export interface Cpus {
   server: string;
@@ -104,7 +108,7 @@ export class Cluster implements AsyncDisposable {
     const clustered = [`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=${peers}`];
     const command =
       this.kind === "etcd"
-        ? ["etcd", ...flags, ...clustered, "--logger=zap", "--log-level=error"]
+        ? [etcdPeer!.path, ...flags, ...clustered, "--logger=zap", "--log-level=error"]
         : [executable, "store", ...flags, ...clustered];
     const log = Bun.file(join(this.#dir, `${m.name}.log`));
     return Bun.spawn(["taskset", "-c", this.#cpus.server, ...command], { stdout: log, stderr: log });

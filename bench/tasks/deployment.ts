@@ -29,7 +29,7 @@ export const deployment: Task = {
   name: "deployment",
   rounds: 1,
   async prepare(quick) {
-    const replicas = quick ? 1000 : 10_000;
+    const replicas = quick ? 1000 : 5000;
     const metric = `a Deployment of ${replicas}, until its endpoints are complete`;
     return async (side, report) => {
       await using parts = new AsyncDisposableStack();

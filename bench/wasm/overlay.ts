@@ -8,6 +8,7 @@ import { OverlayMemory } from "../../src/flannel/udp/memory.ts";
 import { build, type Packet, tcp, udp } from "../../src/flannel/udp/testing/packets.ts";
 import { socketAddress } from "../../src/platform/linux/datagram-socket.ts";
 import * as L from "../../wasm/overlay/layout.ts";
+import { bestRate, type Comparison } from "./comparison.ts";
 
 const NET = 10 << 24;
 /** Routes for consecutive /24s from 10.0.0.0. The first subnet is local. */
@@ -57,7 +58,7 @@ async function compareLookups(memory: OverlayMemory, routes: number, millisecond
     for (const address of addresses) if (lookup4(table, address) >= 0) found++;
     return found > 0 ? count : 0;
   };
-  return { wasm: speed(wasm, milliseconds), twin: speed(typeScript, milliseconds) };
+  return { wasm: bestRate(wasm, milliseconds), twin: bestRate(typeScript, milliseconds) };
 }
 
 /** A full batch of small packets to random hosts. */
@@ -112,39 +113,20 @@ function coalescing(memory: OverlayMemory, kernel: KernelTwin): () => number {
   };
 }
 
-/** Millions per second. It takes the best round, because other load can only slow it down. */
-function speed(work: () => number, milliseconds: number): number {
-  let best = 0;
-  for (const end = performance.now() + milliseconds; performance.now() < end; ) {
-    const started = performance.now();
-    let done = 0;
-    for (let i = 0; i < 8; i++) done += work();
-    if (done === 0) throw new Error("the kernel did nothing");
-    best = Math.max(best, done / (performance.now() - started) / 1000);
-  }
-  return best;
-}
-
-export interface Comparison {
-  what: string;
-  unit: string;
-  wasm: number;
-  twin: number;
-}
-
-export async function compareKernels(milliseconds: number): Promise<Comparison[]> {
+export async function compareOverlay(quick: boolean): Promise<Comparison[]> {
+  const milliseconds = quick ? 200 : 1000;
   const found: Comparison[] = [];
-  const compare = (what: string, unit: string, memory: OverlayMemory, work: (kernel: KernelTwin) => () => number) => {
-    const [wasm, other] = [loadKernel(memory.memory), twin(memory.memory)].map((kernel) => speed(work(kernel), milliseconds));
-    found.push({ what, unit, wasm: wasm!, twin: other! });
+  const compare = (workload: string, memory: OverlayMemory, work: (kernel: KernelTwin) => () => number) => {
+    const [wasm, other] = [loadKernel(memory.memory), twin(memory.memory)].map((kernel) => bestRate(work(kernel), milliseconds));
+    found.push({ workload, unit: "packets/s", wasm: wasm!, twin: other! });
   };
   for (const routes of [10, 1000, 100_000]) {
     const memory = await memoryWith(routes);
-    found.push({ what: `route lookups, ${routes} routes`, unit: "M/s", ...(await compareLookups(memory, routes, milliseconds)) });
-    compare(`packets of 64 bytes, ${routes} routes`, "M/s", memory, (k) => shortPackets(memory, k, routes));
+    found.push({ workload: `route lookups, ${routes} routes`, unit: "lookups/s", ...(await compareLookups(memory, routes, milliseconds)) });
+    compare(`packets of 64 bytes, ${routes} routes`, memory, (k) => shortPackets(memory, k, routes));
   }
   const memory = await memoryWith(10);
-  compare("packets cut off segments", "M/s", memory, (k) => segmenting(memory, k));
-  compare("packets joined to segments", "M/s", memory, (k) => coalescing(memory, k));
+  compare("segmentation of TCP", memory, (k) => segmenting(memory, k));
+  compare("coalescing of TCP", memory, (k) => coalescing(memory, k));
   return found;
 }
