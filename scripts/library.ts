@@ -2,11 +2,13 @@
 // type declarations into `dist/types`. Bun imports the sources. npm runs this as part of `prepare`.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { buildWeb } from "./web-build.ts";
 
 const root = join(import.meta.dirname, "..");
 
 /** Below src/. Each is compiled to the same path below dist/lib, with the extension .js. */
 const onNode = ["library/mod.ts", "client/mod.ts", "client/services.ts", "rpc/gen/kubun/cluster/v1/cluster_pb.ts"];
+const onWeb = ["library/web.ts", "library/view.ts"];
 const exported = [...onNode, "library/view.ts", "scheduler/mod.ts"];
 
 /** Node.js 20 lacks Promise.withResolvers, and a library must not add it to its user's globals. */
@@ -82,6 +84,19 @@ async function compileCommonJs(outdir: string): Promise<void> {
   }
 }
 
+/** Bundles the exports that need only Web APIs: into `dist/web` for browsers and Deno, and into `dist/workerd`. */
+async function compileForWeb(): Promise<void> {
+  const entrypoints = onWeb.map((file) => join(root, "src", file));
+  for (const [target, directory] of [
+    ["browser", "dist/web"],
+    ["workerd", "dist/workerd"],
+  ] as const) {
+    const outdir = join(root, directory);
+    rmSync(outdir, { recursive: true, force: true });
+    await buildWeb({ entrypoints, outdir, target });
+  }
+}
+
 const RELATIVE_IMPORT = /((?:from|import)\s*\(?")(\.[^"]*)\.ts"/g;
 
 /** Writes the declarations of the exports into `outdir`, and of the few other modules that those mention. */
@@ -90,11 +105,12 @@ async function compileTypes(outdir: string): Promise<void> {
   try {
     const compilerOptions = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, stripInternal: true };
     const places = { rootDir: root, outDir: all, incremental: false, tsBuildInfoFile: null };
-    const files = exported.map((file) => join(root, "src", file));
+    const typed = [...new Set([...exported, ...onWeb])];
+    const files = typed.map((file) => join(root, "src", file));
     const config = { extends: join(root, "tsconfig.json"), compilerOptions: { ...compilerOptions, ...places }, include: [], files };
     writeFileSync(join(all, "tsconfig.json"), JSON.stringify(config));
     await Bun.$`${process.execPath} ${join(root, "node_modules/typescript/bin/tsc")} -p ${all}`;
-    const needed = new Set(exported.map((file) => join(all, "src", file.replace(/\.ts$/, ""))));
+    const needed = new Set(typed.map((file) => join(all, "src", file.replace(/\.ts$/, ""))));
     for (const module of needed) {
       const text = readFileSync(`${module}.d.ts`, "utf8").replace(RELATIVE_IMPORT, (_, start: string, path: string) => {
         needed.add(resolve(dirname(module), path));
@@ -119,4 +135,4 @@ function needsTypes({ npm_command: command = "", INIT_CWD: startedIn = root } = 
 const [lib, types] = [join(root, "dist/lib"), join(root, "dist/types")];
 for (const dir of [lib, types]) rmSync(dir, { recursive: true, force: true });
 mkdirSync(lib, { recursive: true });
-await Promise.all([compileJavaScript(lib), compileCommonJs(lib), needsTypes() && compileTypes(types)]);
+await Promise.all([compileJavaScript(lib), compileCommonJs(lib), compileForWeb(), needsTypes() && compileTypes(types)]);

@@ -1,5 +1,7 @@
 // Validates names and label values (k8s.io/apimachinery/pkg/util/validation). Each function returns upstream's error
 // messages, or none for a valid value.
+
+import { Buffer } from "../platform/buffer.ts";
 import { memo } from "./memo.ts";
 
 const regexError = (message: string, regex: string, ...examples: string[]) =>

@@ -1,4 +1,5 @@
 // The Kubernetes versions that kubun serves.
+import { runtimeInfo } from "../platform/process-info.ts";
 
 /** Each minor version, oldest first, with the patch release whose behavior it has. */
 const patches = { "1.35": 12, "1.36": 8, "1.37": 3, "1.38": 0 } as const;
@@ -68,7 +69,6 @@ export function versionInfo(version: KubernetesVersion) {
     gitTreeState: "clean",
     buildDate: "1970-01-01T00:00:00Z",
     goVersion: "",
-    compiler: `bun ${process.versions.bun ?? ""}`.trim(),
-    platform: `${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`,
+    ...runtimeInfo(),
   };
 }

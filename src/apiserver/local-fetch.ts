@@ -1,5 +1,6 @@
 // A fetch that reaches the handlers without a socket.
 
+import { Buffer } from "../platform/buffer.ts";
 import type { App } from "./app.ts";
 import { Incoming } from "./http/incoming.ts";
 import { responseOf } from "./http/response.ts";

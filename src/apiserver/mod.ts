@@ -1,6 +1,6 @@
 // The Kubernetes API server. Start with server.ts, then follow a request through app.ts, verbs/api.ts, registry/ and storage/.
-import { createPublicKey } from "node:crypto";
 import { addressCount, formatNetwork, parseNetwork } from "../api/rules/ip.ts";
+import { createPublicKey } from "../platform/crypto/x509/keys.ts";
 
 export { admissionPlugins } from "./admission/mod.ts";
 export { proxiedHeaders } from "./aggregation/trust.ts";

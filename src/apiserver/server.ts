@@ -1,4 +1,3 @@
-import { setTimeout as delay } from "node:timers/promises";
 import { withDefaults } from "../api/options/settings.ts";
 import { joinHostPort } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
@@ -7,6 +6,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { ComponentGroup, type Member } from "../platform/component-group.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
+import { sleep } from "../platform/time/timers.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { PolicyStatusController } from "./admission/policies/status.ts";
 import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
@@ -243,7 +243,7 @@ export class ApiServer implements Component {
     const { isListening } = this.#serving;
     this.#notReadyReason = "process is shutting down";
     await this.#writers.stop();
-    if (shutdownDelay > 0 && isListening) await delay(shutdownDelay);
+    if (shutdownDelay > 0 && isListening) await sleep(shutdownDelay);
     // If etcd is down, in-flight requests cannot succeed and would only delay the shutdown.
     const isStoreHealthy = !isListening || (await this.#components.storages.main.checkHealth(STORE_CHECK_TIMEOUT)) === undefined;
     await this.#serving.close(isStoreHealthy ? requestTimeout : SHORT_GRACE_PERIOD);

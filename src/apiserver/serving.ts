@@ -1,12 +1,11 @@
 // The API server's listeners. This code loads with the first listener or HTTP request.
 
-import { createRequire } from "node:module";
 import { componentInfo } from "../api/features/z-pages.ts";
 import { tlsLimitsOf } from "../api/options/tls.ts";
 import { GENERATION_HEADER } from "../api/rules/generation.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
-import { lacksRequire } from "../platform/program.ts";
+import { createRequire, lacksRequire } from "../platform/require.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { FlowController } from "./fairness/fairness.ts";

@@ -1,7 +1,6 @@
 // Event recorders: core v1 events as the kubelet and the controllers write
 // them (client-go/tools/record), and events.k8s.io/v1 as the scheduler does
 // (client-go/tools/events). For a repeated event, both increment the count of the existing Event instead of creating a new Event.
-import { hostname } from "node:os";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import type { GroupVersionKind, KubeObject } from "../api/object.ts";
@@ -10,6 +9,7 @@ import { microTimestamp, timestamp } from "../api/rules/time.ts";
 import { isNotFound, StatusError } from "../api/status.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { LruCache } from "../platform/lru-cache.ts";
+import { hostname } from "../platform/process-info.ts";
 import { type Clock, realClock, wait } from "../platform/time/clock.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
 import { coreEvents, events } from "./resources.ts";

@@ -7,6 +7,7 @@ import { logger } from "../platform/log.ts";
 import { retry } from "../platform/time/wait.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
+import { pingStore } from "./ping-store.ts";
 
 /** Milliseconds, from upstream's etcdRetryLimit and etcdRetryInterval. */
 const TIMEOUT = 60_000;
@@ -30,9 +31,6 @@ export function isUnavailable(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
   return cause instanceof StoreError && ["timeout", "deadline", "unavailable"].includes(cause.reason);
 }
-
-/** Makes one linearizable read. Throws StoreError. */
-export const pingStore = (store: StoreClient) => store.range(Uint8Array.of(0), { limit: 1, keysOnly: true });
 
 /**
  * Waits until etcd responds. Returns false if `shutdown` resolves first.

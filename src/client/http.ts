@@ -1,16 +1,17 @@
 // ApiTransport over the REST API: JSON over HTTP/2 where the server speaks it
 // (requests and watches share one connection), else HTTP/1.1 with keep-alive.
 
-import { readFile } from "node:fs/promises";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { type Status, StatusError } from "../api/status.ts";
 import { userAgentOf } from "../api/version.ts";
-import { tlsTrustOptions } from "../platform/crypto/trust.ts";
+import { Buffer } from "../platform/buffer.ts";
+import { readFile } from "../platform/file-system.ts";
 import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
-import { isBun } from "../platform/runtime/runtime.ts";
+import { isBun } from "../platform/runtime/name.ts";
 import { realClock, wait } from "../platform/time/clock.ts";
+import { tlsTrustOptions } from "../platform/tls-trust.ts";
 import { pathOf, queryOf } from "./path.ts";
 import { InFlightLimiter } from "./request-window.ts";
 import { withTypeMeta } from "./resources.ts";

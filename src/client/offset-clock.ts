@@ -1,6 +1,6 @@
 // A real clock with an offset, which a test can advance.
-import { setImmediate } from "node:timers/promises";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
+import { nextTurn } from "../platform/time/timers.ts";
 
 interface PendingTimer {
   readonly due: number;
@@ -89,7 +89,7 @@ export class OffsetClock implements Clock {
 
   async #settle(): Promise<void> {
     for (let round = 0; round < MAX_ROUNDS; round++) {
-      for (let i = 0; i < TURNS; i++) await setImmediate();
+      for (let i = 0; i < TURNS; i++) await nextTurn();
       const pendingIo = this.#pendingIo();
       if (!pendingIo) return;
       await pendingIo;

@@ -1,8 +1,7 @@
 // A small controller-runtime: leader election, informers, and a reconcile call whenever an object or its dependents change.
-import { randomUUID } from "node:crypto";
-import { hostname } from "node:os";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { Settings } from "../api/options/settings.ts";
+import { hostname } from "../platform/process-info.ts";
 import type { Client } from "./client.ts";
 import { EventRecorder, type EventType, referenceTo } from "./events.ts";
 import { InformerFactory } from "./informer.ts";
@@ -87,7 +86,7 @@ export async function operate<T extends KubeObject>(client: Client, operator: Op
   const elector = new LeaderElector(client.transport, {
     namespace: client.namespace,
     name: client.name,
-    identity: `${hostname()}_${randomUUID()}`,
+    identity: `${hostname()}_${crypto.randomUUID()}`,
     onStartedLeading: (leading) => {
       work = runAsLeader(client, operator, AbortSignal.any([signal, leading])).finally(() => election.abort());
     },

@@ -1,3 +1,5 @@
+import { Buffer } from "../platform/buffer.ts";
+
 /** Parses the newline-delimited JSON of a watch. */
 export class JsonLines {
   /** The chunks of an incomplete line. */

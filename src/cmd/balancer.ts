@@ -5,9 +5,9 @@ import { Balancer } from "../cluster/control-plane/balancer.ts";
 import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
-import { tlsTrustOptions } from "../platform/crypto/trust.ts";
 import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
+import { tlsTrustOptions } from "../platform/tls-trust.ts";
 import { subprocessCommand } from "./subprocess.ts";
 
 export default subprocessCommand({

@@ -2,6 +2,7 @@ import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
 import { ApiServer } from "../apiserver/mod.ts";
+import { Buffer } from "../platform/buffer.ts";
 import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { apiServerApp } from "./hono-app.ts";

@@ -1,5 +1,9 @@
 // Structured log lines in klog's text format (k8s.io/klog/v2), to stderr:
 //   I0102 15:04:05.000000    1234 kubelet] Pod started pod="default/hello"
+
+import { writeLogLine } from "./log-output.ts";
+import { processId } from "./process-info.ts";
+
 export type Fields = Record<string, unknown>;
 
 export interface Logger {
@@ -10,9 +14,7 @@ export interface Logger {
 }
 
 let verbosity = 0;
-// A full disk or closed pipe must not crash the process.
-process.stderr.on("error", () => {});
-let write: (line: string) => void = (line) => void process.stderr.write(line);
+let write: (line: string) => void = writeLogLine;
 
 export function setVerbosity(level: number): void {
   verbosity = level;
@@ -41,7 +43,7 @@ function header(severity: string, name: string): string {
   const d = new Date();
   const date = `${pad(d.getMonth() + 1, 2)}${pad(d.getDate(), 2)}`;
   const time = `${pad(d.getHours(), 2)}:${pad(d.getMinutes(), 2)}:${pad(d.getSeconds(), 2)}.${pad(d.getMilliseconds(), 3)}000`;
-  return `${severity}${date} ${time} ${String(process.pid).padStart(7)} ${name}] `;
+  return `${severity}${date} ${time} ${String(processId()).padStart(7)} ${name}] `;
 }
 
 function value(v: unknown): string {

@@ -2,8 +2,8 @@
 // (golang.org/x/net/http/httpproxy), as containerd does.
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { certificatesIn, systemCAs, tlsTrustOptions } from "./crypto/trust.ts";
 import { fetchByAddress } from "./runtime/direct-fetch.ts";
+import { certificatesIn, systemCAs, tlsTrustOptions } from "./tls-trust.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

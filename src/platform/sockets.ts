@@ -1,7 +1,7 @@
 // Callback-based UDP and TCP sockets, without streams.
 
-import { tlsTrustOptions } from "./crypto/trust.ts";
 import { runtime } from "./runtime/runtime.ts";
+import { tlsTrustOptions } from "./tls-trust.ts";
 
 export interface HostPort {
   host: string;

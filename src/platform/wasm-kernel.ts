@@ -1,3 +1,5 @@
+import { Buffer } from "./buffer.ts";
+
 /**
  * Compiles the first build of a kernel that this CPU can run. Bun rejects SIMD
  * instructions on x86-64 CPUs without AVX, so such kernels also have a scalar build.

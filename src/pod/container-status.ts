@@ -1,12 +1,12 @@
 // Converts the runtime's container states to API ContainerStatus objects (upstream's
 // convertToAPIContainerStatuses).
 
-import { resolve } from "node:path";
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar } from "../api/rules/pods.ts";
 import { shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { timestamp } from "../api/rules/time.ts";
+import { Buffer } from "../platform/buffer.ts";
 import { isRestartingAll, removedForRestart } from "./restart-all.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
 
@@ -160,9 +160,9 @@ function containerStatus(
     status.started = current?.state === "running";
     status.ready = status.state?.terminated?.exitCode === 0;
   } else if (current?.state === "running") status.ready = false;
-  const recursive = (current?.recursiveReadOnly ?? []).map((path) => resolve("/", path));
+  const recursive = (current?.recursiveReadOnly ?? []).map(cleanMountPath);
   const isRecursive = (m: coreV1.VolumeMount) =>
-    current ? recursive.includes(resolve("/", m.mountPath)) : requestsRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
+    current ? recursive.includes(cleanMountPath(m.mountPath)) : requestsRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
   const mounts = (c.volumeMounts ?? []).map((m) => ({
     name: m.name,
     mountPath: m.mountPath,
@@ -251,4 +251,14 @@ export function finalStatuses(
     regular: isInitialized ? regular.map(asTerminated) : regular,
     ephemeral,
   };
+}
+
+/** Makes a path in a container absolute, and resolves ".", ".." and repeated slashes. */
+function cleanMountPath(path: string): string {
+  const segments: string[] = [];
+  for (const segment of path.split("/")) {
+    if (segment === "..") segments.pop();
+    else if (segment !== "" && segment !== ".") segments.push(segment);
+  }
+  return `/${segments.join("/")}`;
 }

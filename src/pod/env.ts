@@ -2,6 +2,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isNotFound } from "../api/status.ts";
+import { Buffer } from "../platform/buffer.ts";
 import { ConfigError } from "./config-error.ts";
 import { envFileValue } from "./env-file.ts";
 import { expand, TextBudget } from "./expand.ts";

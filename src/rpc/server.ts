@@ -1,8 +1,7 @@
 // A server for the services in proto/. One port serves gRPC over HTTP/2, and gRPC-Web, Connect and grpc-gateway's JSON
 // over HTTP/2 and HTTP/1.1.
 
-import { createRequire } from "node:module";
-import { lacksRequire } from "../platform/program.ts";
+import { createRequire, lacksRequire } from "../platform/require.ts";
 import { type Fetch, serveFetch } from "./fetch.ts";
 import { DEFAULT_MAX_MESSAGE } from "./grpc/protocol.ts";
 import { serveGrpc } from "./grpc/server-call.ts";

@@ -3,6 +3,8 @@
 //
 // After the upgrade, both ends send lines. Empty ones are heartbeats. The server requests a connection with "HOST PORT".
 // The node replies with an error message or with "OK", after which the tunnel carries that connection's bytes.
+
+import { Buffer } from "../platform/buffer.ts";
 import type { ByteChannel } from "./model/bytes.ts";
 
 export const TUNNEL_PATH = "/kubun/v1/tunnel";

@@ -8,6 +8,7 @@ import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
+import { onNextTurn } from "../platform/time/timers.ts";
 import { Binder, PluginRejectedError } from "./binder.ts";
 import { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
@@ -241,7 +242,7 @@ export class Scheduler implements Component {
       for (const batch of batches) this.#scheduleBatch(batch);
       if (performance.now() < end) continue;
       this.#scheduled = true;
-      setImmediate(() => this.#run());
+      onNextTurn(() => this.#run());
       return;
     }
     this.metrics.setPendingPods(this.#queue.counts);
@@ -336,7 +337,7 @@ export class Scheduler implements Component {
     } finally {
       this.#awaitingPlugins = false;
       // Plugins that resolve immediately would otherwise starve the event loop until the queue is empty.
-      setImmediate(() => this.#wake());
+      onNextTurn(() => this.#wake());
     }
   }
 }

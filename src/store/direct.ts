@@ -16,6 +16,7 @@ import {
 } from "../client/etcd.ts";
 import { storeError as classify } from "../client/etcd-errors.ts";
 import { logger } from "../platform/log.ts";
+import { onNextTurn } from "../platform/time/timers.ts";
 import type { Watches } from "./member/watches.ts";
 import type { Alarm, Command, ResultOf } from "./model/command.ts";
 import { rpcError } from "./model/rpc-errors.ts";
@@ -187,7 +188,7 @@ class DirectWatch implements Watch {
           if (this.#isIdle) this.requestProgress();
           this.#isIdle = true;
         }, PROGRESS_INTERVAL);
-        this.#timer.unref();
+        this.#timer.unref?.();
       }
     });
   }
@@ -207,7 +208,7 @@ class DirectWatch implements Watch {
   #notifyProgress(): void {
     if (this.#ended || !this.#progressRequested) return;
     if (!this.#watcher || !this.#member.watches.isCurrent(this.#watcher)) {
-      setImmediate(() => this.#notifyProgress());
+      onNextTurn(() => this.#notifyProgress());
       return;
     }
     this.#progressRequested = false;

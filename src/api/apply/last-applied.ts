@@ -1,6 +1,7 @@
 // Switching between kubectl's client-side and server-side apply
 // (apimachinery's lastAppliedManager and lastAppliedUpdater).
 
+import { Buffer } from "../../platform/buffer.ts";
 import { parseJsonInt64 } from "../codec/exact.ts";
 import { goJson } from "../codec/go-json.ts";
 import { parseJsonStrict } from "../codec/strict.ts";

@@ -1,4 +1,6 @@
 // Splits a CEL expression into tokens.
+
+import { Buffer } from "../../platform/buffer.ts";
 import type { Issue } from "./ast.ts";
 import { Uint, type Value } from "./model/values.ts";
 

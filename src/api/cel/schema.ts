@@ -1,4 +1,6 @@
 // Derives CEL types from OpenAPI schemas, and converts JSON to CEL values lazily.
+
+import { Buffer } from "../../platform/buffer.ts";
 import { deepEqual } from "../equal.ts";
 import { parseDuration, parseTimestamp } from "./library/time.ts";
 import {

@@ -1,6 +1,7 @@
 // application/cbor as Kubernetes uses it (KEP-4222): one self-described item per body, with strings as text or bytes.
 // Import it lazily: few clients use it.
 
+import { Buffer } from "../../platform/buffer.ts";
 import { Decoder, Encoder, Tag } from "../../platform/cbor.ts";
 import { setKey } from "../equal.ts";
 import { timestamp } from "../rules/time.ts";

@@ -1,5 +1,6 @@
 // Decodes Kubernetes' protobuf format into JSON objects.
 
+import { Buffer } from "../../platform/buffer.ts";
 import { setKey } from "../equal.ts";
 import { kindRowKey, kindRows } from "../kind-rows.ts";
 import { parseApiVersion } from "../object.ts";

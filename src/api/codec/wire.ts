@@ -1,5 +1,6 @@
 // The protobuf wire format. Messages are written from their end to their beginning, so that the length of a nested one is known when its
 // tag is written.
+import { Buffer } from "../../platform/buffer.ts";
 
 export enum Wire {
   Varint = 0,

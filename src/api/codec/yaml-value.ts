@@ -1,6 +1,7 @@
 // A parsed YAML document as a JSON value. The library's own conversion searches
 // the document for each alias, and limits the number of aliases, not their size.
 import { isAlias, isMap, isPair, isScalar, isSeq, type Node, type Pair, Scalar } from "yaml";
+import { Buffer } from "../../platform/buffer.ts";
 import { isObject, setKey } from "../equal.ts";
 import { MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
 

@@ -2,6 +2,7 @@
 // but no times and no base-60 numbers. Import lazily: the parser is large.
 
 import { Document, Lexer, parseAllDocuments, Scalar, type Tags, visit } from "yaml";
+import { Buffer } from "../../platform/buffer.ts";
 import { hasExactJson, hasLongNumber, narrowBigInts, parseJsonInt64 } from "./exact.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";

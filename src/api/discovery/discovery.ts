@@ -1,7 +1,7 @@
 // The discovery documents: which groups, versions and resources are served
 // (/api, /apis, /apis/GROUP, /apis/GROUP/VERSION, and the aggregated form).
 
-import { hash } from "node:crypto";
+import { createHash } from "../../platform/hash.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { storageVersionOf } from "../kinds/model/kind.ts";
@@ -88,7 +88,9 @@ export function compareVersions(a: string, b: string): number {
 /** Lets clients detect whether two resources have the same storage version. */
 export function storageVersionHash(info: Kind, version: KubernetesVersion = DEFAULT_VERSION): string {
   const s = info.storedAs ?? info;
-  const digest = hash("sha256", `${s.group}/${storageVersionOf(info, version)}/${s.kind}`, "buffer");
+  const digest = createHash("sha256")
+    .update(`${s.group}/${storageVersionOf(info, version)}/${s.kind}`)
+    .digest();
   return digest.subarray(0, 8).toString("base64");
 }
 

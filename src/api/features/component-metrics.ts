@@ -1,8 +1,7 @@
 // The metrics that every Kubernetes component has (k8s.io/component-base/metrics).
 
 import { type Histogram, metricFamily } from "../../platform/metrics.ts";
-import { processField, processMetrics } from "../../platform/process-metrics.ts";
-import { isLinux } from "../../platform/system.ts";
+import { processMetrics, runtimeMetrics } from "../../platform/process-metrics.ts";
 import { type KubernetesVersion, versionInfo } from "../version.ts";
 import type { FeatureGates } from "./gates.ts";
 
@@ -11,15 +10,6 @@ function buildInfoMetric(version: KubernetesVersion): string {
   const git = { git_commit: gitCommit, git_tree_state: gitTreeState, git_version: gitVersion };
   const labels = { build_date: buildDate, compiler, ...git, go_version: goVersion, major, minor, platform };
   return metricFamily("kubernetes_build_info", "Always 1, with the component's version in its labels.", "gauge", [[labels, 1]]);
-}
-
-/** The Go runtime metrics that have a counterpart here. go_goroutines has none. */
-function runtimeMetrics(): string {
-  const heap = metricFamily("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
-    [{}, process.memoryUsage().heapUsed],
-  ]);
-  if (!isLinux) return heap;
-  return heap + metricFamily("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
 }
 
 export const componentMetrics = (gates: FeatureGates): string =>

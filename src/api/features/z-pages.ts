@@ -1,4 +1,6 @@
 // /statusz and /flagz, which every Kubernetes component serves (KEP-4827, KEP-4828).
+
+import { uptimeSeconds } from "../../platform/process-info.ts";
 import { mediaTypes, parseAccept } from "../codec/media.ts";
 import { type FlagValues, flagValues, type Options } from "../options/settings.ts";
 import { timestamp } from "../rules/time.ts";
@@ -53,7 +55,7 @@ interface Content {
 }
 
 function statusz({ gates, paths: others }: ComponentInfo): Content {
-  const seconds = Math.floor(process.uptime());
+  const seconds = Math.floor(uptimeSeconds());
   const startTime = timestamp(performance.timeOrigin);
   const paths = [...others, ...enabledZPagePaths(gates)].sort();
   const binaryVersion = releaseOf(gates.version).slice(1);

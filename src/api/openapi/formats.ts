@@ -1,4 +1,6 @@
 // Encodes the parts of an OpenAPI document, and joins them without copying.
+
+import { Buffer } from "../../platform/buffer.ts";
 import type { Path } from "./operations.ts";
 import { type Dialect, type Json, PATCH_NAME } from "./schemas.ts";
 import { v2Document, v2PathItem } from "./v2.ts";

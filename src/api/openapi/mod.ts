@@ -2,8 +2,9 @@
 // and one for each schema. Parts are cached separately, so a changed CRD rebuilds only its own parts. The build yields to other requests
 // between parts.
 
-import { hash } from "node:crypto";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { Buffer } from "../../platform/buffer.ts";
+import { hexDigest } from "../../platform/hash.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
 import { type MessageSchema, schemaForVersion, schemaText } from "../schema.ts";
@@ -28,7 +29,7 @@ const [MIN_SLICE, MAX_SLICE] = [10, 50];
 /** "api/v1" or "apis/apps/v1": the key of a group version in /openapi/v3. */
 const pathOf = (gv: { group: string; version: string }) => `${gv.group === "" ? "api" : "apis"}/${apiVersion(gv)}`;
 
-const sha = (text: string) => hash("sha512", text).toUpperCase();
+const sha = (text: string) => hexDigest("sha512", text).toUpperCase();
 
 /** Maps items in time slices, yielding to other requests. Items are immutable, so each result is cached with its item. */
 async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap<K, V>, make: (item: K) => V): Promise<V[]> {

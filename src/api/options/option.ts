@@ -1,7 +1,7 @@
 // An option has a parser, a default and a help text. Components declare their settings as options (settings.ts), and
 // commands expose them as flags.
-import { homedir } from "node:os";
-import { join } from "node:path";
+
+import { homedir, join } from "../../platform/file-system.ts";
 import { formatDuration, parseDuration } from "../codec/time.ts";
 
 export interface Option<T> {

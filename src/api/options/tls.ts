@@ -1,5 +1,5 @@
 // The TLS flags of upstream's servers, which use the names of Go's crypto/tls.
-import { isBun } from "../../platform/runtime/runtime.ts";
+import { isBun } from "../../platform/runtime/name.ts";
 import { choice, lenient, list, type Option } from "./option.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage-error.ts";

@@ -1,4 +1,6 @@
 // Bootstrap token Secrets, with which a new node and a cluster authenticate each other (k8s.io/cluster-bootstrap/token).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 
 export const BOOTSTRAP_TOKEN = "bootstrap.kubernetes.io/token";

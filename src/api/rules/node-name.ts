@@ -1,6 +1,6 @@
 // Node names that are derived from the host name.
-import { createHash } from "node:crypto";
-import { hostname } from "node:os";
+import { createHash } from "../../platform/hash.ts";
+import { hostname } from "../../platform/process-info.ts";
 
 /** A node's name must be valid as its kubernetes.io/hostname label. Label values allow 63 characters, but Linux host names allow 64. */
 export const MAX_NODE_NAME = 63;

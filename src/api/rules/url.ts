@@ -1,4 +1,6 @@
 // Parses URLs as Go's net/url does. JavaScript's URL class is unsuitable, because it accepts different inputs and normalizes them.
+
+import { Buffer } from "../../platform/buffer.ts";
 import { parseAddress } from "./ip.ts";
 
 /** Absent parts are empty. Only the host is unescaped. */

@@ -1,5 +1,6 @@
 // Validates the status of a ResourceClaim (pkg/apis/resource/validation, validateResourceClaimStatusUpdate).
 
+import { Buffer } from "../../platform/buffer.ts";
 import { copy, deepEqual } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";

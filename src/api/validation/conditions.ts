@@ -1,4 +1,6 @@
 // Validates standard conditions (metav1.Condition).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";

@@ -1,4 +1,6 @@
 // Validates the spec of a ResourceSlice (pkg/apis/resource/validation, validateResourceSliceSpec).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";

@@ -1,4 +1,6 @@
 // Validates object metadata (k8s.io/apimachinery/pkg/api/validation).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type { FeatureGates } from "../features/gates.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { dns1123Label, labelValue, qualifiedName } from "../names.ts";

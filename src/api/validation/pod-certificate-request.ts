@@ -1,5 +1,6 @@
 // PodCertificateRequests (KEP-4317; pkg/apis/certificates/validation).
 import type { KeyObject } from "node:crypto";
+import { Buffer } from "../../platform/buffer.ts";
 import { publicKeyOfCsr } from "../../platform/crypto/certificate-request.ts";
 import { spkiOf } from "../../platform/crypto/x509/certificate.ts";
 import { type PemBlock, pemBlocks } from "../../platform/crypto/x509/pem.ts";

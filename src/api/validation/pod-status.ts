@@ -1,4 +1,6 @@
 // Validates a pod's status and its transitions.
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import { illegallyRestarted, statusLists } from "../rules/restarts.ts";

@@ -1,4 +1,6 @@
 // Validates pods and pod templates (k8s.io/kubernetes/pkg/apis/core/validation).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { ContainerContext } from "./container.ts";

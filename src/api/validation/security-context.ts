@@ -1,5 +1,7 @@
 // Validates the security contexts of a pod and of its containers (pkg/apis/core/validation,
 // validatePodSpecSecurityContext and ValidateSecurityContext).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 import { sysctlNamespace } from "../rules/sysctls.ts";
 import type { Errors } from "./errors.ts";

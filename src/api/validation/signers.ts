@@ -1,4 +1,6 @@
 // Validates signer names, ClusterTrustBundle names and pod certificate settings (pkg/apis/core/validation/names.go).
+
+import { Buffer } from "../../platform/buffer.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
 import { MAX_ANNOTATIONS_BYTES } from "./meta.ts";

@@ -1,4 +1,6 @@
 // Validates the source of a volume in a pod or of a PersistentVolume (pkg/apis/core/validation, validateVolumeSource).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import { validatePersistentVolumeClaimSpec } from "./claim.ts";

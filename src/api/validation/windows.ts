@@ -1,5 +1,7 @@
 // Validates Linux-only and Windows-only pod fields
 // (pkg/apis/core/validation, validateLinux, validateWindows and validateWindowsHostProcessPod).
+
+import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";

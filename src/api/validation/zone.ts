@@ -1,5 +1,7 @@
 // Time zones by their IANA names, as Go's time.LoadLocation takes them.
-import { existsSync, realpathSync } from "node:fs";
+
+import { existsSync, realpathSync } from "../../platform/file-system.ts";
+import { environmentVariable } from "../../platform/process-info.ts";
 
 export interface Zone {
   /** The UTC offset in milliseconds, at a time in milliseconds since the epoch. */
@@ -26,7 +28,7 @@ export function loadZone(name: string): Zone {
 /** The process's time zone, from TZ or /etc/localtime. */
 export function localZone(): Zone {
   // Go also accepts a path, as in TZ=:/etc/localtime. The JavaScript runtime accepts only a name.
-  const file = /^:?(\/.+)$/.exec(process.env.TZ ?? "")?.[1];
+  const file = /^:?(\/.+)$/.exec(environmentVariable("TZ") ?? "")?.[1];
   return file ? zoneOfFile(file) : { offset: (at) => -new Date(at).getTimezoneOffset() * 60_000 };
 }
 

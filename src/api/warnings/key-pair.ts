@@ -1,5 +1,5 @@
 // Warnings for a TLS Secret whose certificate and key are not a valid pair, with the error messages of Go's tls.X509KeyPair.
-import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, X509Certificate } from "../../platform/crypto/x509/keys.ts";
 
 const blockTypes = (pem: string): string[] => Array.from(pem.matchAll(/^-----BEGIN ([^\n-]+)-----/gm), ([, type]) => type!);
 const isKey = (type: string): boolean => type.endsWith("PRIVATE KEY");

@@ -3,6 +3,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { forbidden } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { parseCsr } from "../../platform/crypto/certificate-request.ts";
 import { isAllowedForSigner } from "../auth/signers.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";

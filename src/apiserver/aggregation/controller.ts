@@ -8,6 +8,7 @@ import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { mutableCopy } from "../registry/patch.ts";

@@ -1,5 +1,6 @@
 // Builds the request headers for aggregated API servers. The client's credentials are replaced by headers that identify the user.
 import { badRequest } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { ipOf } from "../../rpc/model/peer.ts";
 import { readRequest } from "../../rpc/proxy/request.ts";
 import type { Incoming } from "../http/incoming.ts";

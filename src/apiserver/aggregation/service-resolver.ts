@@ -1,5 +1,6 @@
 // Resolves APIServices to the endpoints of aggregated API servers (upstream's ServiceResolver).
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { resolveServiceEndpoint, type ServiceResolverSource } from "../webhooks/client.ts";
 

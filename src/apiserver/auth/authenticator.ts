@@ -1,7 +1,7 @@
 // Authenticates requests by client certificate or bearer token.
-import { createHash } from "node:crypto";
 import { unauthorized } from "../../api/status.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
+import { createHash } from "../../platform/hash.ts";
 import { logger } from "../../platform/log.ts";
 import { anonymous, CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
 import type { ServiceAccountTokens, TokenReviewResult } from "./service-account-tokens.ts";

@@ -1,9 +1,9 @@
 // Refuses the certificates of nodes that were removed from a kubun cluster. Upstream has no certificate revocation.
-import { X509Certificate } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { removedNodesConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
 import { forbidden, type StatusError, unauthorized } from "../../api/status.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
+import { X509Certificate } from "../../platform/crypto/x509/keys.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { nodeNameOfAgent, nodeNameOfUser } from "./node-identity.ts";

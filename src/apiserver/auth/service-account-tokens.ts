@@ -1,7 +1,6 @@
 // Issues and verifies service account tokens. A token is valid only while its bound objects exist
 // (k8s.io/kubernetes/pkg/serviceaccount).
 
-import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -13,7 +12,9 @@ import {
 } from "../../api/rules/account-secrets.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
+import { createPrivateKey, createPublicKey, type KeyObject } from "../../platform/crypto/x509/keys.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
 import type { Signer } from "../model/signer.ts";
 

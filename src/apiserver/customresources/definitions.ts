@@ -105,7 +105,7 @@ export class CrdController {
       log.error("Failed to sync CustomResourceDefinition", error, { name });
       const failures = this.#failures.get(name) ?? 0;
       this.#failures.set(name, failures + 1);
-      setTimeout(() => void this.#reconcile(name), backoffDelay(retryBackoff, failures)).unref();
+      setTimeout(() => void this.#reconcile(name), backoffDelay(retryBackoff, failures)).unref?.();
     }
   }
 

@@ -2,6 +2,7 @@
 import { unwrapMessage } from "../../api/codec/protobuf-decode.ts";
 import { Reader } from "../../api/codec/wire.ts";
 import type { Status } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { Encoding, WatchEvent_Type as Type } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { invalidArgument, rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 import { elementsOf, membersOf } from "./json-parts.ts";

@@ -2,6 +2,7 @@
 import { builtinSchema, decodeProtobuf, encodeMessage, isProtobuf } from "../../api/codec/protobuf.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { Status } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
 const STATUS = "k8s.io.apimachinery.pkg.apis.meta.v1.Status";

@@ -2,6 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { StatusError } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import {
   FlowLogs,
   type ListFlowsRequest,

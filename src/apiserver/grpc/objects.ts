@@ -1,6 +1,7 @@
 // kubun.cluster.v1.Objects: get, list, watch, apply and delete for objects of any kind.
 import { builtinSchema, decodeMessage } from "../../api/codec/protobuf-decode.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import {
   type ApplyRequest,
   type KubeObject as GivenObject,

@@ -1,8 +1,10 @@
 // Runs gRPC calls as REST requests, so that they get the same authentication, authorization and auditing.
-import { type Duplex, duplexPair } from "node:stream";
+import type { Duplex } from "node:stream";
 import { StatusError, timeout } from "../../api/status.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { duplexPair } from "../../platform/node-streams.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { dialExec, type ExecStreams, type RemoteCommand, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import type { ShutdownHooks } from "../http/dispatcher.ts";

@@ -41,10 +41,6 @@ export interface Values {
   after: Uint8Array;
 }
 
-/** The placeholder for a change's old value when that value has been erased from the history. No real value is one byte long. */
-export const erasedValue: Buffer = Buffer.of(0);
-export const isErased = (value: Uint8Array): boolean => erasedValue.equals(value);
-
 export interface Block extends Span {
   /** The oldest first. */
   changes: ChangeMetadata[];

@@ -1,10 +1,11 @@
 // Finds a page of changes in the history.
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { objectJson } from "../../api/codec/object-json.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { GroupResource } from "../encryption/config.ts";
 import { parseStoragePath } from "../storage/paths.ts";
-import { type Block, type ChangeMetadata, isErased, type Values } from "./format.ts";
+import { isErased } from "./erased-value.ts";
+import type { Block, ChangeMetadata, Values } from "./format.ts";
 import { changedFields, hideSecretValues, isHeartbeat, type ObjectPair, withoutBookkeeping } from "./present.ts";
 
 const MAX_CHANGES = 1000;

@@ -1,4 +1,6 @@
 // Reads a request body, and tracks whether the client has disconnected.
+
+import { Buffer } from "../../platform/buffer.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 

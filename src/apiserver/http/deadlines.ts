@@ -24,7 +24,7 @@ export class Deadlines<T> {
     this.#startTimes.set(operation, performance.now());
     if (this.#timer) return;
     this.#timer = setInterval(() => this.#sweep(), this.#limit / 4);
-    this.#timer.unref();
+    this.#timer.unref?.();
   }
 
   delete(operation: T): void {

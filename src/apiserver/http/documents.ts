@@ -1,6 +1,5 @@
 // Serves and caches the version, discovery, OpenAPI and service account key documents.
 
-import { createHash, createPublicKey } from "node:crypto";
 import { mediaTypes, type NegotiatedMedia, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
 import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
@@ -11,6 +10,9 @@ import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
 import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
 import { type KubernetesVersion, versionInfo } from "../../api/version.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { createPublicKey } from "../../platform/crypto/x509/keys.ts";
+import { createHash } from "../../platform/hash.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
 import { encoderOf, wantsPretty, withTrailingNewline } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";

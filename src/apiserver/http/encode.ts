@@ -1,6 +1,5 @@
 // Encodes objects, lists, tables and watch events in the negotiated format, reusing each entry's cached encoding.
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { goEscaped, goJson } from "../../api/codec/go-json.ts";
 import { responseJson, withGoKeyOrder } from "../../api/codec/key-order.ts";
 import type { Format, NegotiatedMedia } from "../../api/codec/media.ts";
@@ -13,6 +12,8 @@ import { type Printer, printerForVersion } from "../../api/printers/column.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { notAcceptableWithMessage } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { isLarge } from "../offload/weight.ts";
 import type { ListResult } from "../registry/read.ts";
 import type { WatchItem } from "../registry/watch.ts";

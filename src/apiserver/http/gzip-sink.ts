@@ -1,6 +1,6 @@
-// gzip (RFC 1952) for a stream that stays open for long, such as a watch.
+// gzip (RFC 1952) for responses: whole bodies, and streams that stay open for long, such as watches.
 import { promisify } from "node:util";
-import { constants, crc32, deflateRaw } from "node:zlib";
+import { constants, crc32, deflateRaw, gzip } from "node:zlib";
 import type { Sink } from "./reply.ts";
 
 const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
@@ -8,6 +8,9 @@ const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 const MIN_COMPRESS_BYTES = 16 * 1024;
 
 const deflate = promisify(deflateRaw);
+
+/** Compresses a whole response body in another thread. */
+export const gzipBody = (body: Uint8Array): Promise<Buffer> => promisify(gzip)(body, { level: constants.Z_BEST_SPEED });
 
 /** A DEFLATE block without compression (RFC 1951, 3.2.4). */
 function storedBlock(bytes: Uint8Array, isLast = false): Buffer {

@@ -1,8 +1,8 @@
 // The request type that handlers use for both HTTP/1.1 and HTTP/2.
 
 import type { IncomingHttpHeaders } from "node:http";
-import { isIP } from "node:net";
 import type { StatusError } from "../../api/status.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";

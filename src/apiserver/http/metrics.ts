@@ -1,5 +1,6 @@
 // The API server's request metrics, with upstream's names.
-import { X509Certificate } from "node:crypto";
+
+import { X509Certificate } from "../../platform/crypto/x509/keys.ts";
 import { deleteSeries, exponentialBuckets, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
 const sizes = exponentialBuckets(1000, 10, 7);

@@ -1,5 +1,6 @@
 // Parses REST API paths (k8s.io/apiserver/pkg/endpoints/request).
 import type { Target } from "../../client/transport.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 export interface ResourcePath extends Target {
   /** The path after "proxy", with its leading slash. */

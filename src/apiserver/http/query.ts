@@ -6,6 +6,7 @@ import { messageSchema } from "../../api/schema.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { ListOptions, PatchType, WatchOptions } from "../../client/transport.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Body } from "../registry/body.ts";
 import { checkDryRun, type DeleteOptions } from "../registry/delete.ts";

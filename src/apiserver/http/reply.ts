@@ -2,6 +2,7 @@
 // socket without a ReadableStream.
 
 import { internalError, type Status, StatusError } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 
 /** Receives the chunks of a streamed response. */

@@ -5,6 +5,7 @@ import { decodeParameters } from "../../api/codec/query.ts";
 import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import { badRequest, methodNotAllowed, notAcceptable, notFound, type Status, StatusError } from "../../api/status.ts";
 import type { ListOptions, WatchOptions } from "../../client/transport.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { RequestContext, UserInfo } from "../model/request.ts";
 import { jsonToYaml } from "../offload/codec.ts";
 import { requireCustomType } from "../registry/body.ts";

@@ -1,3 +1,4 @@
+import { Buffer } from "../../platform/buffer.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply, type Sink } from "./reply.ts";
 

@@ -1,10 +1,10 @@
 // Writes responses, with gzip for large ones and backpressure for streams.
 
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { constants, gzip } from "node:zlib";
+import { Buffer } from "../../platform/buffer.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
-import { writeGzipped } from "./gzip-sink.ts";
+import { gzipBody, writeGzipped } from "./gzip-sink.ts";
 import type { Incoming } from "./incoming.ts";
 import { type Payload, pipeBody, Reply, type Sink } from "./reply.ts";
 
@@ -49,9 +49,7 @@ const acceptsGzip = (request: Incoming) =>
   (request.header("accept-encoding") ?? "").split(",").some((coding) => coding.trim().toLowerCase() === "gzip");
 
 async function sendGzipped(exchange: Exchange, request: Incoming, head: string[], whole: Uint8Array): Promise<void> {
-  const bytes = await new Promise<Uint8Array>((resolve, reject) =>
-    gzip(whole, { level: constants.Z_BEST_SPEED }, (error, out) => (error ? reject(error) : resolve(out))),
-  );
+  const bytes = await gzipBody(whole);
   head.push("content-encoding", "gzip", "vary", "accept-encoding");
   await finish(exchange, request, head, bytes);
 }

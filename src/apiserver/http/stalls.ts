@@ -4,6 +4,7 @@
 
 import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
+import { cpuMilliseconds } from "../../platform/process-info.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { RequestLabels } from "./metrics.ts";
 
@@ -22,12 +23,6 @@ export type DescribeRequest = () => {
   readonly user: string;
 };
 
-/** Milliseconds of CPU time of this thread, or else of the process. */
-function cpuTime(): number {
-  const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage();
-  return (user + system) / 1000;
-}
-
 export class StallMonitor {
   readonly #set = new MetricSet();
   readonly #stalls = this.#set.histogram(
@@ -44,7 +39,7 @@ export class StallMonitor {
   #longest: { cause: DescribeRequest | undefined; duration: number } = { cause: undefined, duration: 0 };
   #lastLoggedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Pick<Clock, "elapsed"> = realClock, cpu: () => number = cpuTime) {
+  constructor(clock: Pick<Clock, "elapsed"> = realClock, cpu: () => number = cpuMilliseconds) {
     this.#clock = clock;
     this.#cpuTime = cpu;
   }

@@ -1,4 +1,6 @@
 // Parses the identity headers of impersonation and front proxies.
+
+import { Buffer } from "../../platform/buffer.ts";
 import type { Incoming } from "./incoming.ts";
 
 /** Header values are byte strings, and user names are UTF-8. */

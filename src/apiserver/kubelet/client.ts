@@ -1,8 +1,8 @@
 // The API server's HTTPS client for kubelets.
 
 import { errorFromText, internalError, serviceUnavailable } from "../../api/status.ts";
-import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";

@@ -7,6 +7,7 @@ import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { RelayRequest, RelayResponse } from "../../rpc/proxy/relay.ts";
 import { forwardedHeaders, type HeaderList } from "../aggregation/headers.ts";

@@ -1,5 +1,6 @@
 // Go's HTTP server adds a Content-Type to a response without one (net/http.DetectContentType), and some clients need it.
 
+import { Buffer } from "../../platform/buffer.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { RelayResponse } from "../../rpc/proxy/relay.ts";

@@ -1,4 +1,4 @@
-import { BlockList, isIP } from "node:net";
+import { contains, parseAddress, parseNetwork, unmapIPv4 } from "../../api/rules/ip.ts";
 
 /** Parses the name in a proxy path: "web", "web:8080", "https:web:https" (apimachinery's SplitSchemeNamePort). */
 export function proxyTarget(text: string): { scheme: "http" | "https"; name: string; port: string } {
@@ -11,25 +11,20 @@ export function proxyTarget(text: string): { scheme: "http" | "https"; name: str
 /** "http://10.0.0.5:8080" */
 export const originOf = (scheme: string, ip: string, port: string): string => `${scheme}://${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 
-const notUnicast = new BlockList();
-for (const [network, prefix] of [
-  ["0.0.0.0", 32],
-  ["127.0.0.0", 8],
-  ["169.254.0.0", 16],
-  ["224.0.0.0", 4],
-  ["255.255.255.255", 32],
-] as const)
-  notUnicast.addSubnet(network, prefix, "ipv4");
-for (const [network, prefix] of [
-  ["::", 128],
-  ["::1", 128],
-  ["fe80::", 10],
-  ["ff00::", 8],
-] as const)
-  notUnicast.addSubnet(network, prefix, "ipv6");
+const nonUnicastNetworks = [
+  "0.0.0.0/32",
+  "127.0.0.0/8",
+  "169.254.0.0/16",
+  "224.0.0.0/4",
+  "255.255.255.255/32",
+  "::/128",
+  "::1/128",
+  "fe80::/10",
+  "ff00::/8",
+].map(parseNetwork);
 
 /** Like Go's IP.IsGlobalUnicast, which excludes loopback, link-local and multicast addresses. */
 export function isGlobalUnicast(ip: string): boolean {
-  const family = isIP(ip);
-  return family !== 0 && !notUnicast.check(ip, family === 4 ? "ipv4" : "ipv6");
+  const address = parseAddress(ip);
+  return address !== undefined && !nonUnicastNetworks.some((network) => contains(network, unmapIPv4(address)));
 }

@@ -2,6 +2,7 @@
 // a local loopback port, because `fetch` cannot be given an existing socket. TLS stays end to end.
 import type { AddressInfo, Server, Socket } from "node:net";
 import { logger } from "../../platform/log.ts";
+import { createTcpServer } from "../../platform/node-streams.ts";
 import type { ByteChannel } from "../../rpc/model/bytes.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { CONNECTED, TunnelEnd } from "../../rpc/tunnel.ts";
@@ -119,7 +120,7 @@ export class NodeTunnels {
   }
 
   #forward(key: string, pool: NodePool, target: string): Forwarder {
-    const server = process.getBuiltinModule("node:net").createServer({ pauseOnConnect: true, noDelay: true }, async (client) => {
+    const server = createTcpServer({ pauseOnConnect: true, noDelay: true }, async (client) => {
       client.on("error", () => client.destroy());
       const failure = await pool.connect(client, target);
       if (failure === undefined) return;
@@ -130,7 +131,7 @@ export class NodeTunnels {
       server.on("error", reject).listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
     });
     port.catch(() => this.#closeForwarder(key));
-    const forwarder = { server, port, expiry: setTimeout(() => this.#closeForwarder(key), FORWARDER_LIFETIME).unref() };
+    const forwarder = { server, port, expiry: setTimeout(() => this.#closeForwarder(key), FORWARDER_LIFETIME).unref?.() };
     this.#forwarders.set(key, forwarder);
     return forwarder;
   }

@@ -1,11 +1,11 @@
 // Parsing of request bodies and encoding of YAML responses: on the main thread
 // if they are small, in the worker otherwise.
-import { isUtf8 } from "node:buffer";
 import { parseJsonInt64 } from "../../api/codec/exact.ts";
 import type { Format } from "../../api/codec/media.ts";
 import { JsonSyntaxError, parseJsonStrict } from "../../api/codec/strict.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/limits.ts";
 import { badRequest } from "../../api/status.ts";
+import { Buffer, isUtf8 } from "../../platform/buffer.ts";
 import { taskThread } from "./thread.ts";
 
 /** Inputs up to these sizes take a few milliseconds, so they stay on the main thread. YAML is 100 times slower than other codecs. */

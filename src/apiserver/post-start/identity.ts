@@ -1,8 +1,8 @@
 // Each running API server holds an identity Lease in kube-system (k8s.io/component-helpers/apimachinery/lease).
-import { createHash } from "node:crypto";
 import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import { isNotFound } from "../../api/status.ts";
+import { createHash } from "../../platform/hash.ts";
 import type { MutableObject } from "../model/object.ts";
 import { loopbackUser } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";

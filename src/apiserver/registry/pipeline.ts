@@ -1,5 +1,6 @@
 // The steps of every CREATE and UPDATE, between authorization and storage.
-import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { nextTurn } from "../../platform/time/timers.ts";
 import { isLarge } from "../offload/weight.ts";
 import { dedupeOwnersAfterAdmission, dedupeOwnersBeforeAdmission } from "./owner-references.ts";
 import type { Write } from "./steps.ts";

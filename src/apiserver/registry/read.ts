@@ -4,6 +4,7 @@
 import { badRequest, gone, notFound, StatusError } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
 import type { ListOptions } from "../../client/transport.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { type CacheRange, namespaceKeySpan } from "../storage/watch-cache.ts";

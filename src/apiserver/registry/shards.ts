@@ -2,6 +2,7 @@
 // shardRange(object.metadata.uid, '0x0000000000000000', '0x8000000000000000') || shardRange(...).
 import type { KubeObject } from "../../api/object.ts";
 import { badRequest } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 export interface Shard {
   /** The selector in its canonical form. */

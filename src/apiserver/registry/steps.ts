@@ -14,6 +14,7 @@ import { badRequest, conflict, type FieldError, invalid, type StatusError } from
 import { restoreNulledCollections, withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";

@@ -1,12 +1,12 @@
 // The steps of a write whose cost grows with the object. Each is a pure function
 // of JSON values, so it runs the same on the main thread and in the worker.
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Features } from "../../api/features/gates.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import { type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { taskThread } from "../offload/thread.ts";

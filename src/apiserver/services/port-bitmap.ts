@@ -1,6 +1,8 @@
 // The allocated node ports in upstream's storage format: a bitmap, encoded as a
 // big-endian integer without leading zero bytes
 // (k8s.io/kubernetes/pkg/registry/core/service/allocator, AllocationBitmap).
+
+import { Buffer } from "../../platform/buffer.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
 
 export class PortBitmap {

@@ -1,9 +1,10 @@
 // The log of a container on a simulated node: the text of an annotation, printed when the container starts.
-import { setTimeout as delay } from "node:timers/promises";
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 import { badRequest } from "../../api/status.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { sleep } from "../../platform/time/timers.ts";
 import type { Payload } from "../http/reply.ts";
 
 const parameters = ["follow", "previous", "timestamps", "sinceSeconds", "sinceTime", "tailLines", "limitBytes"] as const;
@@ -54,7 +55,7 @@ export function simulatedLog(
     const undo = sink.onShutdown(() => (isShuttingDown = true));
     sink.flush();
     if (all.length > 0) await sink.write(all);
-    while (!sink.signal.aborted && !isShuttingDown && (await current().then(isRunning, () => false))) await delay(POLL_PERIOD);
+    while (!sink.signal.aborted && !isShuttingDown && (await current().then(isRunning, () => false))) await sleep(POLL_PERIOD);
     undo();
   };
 }

@@ -7,6 +7,7 @@ import { deepFreezeSharing } from "../../api/equal.ts";
 import { kindRowKey, kindRows } from "../../api/kind-rows.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { KeyValue } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 /** Begins every value in protobuf form. */
 const protobufMagic = [0x6b, 0x38, 0x73, 0x00];

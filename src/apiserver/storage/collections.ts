@@ -1,6 +1,7 @@
 // Loads the cached collections from etcd, and routes watch events to them by key.
 import type { KubeObject } from "../../api/object.ts";
 import { type KeyValue, type TransformingStore, type WatchEvent, withValue } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
 import { Entry } from "./entry.ts";

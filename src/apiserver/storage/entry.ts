@@ -1,6 +1,7 @@
 import { responseJson } from "../../api/codec/key-order.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { MessageSchema } from "../../api/schema.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 /** One revision of an object: parsed once, frozen and shared by all readers. It caches an encoding per media type. */
 export class Entry<T extends KubeObject = KubeObject> {

@@ -1,4 +1,5 @@
 import type { StoreClient } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 
 /**

@@ -1,5 +1,6 @@
 // Paginated reads of all keys with a prefix.
 import type { KeyValue, StoreClient } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 /** Keys per range response. */
 const PAGE_SIZE = 5000;

@@ -1,7 +1,6 @@
 // Reads and writes etcd, and keeps the watch caches (upstream's Cacher). One range and one watch on the whole prefix
 // feed every collection's cache.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeObject } from "../../api/object.ts";
 import {
   type Compare,
@@ -14,8 +13,10 @@ import {
   type Watch,
   type WatchEvent,
 } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import { Backoff, backoffDelay } from "../../platform/time/backoff.ts";
+import { sleep } from "../../platform/time/timers.ts";
 import { AUTHOR_KEY, type AuthorContext, authorOp, hasHistory } from "./author.ts";
 import { Codec, type ProtobufSerializer, type StorageMediaType } from "./codec.ts";
 import { Collections } from "./collections.ts";
@@ -161,7 +162,7 @@ export class Storage {
   async #retryDecryption(store: TransformingStore): Promise<void> {
     this.#isDecrypting = true;
     for (let retries = 0; this.#collections.hasUndecrypted; retries++) {
-      await sleep(backoffDelay(decryptionBackoff, retries), undefined, { ref: false });
+      await sleep(backoffDelay(decryptionBackoff, retries), { ref: false });
       if (this.#stopped) return;
       await this.#collections.retryDecryption(store, () => this.revision);
     }

@@ -3,6 +3,7 @@
 
 import { internalError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { decryptionErrorOf } from "./codec.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
 import { Indexer, type IndexFunc, type IndexTerm } from "./indexes.ts";

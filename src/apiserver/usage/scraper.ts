@@ -1,5 +1,6 @@
 // Scrapes the resource metrics of nodes on demand.
-import { setTimeout as delay } from "node:timers/promises";
+
+import { sleep } from "../../platform/time/timers.ts";
 import { addScrape, type MetricsBatch, type ScrapeHistory, timeUntilUsable } from "./history.ts";
 
 /** Milliseconds for which a scrape is cached: the usual --metric-resolution of metrics-server. */
@@ -26,7 +27,7 @@ export class Scraper {
   readonly #running = new Map<string, Promise<ScrapeHistory | undefined>>();
 
   /** @param read scrapes a node's current counters; resolves with undefined if the kubelet does not respond */
-  constructor(read: (node: string) => Promise<MetricsBatch | undefined>, clock: Clock = { now: Date.now, delay }) {
+  constructor(read: (node: string) => Promise<MetricsBatch | undefined>, clock: Clock = { now: Date.now, delay: sleep }) {
     this.#read = read;
     this.#clock = clock;
   }

@@ -1,10 +1,11 @@
 // Validates the clientConfig of conversion and admission webhooks.
-import { X509Certificate } from "node:crypto";
 import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
 import { parseUrl } from "../../api/rules/url.ts";
 import type { Errors } from "../../api/validation/errors.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
+import { X509Certificate } from "../../platform/crypto/x509/keys.ts";
 
 const FORM = "; desired format: https://host[/path]";
 

@@ -10,6 +10,7 @@ import {
   overlaps,
   parseNetwork,
 } from "../../api/rules/ip.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { matches } from "../felix/model/selector.ts";
 import { parseSelector } from "../felix/model/selector-text.ts";
 import type { IpPool, Use } from "./model/resources.ts";

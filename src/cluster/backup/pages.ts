@@ -1,5 +1,6 @@
 import { prefixEnd } from "../../apiserver/storage/prefix.ts";
 import type { KeyValue, StoreClient } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
 import { buildStateMachine, currentVersions } from "../../store/state/build.ts";
 import type { StateMachine } from "../../store/state/machine.ts";

@@ -11,6 +11,7 @@ import {
   parseNetwork,
 } from "../../api/rules/ip.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { StoredObject } from "./state.ts";
 
 /** A change from one CIDR to another of the same IP family. */

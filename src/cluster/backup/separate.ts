@@ -3,6 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
 import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { jsonOf } from "./renumber.ts";
 import { pathOf, type StoredObject } from "./state.ts";
 

@@ -1,6 +1,7 @@
 // A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of it,
 // and archive.ts turns it into a file and back.
 import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../../apiserver/storage/author.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isCarried, NODE_DIR } from "../model/layout.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { parseClusterName } from "../model/state-dir.ts";
+import { parseClusterName } from "../model/cluster-name.ts";
 import type { KnownCluster } from "./catalog.ts";
 import { byName, infer, inferToStop } from "./select.ts";
 

@@ -1,6 +1,7 @@
 // Reconstructs a cluster's objects at an earlier time, by undoing later changes from the history.
 import { UsageError } from "../../api/options/usage-error.ts";
-import { type Block, isErased } from "../../apiserver/history/format.ts";
+import { isErased } from "../../apiserver/history/erased-value.ts";
+import type { Block } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
 import { pollUntil } from "../../platform/time/wait.ts";

@@ -1,7 +1,8 @@
 // An external etcd as a cluster component. kubun checks its health but never starts or stops it.
 import type { StoreClient } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
-import { etcdTls, pingStore } from "../../client/external-etcd.ts";
+import { etcdTls } from "../../client/external-etcd.ts";
+import { pingStore } from "../../client/ping-store.ts";
 import type { Component } from "../../platform/component.ts";
 import type { EtcdSettings } from "../model/spec.ts";
 

@@ -1,8 +1,8 @@
 // The settings of scheduled backups.
-import { resolve } from "node:path";
 import { bool, integer, type Option, optionalText, text } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { parseSchedule } from "../../api/validation/cron.ts";
+import { resolve } from "../../platform/file-system.ts";
 import { clusterSetting } from "./setting.ts";
 
 export const isS3 = (location: string): boolean => location.startsWith("s3://");

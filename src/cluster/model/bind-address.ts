@@ -1,6 +1,6 @@
 // Where the API server listens.
-import { isIP } from "node:net";
 import { type Option, optionalText } from "../../api/options/option.ts";
+import { isIP } from "../../platform/ip-version.ts";
 
 /** Loopback and the cluster's own links, on which its pods and nodes reach the API server. */
 export const LOCAL = "local";

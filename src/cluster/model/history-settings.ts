@@ -1,7 +1,7 @@
 // The setting of the object history.
-import { rmSync } from "node:fs";
 import { type Option, text } from "../../api/options/option.ts";
 import { toBytes } from "../../api/quantity.ts";
+import { rmSync } from "../../platform/file-system.ts";
 import type { Setting } from "./setting.ts";
 import { clusterSetting } from "./setting.ts";
 

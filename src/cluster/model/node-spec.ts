@@ -1,6 +1,5 @@
 // Settings of the nodes of one machine.
 
-import { isIP } from "node:net";
 import type * as core from "../../api/gen/core/v1.ts";
 import { dns1123Subdomain, labelValue, qualifiedName } from "../../api/names.ts";
 import { bool, choice, integer, list, optionalText, text } from "../../api/options/option.ts";
@@ -8,6 +7,7 @@ import type { Settings } from "../../api/options/settings.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { isReservedNodeLabel } from "../../api/rules/node-labels.ts";
 import { MAX_NODE_NAME } from "../../api/rules/node-name.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import { simulationOptions } from "../../simulation/settings.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
 import { argumentsOf, checkedList, splitPair } from "./setting-values.ts";

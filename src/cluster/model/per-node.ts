@@ -1,9 +1,9 @@
 // Per-node settings, and the mounts, files and port mappings of isolated nodes.
 
-import { isIP } from "node:net";
-import { isAbsolute, resolve } from "node:path";
 import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { bool } from "../../api/options/option.ts";
+import { isAbsolute, resolve } from "../../platform/file-system.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import { checkLabelPair, nodeFlags } from "./node-spec.ts";
 import { machineSetting, type Setting } from "./setting.ts";
 

@@ -5,9 +5,9 @@ import { bool, integer, lenient, list, text } from "../../api/options/option.ts"
 import type { Settings } from "../../api/options/settings.ts";
 import { tlsOptions } from "../../api/options/tls.ts";
 import { decisionCacheOptions } from "../../client/delegated-auth.ts";
-import { certificatesIn } from "../../platform/crypto/trust.ts";
 import { healthPaths } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
+import { certificatesIn } from "../../platform/tls-trust.ts";
 
 export const portOptions = {
   clientCaFile: text("FILE", "", "CA file to authenticate client certificates on the HTTPS port"),

@@ -1,7 +1,7 @@
 // Parsers of the values of cluster settings. Each throws an Error that describes the valid values.
 
-import { isIP } from "node:net";
 import type { Option } from "../../api/options/option.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import type { Setting } from "./setting.ts";
 
 /** A list whose items `check` validates and normalizes. */

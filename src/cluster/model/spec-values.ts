@@ -1,6 +1,7 @@
 // Converts between a ClusterSpec and SpecValues, which has one value per row of `specSettings`. They differ only for the CIDRs, the
 // pod network, the runtime and etcd, where ClusterSpec groups several settings into one field.
-import { isDeepStrictEqual } from "node:util";
+
+import { deepEqual } from "../../api/equal.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { isIPv6Only, rangesOf, readPair } from "./dual-stack.ts";
 import type { Setting } from "./setting.ts";
@@ -91,7 +92,7 @@ export function isSameValue(key: SettingKey, ...values: [unknown, unknown]): boo
   const [a, b] = values
     .map((value) => value ?? specSettings[key].fallback)
     .map((value) => (Array.isArray(value) ? value.toSorted((x, y) => itemName(x).localeCompare(itemName(y))) : value));
-  return isDeepStrictEqual(a, b);
+  return deepEqual(a, b);
 }
 
 /** Encodes the values for another process. A JSON object would drop `undefined` values, which mean "reset to the default". */

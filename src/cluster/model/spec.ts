@@ -11,6 +11,7 @@ import { serviceLoadBalancing } from "../../proxy/settings.ts";
 import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
 import { bindAddress } from "./bind-address.ts";
+import { parseClusterName } from "./cluster-name.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
 import { etcdSettings } from "./etcd-settings.ts";
 import { historySize } from "./history-settings.ts";
@@ -20,7 +21,6 @@ import { perNodeSettings } from "./per-node.ts";
 import type { Setting } from "./setting.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
 import { argumentsOf, checkedList, configurationOf, hostName } from "./setting-values.ts";
-import { parseClusterName } from "./state-dir.ts";
 
 export const addonNames = [
   "dns",

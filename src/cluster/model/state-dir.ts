@@ -25,12 +25,6 @@ export function stateDirs(): string[] {
   return isMachineRoot() ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])] : [userStateDir(), SYSTEM_STATE_DIR];
 }
 
-/** Throws an Error that describes valid names. A name is a path component, and part of a kubeconfig context. */
-export function parseClusterName(text: string): string {
-  if (/^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/.test(text)) return text;
-  throw new Error("must be at most 63 lowercase letters, digits, '-' or '.', and start and end with a letter or digit");
-}
-
 export const namedDir = (name: string, state = stateDir()): string => join(state, StateSubdir.named, name);
 
 /** The location of a cluster. It contains no secrets, so root's index entries can be world-readable. */

@@ -4,10 +4,11 @@ import { INSTALLED_CLUSTER, type KnownCluster, knownClusters } from "../../clust
 import { byContextName, byName, flagFor, infer, inferToStop, noClusterMessage } from "../../cluster/catalog/select.ts";
 import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/owner.ts";
 import { remedy, setSubject, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
-import { namedDir, parseClusterName } from "../../cluster/model/state-dir.ts";
+import { namedDir } from "../../cluster/model/state-dir.ts";
 import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";

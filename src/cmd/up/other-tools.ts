@@ -5,9 +5,9 @@ import { withFieldPath } from "../../cluster/kind/config/field-error.ts";
 import { parseKindConfig } from "../../cluster/kind/config/parse.ts";
 import { translate } from "../../cluster/kind/config/translate.ts";
 import { createHostPaths } from "../../cluster/kind/host-paths.ts";
+import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { environmentVersion } from "../../cluster/model/default-version.ts";
 import { type SettingKey, type SpecValues, specSettings } from "../../cluster/model/spec.ts";
-import { parseClusterName } from "../../cluster/model/state-dir.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { UsageError } from "../model/flags.ts";
 

@@ -1,10 +1,10 @@
 // Decides which CSI volumes to attach to a node and which to detach
 // (k8s.io/kubernetes/pkg/controller/volume/attachdetach). The driver's external attacher acts on the VolumeAttachments.
-import { createHash } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { nodes, pods, volumeAttachments } from "../../client/resources.ts";
+import { createHash } from "../../platform/hash.ts";
 import { create, event, patch, remove, type Write } from "../framework/write.ts";
 
 /** Milliseconds to wait for an unready node to unmount a volume before it is force-detached. */

@@ -1,10 +1,11 @@
 // Signs the cluster-info ConfigMap with each bootstrap token, for the discovery of `kubeadm join`
 // (k8s.io/kubernetes/pkg/controller/bootstrap, bootstrapsigner.go).
-import { createHmac } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
 import { configMaps, keyOf, secrets } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { createHmac } from "../../platform/hash.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { update } from "../framework/write.ts";
 

@@ -2,6 +2,7 @@
 
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { notAfterOf } from "../../platform/crypto/certificate-request.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";

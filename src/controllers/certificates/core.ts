@@ -2,6 +2,7 @@
 // (k8s.io/kubernetes/pkg/controller/certificates).
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { extendedUsages, isExtendedUsage, isKeyUsage, keyUsages } from "../../api/rules/certificate-usages.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import type { CsrIdentity, SigningOptions } from "../../platform/crypto/certificate-request.ts";
 
 type Request = certificates.CertificateSigningRequest;

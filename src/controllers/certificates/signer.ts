@@ -2,6 +2,7 @@
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { parseCsr, signCsr } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";

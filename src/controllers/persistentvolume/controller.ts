@@ -1,5 +1,4 @@
 // The PersistentVolume binder: watches PVCs and PVs, and executes the steps of claim.ts and volume.ts.
-import { rm } from "node:fs/promises";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
@@ -7,6 +6,7 @@ import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules
 import { isNotFound } from "../../api/status.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes, pods, storageClasses } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { rm } from "../../platform/file-system.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
 import { remove, type Write } from "../framework/write.ts";

@@ -1,9 +1,9 @@
 // Publishes the API server's CA as the only ClusterTrustBundle of its signer.
-import { createHash } from "node:crypto";
 import { isAlreadyExists } from "../../api/status.ts";
 import { trustBundlePrefix } from "../../api/validation/signers.ts";
 import { clusterTrustBundles } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { createHash } from "../../platform/hash.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { create, remove, update, type Write } from "../framework/write.ts";
 

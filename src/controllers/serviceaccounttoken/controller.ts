@@ -1,5 +1,4 @@
 // Fills Secrets of the type kubernetes.io/service-account-token, and deletes them with their account.
-import { createPrivateKey } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import {
   LEGACY_TOKEN_ISSUER,
@@ -11,6 +10,7 @@ import { isConflict, isNotFound } from "../../api/status.ts";
 import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
+import { createPrivateKey } from "../../platform/crypto/x509/keys.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove, update } from "../framework/write.ts";
 import { isServiceAccountToken, populateSecret } from "./core.ts";

@@ -1,6 +1,7 @@
 // Computes the contents of a service account token Secret (k8s.io/kubernetes/pkg/controller/serviceaccount).
 import type * as core from "../../api/gen/core/v1.ts";
 import { SERVICE_ACCOUNT_NAME_KEY, SERVICE_ACCOUNT_UID_KEY } from "../../api/rules/account-secrets.ts";
+import { Buffer } from "../../platform/buffer.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 

@@ -151,7 +151,7 @@ export class PodCertificates {
       transport.get<coreV1.ServiceAccount>({ ...serviceAccounts, namespace, name: serviceAccountName }),
       transport.get<coreV1.Node>({ ...nodes, name: nodeName }),
     ]);
-    const { generateStubCsr } = await import("../../platform/crypto/certificate-request.ts");
+    const { generateStubCsr } = await import("../../platform/crypto/stub-csr.ts");
     const { key, request } = await generateStubCsr(projection.keyType!);
     const created = await transport.create<certificatesV1.PodCertificateRequest>(
       { ...podCertificateRequests, namespace },

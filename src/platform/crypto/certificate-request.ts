@@ -1,9 +1,8 @@
 // Creates, parses and signs certificate signing requests (PKCS #10, RFC 2986).
 
-import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, X509Certificate } from "node:crypto";
-import { promisify } from "node:util";
+import { Buffer } from "../buffer.ts";
 import { generateEcKeys, type KeyPair, privatePem } from "./certificate.ts";
-import { isSignedBy, requestSignerOf, signerOf } from "./x509/algorithms.ts";
+import { isSignedBy, signerOf } from "./x509/algorithms.ts";
 import {
   extensions,
   findExtension,
@@ -11,11 +10,11 @@ import {
   type KeyUsage,
   SUBJECT_ALTERNATIVE_NAME,
   signCertificate,
-  signedDer,
   signedPem,
   spkiOf,
 } from "./x509/certificate.ts";
 import { constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./x509/der.ts";
+import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "./x509/keys.ts";
 import { type AltNames, encodeAltNames, readAltNames } from "./x509/names.ts";
 import { encodeSubject, issuedSubject, readSubject, type Subject } from "./x509/subject.ts";
 
@@ -67,26 +66,6 @@ export function generateCsr(name: Subject, hosts: readonly string[] = []): { req
   const attributes = der(constructedTag(0), ...(hosts.length > 0 ? [extensionRequest()] : []));
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), encodeSubject(name), spkiOf(publicKey), attributes);
   return { request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)), key: privatePem(privateKey) };
-}
-
-const generate = promisify(generateKeyPair);
-
-/** Key generators by the keyType of a podCertificate projection. They are asynchronous, because an RSA key can take seconds. */
-const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObject; privateKey: KeyObject }>>> = {
-  RSA3072: () => generate("rsa", { modulusLength: 3072 }),
-  RSA4096: () => generate("rsa", { modulusLength: 4096 }),
-  ECDSAP256: () => generate("ec", { namedCurve: "P-256" }),
-  ECDSAP384: () => generate("ec", { namedCurve: "P-384" }),
-  ECDSAP521: () => generate("ec", { namedCurve: "P-521" }),
-  ED25519: () => generate("ed25519", {}),
-};
-
-/** Generates a private key (PKCS #8 PEM) and a CSR (DER) with an empty subject, which only proves possession of the key. */
-export async function generateStubCsr(keyType: string): Promise<{ key: string; request: Buffer }> {
-  if (!Object.hasOwn(keyGenerators, keyType)) throw new Error(`unknown key type ${JSON.stringify(keyType)}`);
-  const { publicKey, privateKey } = await keyGenerators[keyType]!();
-  const info = sequence(der(Tag.integer, Uint8Array.of(0)), sequence(), spkiOf(publicKey), der(constructedTag(0)));
-  return { key: String(privateKey.export({ type: "pkcs8", format: "pem" })), request: signedDer(info, requestSignerOf(privateKey)) };
 }
 
 /** Returns the key of a CSR in DER, and a check of its signature. Throws if the CSR is malformed. */

@@ -1,6 +1,6 @@
 // Generates keys and issues X.509 certificates.
-import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from "node:crypto";
 import { extensions, issuerOf, keyIdentifier, signCertificate, spkiOf } from "./x509/certificate.ts";
+import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from "./x509/keys.ts";
 import { encodeAltNames } from "./x509/names.ts";
 import { encodeSubject } from "./x509/subject.ts";
 

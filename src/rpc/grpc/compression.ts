@@ -1,7 +1,5 @@
+import { gunzip, gzip } from "../../platform/gzip.ts";
 import { Code, RpcError } from "../model/types.ts";
-
-// Loaded lazily, because few calls are compressed.
-const zlib = () => process.getBuiltinModule("node:zlib");
 
 export const ENCODINGS = "identity,gzip";
 
@@ -9,7 +7,7 @@ export const ENCODINGS = "identity,gzip";
 export const listsGzip = (value: string | undefined): boolean =>
   value?.split(",").some((name) => name.trim().split(";")[0] === "gzip") ?? false;
 
-export const compress = (data: Uint8Array): Uint8Array => zlib().gzipSync(data, { level: 1 });
+export const compress = gzip;
 
 /** Throws RpcError: Unimplemented for an encoding other than gzip, ResourceExhausted for a message over `max` bytes. */
 export function decompress(data: Uint8Array, encoding: string | undefined, max: number): Uint8Array {
@@ -19,12 +17,14 @@ export function decompress(data: Uint8Array, encoding: string | undefined, max: 
   if (encoding !== "gzip") {
     throw new RpcError(Code.Unimplemented, `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`);
   }
+  let message: Uint8Array | undefined;
   try {
-    return zlib().gunzipSync(data, { maxOutputLength: max });
+    message = gunzip(data, max);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") throw tooLargeDecompressed(max);
     throw new RpcError(Code.Internal, "grpc: failed to decompress the received message", { cause: error });
   }
+  if (!message) throw tooLargeDecompressed(max);
+  return message;
 }
 
 const tooLargeDecompressed = (max: number) =>

@@ -1,5 +1,6 @@
 // gRPC metadata as Headers. Values of "-bin" fields stay in base64, as on the wire: see encodeBinary and decodeBinary.
 
+import { Buffer } from "../../platform/buffer.ts";
 import { isInterned } from "./interned.ts";
 
 /** Converts header fields, leaving out pseudo-headers. */

@@ -3,6 +3,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { sizeDelimitedEncode } from "@bufbuild/protobuf/wire";
+import { Buffer } from "../../platform/buffer.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import { type BucketCounts, type NativeBuckets, ZERO_THRESHOLD } from "../../platform/native-buckets.ts";
 import { type HistogramSchema, MetricFamilySchema, type MetricSchema, MetricType } from "../gen/prometheus/metrics_pb.ts";

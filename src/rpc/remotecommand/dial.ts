@@ -1,7 +1,7 @@
 // Sends an HTTP/1.1 upgrade request, with or without TLS.
 import type { Duplex } from "node:stream";
-import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
+import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 

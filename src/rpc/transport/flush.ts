@@ -1,4 +1,5 @@
 // Batches socket writes: each connection is flushed once, at the end of the event loop turn.
+import { onNextTurn } from "../../platform/time/timers.ts";
 
 type Flush = () => void;
 
@@ -12,7 +13,7 @@ export function scheduleFlush(flush: Flush): void {
   pendingFlushes.push(flush);
   if (scheduled) return;
   scheduled = true;
-  setImmediate(runScheduledFlush);
+  onNextTurn(runScheduledFlush);
 }
 
 function runScheduledFlush(): void {

@@ -1,4 +1,4 @@
-import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../model/types.ts";
 
 /** Encodes protocol names in ALPN wire format, with a length byte before each name (RFC 7301, section 3.1). */

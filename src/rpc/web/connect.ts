@@ -1,6 +1,7 @@
 // The Connect protocol (connectrpc.com/docs/protocol): unary calls as plain
 // POSTs of protobuf or JSON, streams as enveloped messages.
 
+import { Buffer } from "../../platform/buffer.ts";
 import { decompress, listsGzip } from "../grpc/compression.ts";
 import { Deframer, prefix, tooLarge } from "../grpc/framing.ts";
 import { binaryCodec, type Codec } from "../model/call.ts";

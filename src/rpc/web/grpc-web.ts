@@ -1,6 +1,7 @@
 // gRPC-Web (grpc/grpc, doc/PROTOCOL-WEB.md): gRPC whose trailers are a last
 // frame of the body, as a browser can't read HTTP trailers.
 
+import { Buffer } from "../../platform/buffer.ts";
 import { decompress, listsGzip } from "../grpc/compression.ts";
 import { Deframer, prefix } from "../grpc/framing.ts";
 import { parseTimeout, statusFields } from "../grpc/protocol.ts";

@@ -9,6 +9,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Clock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { Attempt, Change, NodeState, Refused, SchedulerPlugin } from "../framework/plugin.ts";
 import type { NodeAllocation } from "./allocation-cache.ts";
 import { type AllocationSearch, type AllocatorContext, allocate, InvalidPools } from "./allocator.ts";
@@ -416,7 +417,7 @@ export class DynamicResources implements SchedulerPlugin {
 }
 
 async function finishSearchAsync(search: Generator<void, void>): Promise<void> {
-  while (!search.next().done) await new Promise((resolve) => setImmediate(resolve));
+  while (!search.next().done) await nextTurn();
 }
 
 const isAvailableOnNode = (allocation: resource.AllocationResult | undefined, node: core.Node): boolean =>

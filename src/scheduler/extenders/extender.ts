@@ -1,10 +1,11 @@
 // An HTTP scheduler extender (k8s.io/kube-scheduler/extender/v1).
-import { readFileSync } from "node:fs";
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
-import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { readFileSync } from "../../platform/file-system.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 
 /** Scales an extender's score (0 to 10) to the range of a plugin's (0 to 100). */

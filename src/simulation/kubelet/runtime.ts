@@ -1,9 +1,9 @@
 // The container runtime of a simulated pod. Each sync rebuilds the runtime state from the pod's status, so the state
 // survives a restart and carries over to a cloned cluster.
-import { hash } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { allContainers } from "../../api/rules/pods.ts";
+import { hexDigest } from "../../platform/hash.ts";
 import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
 import { containerHash } from "../../pod/labels.ts";
 import { nextRestartCount } from "../../pod/restarts.ts";
@@ -33,7 +33,7 @@ export const newSandbox = (pod: core.Pod, ips: string[]): RuntimeSandbox => ({
 function runningContainer(pod: core.Pod, spec: core.Container, restartCount: number, startedAt: number): RuntimeContainer {
   const { name, image = "" } = spec;
   return {
-    id: hash("sha256", `${pod.metadata.uid}/${name}/${restartCount}`),
+    id: hexDigest("sha256", `${pod.metadata.uid}/${name}/${restartCount}`),
     sandboxId: SANDBOX_ID,
     name,
     state: "running",
@@ -44,7 +44,7 @@ function runningContainer(pod: core.Pod, spec: core.Container, restartCount: num
     reason: "",
     message: "",
     image,
-    imageId: `sha256:${hash("sha256", image)}`,
+    imageId: `sha256:${hexDigest("sha256", image)}`,
     hash: UP_TO_DATE,
     restartCount,
     logPath: "",

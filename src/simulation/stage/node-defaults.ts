@@ -1,11 +1,11 @@
 // The default stages of nodes. They match KWOK's, but use no templates, because thousands of nodes may arrive at once.
 
-import { hash } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { supportedFeatures } from "../../api/rules/declared-features.ts";
 import { isNativeResource } from "../../api/rules/resources.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/version.ts";
+import { hexDigest } from "../../platform/hash.ts";
 import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext, StageRule } from "./rule.ts";
 
@@ -51,7 +51,7 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
   const missingAddresses = Object.entries({ InternalIP: internalIp, Hostname: name }).flatMap(([type, address]) =>
     address && !addresses.some((a) => a.type === type) ? [{ type, address }] : [],
   );
-  const machineID = hash("sha256", name).slice(0, 32);
+  const machineID = hexDigest("sha256", name).slice(0, 32);
   const uuid = machineID.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   return {
     // KWOK's Stages select nodes by this field.

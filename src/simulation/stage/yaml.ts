@@ -1,5 +1,4 @@
-import { createRequire } from "node:module";
-import { lacksRequire } from "../../platform/program.ts";
+import { createRequire, lacksRequire } from "../../platform/require.ts";
 
 /** Loads the YAML parser on first use, because most test clusters have no templates. */
 export const yaml = () =>

@@ -1,6 +1,7 @@
 // Template functions: Go's built-ins, and the sprig functions that stages use.
-import { createHash, randomInt, randomUUID } from "node:crypto";
 import { deepEqual } from "../../api/equal.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { createHash } from "../../platform/hash.ts";
 
 export type FuncMap = Readonly<Record<string, (...args: never[]) => unknown>>;
 
@@ -53,7 +54,14 @@ const total = (values: unknown[]) => values.reduce((sum: number, v) => sum + toI
 const indented = (spaces: number, input: unknown) => text(input).replace(/^/gm, " ".repeat(spaces));
 
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-const random = (count: number, from: string) => Array.from({ length: count }, () => from[randomInt(from.length)]).join("");
+
+/** Returns an integer from `min` up to, but not including, `max`. */
+function randomInt(min: number, max: number): number {
+  if (!(min < max)) throw new RangeError(`the maximum ${max} must be greater than the minimum ${min}`);
+  return min + Math.floor(Math.random() * (max - min));
+}
+
+const random = (count: number, from: string) => Array.from({ length: count }, () => from[randomInt(0, from.length)]).join("");
 
 const go: FuncMap = {
   and: (...args: unknown[]) => args.find((a) => !isTrue(a)) ?? args.at(-1),
@@ -119,7 +127,7 @@ const sprig: FuncMap = {
   randAlphaNum: (count: number) => random(count, LETTERS),
   randAlpha: (count: number) => random(count, LETTERS.slice(0, 52)),
   randNumeric: (count: number) => random(count, LETTERS.slice(52)),
-  uuidv4: () => randomUUID(),
+  uuidv4: () => crypto.randomUUID(),
   toJson: (a: unknown) => JSON.stringify(a ?? null),
   b64enc: (a: string) => Buffer.from(text(a)).toString("base64"),
   b64dec: (a: string) => Buffer.from(text(a), "base64").toString(),

@@ -1,4 +1,6 @@
 // The auth store: users, roles and permissions. It is part of the state machine, and so identical on every member.
+
+import { Buffer } from "../../platform/buffer.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Span } from "../mvcc/key.ts";
 import { KeyRanges, spanOfPermission } from "./ranges.ts";

@@ -16,7 +16,7 @@ export type LeaseTimeSource = Pick<Clock, "elapsed" | "after">;
 export const unrefClock: LeaseTimeSource = {
   elapsed: () => performance.now(),
   after(ms, fn) {
-    const timer = setTimeout(fn, ms).unref();
+    const timer = setTimeout(fn, ms).unref?.();
     return { cancel: () => clearTimeout(timer) };
   },
 };

@@ -1,4 +1,6 @@
 // Runs the watch hub. It publishes applied events, and syncs slow watchers without blocking the event loop.
+
+import { onNextTurn } from "../../platform/time/timers.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
 import { type Watcher, WatchHub, type WatchSink, type WatchSpec } from "../mvcc/watch.ts";
 
@@ -102,7 +104,7 @@ export class Watches {
     this.#stepping = true;
     const runStep = () => {
       if (this.#hub.syncWatchers(this.#revisionsPerYield)) this.#stepping = false;
-      else setImmediate(runStep);
+      else onNextTurn(runStep);
     };
     // Events must not be delivered before add() has returned.
     queueMicrotask(runStep);

@@ -1,4 +1,5 @@
 // Keys are Latin-1 strings inside the store. They compare like bytes, and JavaScriptCore stores one byte per character.
+import { Buffer } from "../../platform/buffer.ts";
 
 type Latin1 = {
   latin1Slice(this: Uint8Array, start: number, end: number): string;

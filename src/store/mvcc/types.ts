@@ -1,6 +1,7 @@
 // The etcd v3 data model as the state machine sees it. The operations extend
 // those of client/etcd.ts, so that a client's own objects pass through unchanged.
 import type { Compare as ClientCompare, Op as ClientOp, KeyValue, RangeOptions } from "../../client/etcd.ts";
+import { Buffer } from "../../platform/buffer.ts";
 import { keyBytes, keyText } from "./key.ts";
 
 export interface RangeRequest extends RangeOptions {

@@ -1,4 +1,6 @@
 // Keeps a cluster in the storage of a Cloudflare Durable Object. Each record is split into chunks, with the keys "kubun/NAME#INDEX".
+
+import { Buffer } from "../../platform/buffer.ts";
 import { type ClusterStorage, StorageInUseError } from "./storage.ts";
 
 const PREFIX = "kubun/";

@@ -5,7 +5,8 @@
 //   lease/ID    a lease and its expiry
 //
 // Each record is a line of JSON. In a key's record, the value's bytes follow that line.
-import { createHash } from "node:crypto";
+
+import { createHash } from "../../platform/hash.ts";
 import type { Lease } from "../lease/lessor.ts";
 import { Version } from "../mvcc/types.ts";
 import { buildStateMachine } from "../state/build.ts";

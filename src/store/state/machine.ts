@@ -1,5 +1,7 @@
 // The state machine that the log drives: every member that applies the same
 // entries holds the same keys, leases and alarms.
+
+import { Buffer } from "../../platform/buffer.ts";
 import { Auth } from "../auth/auth.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Membership } from "../membership/members.ts";

@@ -1,4 +1,6 @@
 // CEL's libraries for lists, sets and optionals.
+
+import { Buffer } from "../../../platform/buffer.ts";
 import {
   add,
   type CallArguments,

@@ -1,5 +1,6 @@
 // CEL's format(), which takes Go's verbs: "%s is %d".format([name, number]).
 
+import { Buffer } from "../../../platform/buffer.ts";
 import type { Type } from "../model/types.ts";
 import {
   CelError,

@@ -1,4 +1,6 @@
 // CEL's operators, and the internal functions that macros expand to.
+
+import { Buffer } from "../../../platform/buffer.ts";
 import {
   add,
   type CallArguments,

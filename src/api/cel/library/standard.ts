@@ -1,4 +1,6 @@
 // CEL's standard library: conversions, size() and string functions.
+
+import { Buffer } from "../../../platform/buffer.ts";
 import {
   add,
   type CallArguments,

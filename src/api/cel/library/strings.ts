@@ -1,4 +1,6 @@
 // Version 2 of cel-go's strings extension. Positions count code points, not UTF-16 units.
+
+import { Buffer } from "../../../platform/buffer.ts";
 import {
   type CallArguments,
   cost,

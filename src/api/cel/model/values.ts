@@ -1,4 +1,6 @@
 // CEL's runtime values. An int is a bigint and a double is a number. Strings, booleans, null and bytes use JavaScript's types.
+
+import { Buffer } from "../../../platform/buffer.ts";
 import {
   boolType,
   bytesType,

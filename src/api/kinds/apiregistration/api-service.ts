@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import type * as apiregistration from "../../gen/apiregistration/v1.ts";
 import { dns1035Label, dns1123Subdomain, pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";

@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import { publicKeyOfCsr } from "../../../platform/crypto/certificate-request.ts";
 import { pemBlocks } from "../../../platform/crypto/x509/pem.ts";
 import { readCertificate } from "../../../platform/crypto/x509/read.ts";

@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import { type PemBlock, pemBlocks } from "../../../platform/crypto/x509/pem.ts";
 import { readCertificate } from "../../../platform/crypto/x509/read.ts";
 import type * as certificates from "../../gen/certificates/v1.ts";

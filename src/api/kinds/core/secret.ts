@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, keyCount, name, nameColumn, text } from "../../printers/column.ts";
 import { decodedSize, MAX_DATA_BYTES, validateDataKey, validateImmutableData } from "../../validation/data.ts";

@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import { deepEqual, duplicateIndexes } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { qualifiedName } from "../../names.ts";

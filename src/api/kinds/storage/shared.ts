@@ -1,4 +1,6 @@
 // Validation shared by the kinds of storage.k8s.io.
+
+import { Buffer } from "../../../platform/buffer.ts";
 import { dns1123Subdomain, qualifiedName } from "../../names.ts";
 import type { Errors } from "../../validation/errors.ts";
 

@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import { defaultVolumeSource } from "../../defaults/volume.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";

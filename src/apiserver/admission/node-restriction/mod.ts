@@ -5,6 +5,7 @@ import { copy, deepEqual } from "../../../api/equal.ts";
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import { parseCsr } from "../../../platform/crypto/certificate-request.ts";
 import { nodeNameOfAgent, nodeNameOfUser } from "../../auth/node-identity.ts";
 import type { AdmissionPluginFactory } from "../model/admission.ts";

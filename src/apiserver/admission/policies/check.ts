@@ -17,6 +17,7 @@ import { dns1035Label, dns1123Subdomain, pathSegment, qualifiedName } from "../.
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import { type CompileOptions, compile } from "../model/expressions.ts";
 import { checkConditions, checkRule } from "../webhooks/check.ts";
 import { compileMutation, compileVariables, type PolicySpec } from "./policy.ts";

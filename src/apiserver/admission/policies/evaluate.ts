@@ -2,6 +2,7 @@
 import type { Variables } from "../../../api/cel/mod.ts";
 import type { ValidatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { AuthorizationCache } from "../model/decisions.ts";

@@ -9,6 +9,7 @@ import type { MergeType } from "../../../api/merge-type.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 
 /** A failed mutation. It denies the request, unless failurePolicy is Ignore. */
 export class MutationError extends Error {

@@ -4,6 +4,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import { BodyDecodeError } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, AdmitResult } from "../model/admission.ts";

@@ -1,8 +1,9 @@
 // Authenticates bootstrap tokens, which are Secrets in kube-system (k8s.io/kubernetes/plugin/pkg/auth/authenticator/token/bootstrap).
-import { timingSafeEqual } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../../api/rules/bootstrap-tokens.ts";
+import { Buffer } from "../../../platform/buffer.ts";
+import { timingSafeEqual } from "../../../platform/hash.ts";
 import type { TokenSource } from "./source.ts";
 
 const TOKEN_PATTERN = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;

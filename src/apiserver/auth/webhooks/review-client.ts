@@ -3,8 +3,8 @@
 import { readFile } from "node:fs/promises";
 import type { RestConfig } from "../../../client/http.ts";
 import { loadKubeconfig } from "../../../client/kubeconfig.ts";
-import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
+import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 
 /** The default request timeout, in milliseconds. */
 const TIMEOUT = 30_000;

@@ -17,6 +17,7 @@ import type {
 import { dns1035Label, dns1123Subdomain } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors, IMMUTABLE } from "../../../api/validation/errors.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import { checkService, checkUrl, hasCertificates } from "../../webhooks/address.ts";
 import { findField } from "../schema/field-path.ts";
 import { APPROVAL_ANNOTATION, approvalOf } from "./approval.ts";

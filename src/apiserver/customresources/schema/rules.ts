@@ -20,6 +20,7 @@ import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import { celMetrics, secondsSince } from "../../model/admission-metrics.ts";
 import { type CorrelatedOldValue, correlateOldItems, isUnchanged } from "./check.ts";
 import { findField } from "./field-path.ts";

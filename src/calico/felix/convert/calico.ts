@@ -1,6 +1,7 @@
 // Converts Calico's resources (projectcalico.org/v3) to the calculation graph's model.
 import type { KubeObject } from "../../../api/object.ts";
 import { addressBits, formatAddress, type Network, networkOf, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 import { and, type Labels, type Selector } from "../model/selector.ts";
 import { parseSelector } from "../model/selector-text.ts";
 import {

@@ -1,6 +1,6 @@
 // The names of IPAM objects, which must match upstream's.
-import { createHash } from "node:crypto";
 import { formatNetwork, type Network } from "../../../api/rules/ip.ts";
+import { createHash } from "../../../platform/hash.ts";
 
 const MAX_NAME = 252;
 const HASH_LENGTH = 11;

@@ -4,11 +4,11 @@
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { clusterGenerationOf } from "../../../api/rules/generation.ts";
 import type { Component, ComponentStatus } from "../../../platform/component.ts";
-import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { readText } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
+import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { problem } from "../../model/problems.ts";

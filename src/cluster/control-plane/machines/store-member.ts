@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { StoreClient } from "../../../client/etcd.ts";
-import { pingStore } from "../../../client/external-etcd.ts";
+import { pingStore } from "../../../client/ping-store.ts";
 import type { Component } from "../../../platform/component.ts";
 import { logger } from "../../../platform/log.ts";
 import type { TlsClientOptions } from "../../../rpc/model/types.ts";

@@ -1,6 +1,6 @@
-// How certificates are signed (RFC 5758, RFC 4055, RFC 8410), by node:crypto.
-import { constants, type KeyObject, sign, verify } from "node:crypto";
+// How certificates are signed (RFC 5758, RFC 4055, RFC 8410).
 import { der, type Element, oid, oidOf, parseChildren, sequence, Tag } from "./der.ts";
+import { constants, type KeyObject, sign, verify } from "./keys.ts";
 
 interface Algorithm {
   readonly id: string;

@@ -1,6 +1,6 @@
 // Writes X.509 certificates of version 3 (RFC 5280, section 4.1).
 
-import { createHash, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
+import { createHash } from "../../hash.ts";
 import { type Signer, signerOf } from "./algorithms.ts";
 import {
   bitString,
@@ -17,6 +17,7 @@ import {
   Tag,
   time,
 } from "./der.ts";
+import { type KeyObject, X509Certificate } from "./keys.ts";
 import { encodePem } from "./pem.ts";
 import { subjectField } from "./subject.ts";
 
@@ -100,7 +101,7 @@ export interface TbsCertificate {
 /** Signs a certificate with the issuer's key, and returns it in PEM. */
 export function signCertificate(c: TbsCertificate, key: KeyObject): string {
   const signer = signerOf(key);
-  const serial = randomBytes(16);
+  const serial = crypto.getRandomValues(new Uint8Array(16));
   // RFC 5280 requires a positive number, and DER forbids leading zeros.
   serial[0] = (serial[0]! & 0x7f) | 0x40;
   const toBeSigned = sequence(

@@ -1,4 +1,5 @@
 // The Distinguished Encoding Rules (X.690), as far as certificates need them.
+import { Buffer } from "../../buffer.ts";
 
 export const Tag = {
   boolean: 0x01,

@@ -1,5 +1,7 @@
 // Subject alternative names (RFC 5280, section 4.2.1.6).
-import { isIP } from "node:net";
+
+import { Buffer } from "../../buffer.ts";
+import { isIP } from "../../ip-version.ts";
 import { der, parseChildren, parseElements, primitiveTag } from "./der.ts";
 
 function bytesOfIp(address: string): Uint8Array {

@@ -1,4 +1,5 @@
 // PEM blocks (RFC 7468), read as leniently as Go's encoding/pem does.
+import { Buffer } from "../../buffer.ts";
 
 export interface PemBlock {
   /** Such as "CERTIFICATE". */

@@ -1,4 +1,6 @@
 // Reads the fields of a certificate that the API validates (RFC 5280, section 4.1).
+
+import { Buffer } from "../../buffer.ts";
 import { findExtension, SUBJECT_ALTERNATIVE_NAME } from "./certificate.ts";
 import { constructedTag, type Element, parseChildren, parseElements, Tag } from "./der.ts";
 import { type AltNames, readAltNames } from "./names.ts";

@@ -1,6 +1,8 @@
 // The identity in a certificate or a CSR (RFC 5280, section 4.1.2.4), by the rules
 // of Go's crypto/x509. Every component that approves, signs or authenticates uses
 // this parser, so that they all see the same user.
+
+import { Buffer } from "../../buffer.ts";
 import { constructedTag, der, type Element, oid, oidOf, parseChildren, parseElements, sequence, Tag } from "./der.ts";
 
 const ORGANIZATION = "2.5.4.10";

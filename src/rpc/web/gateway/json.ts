@@ -1,5 +1,6 @@
 // An incremental JSON reader (RFC 8259). Numbers keep their text, because 64-bit integers do not fit a double. Errors
 // use the wording of Go's encoding/json, as in grpc-gateway.
+import { Buffer } from "../../../platform/buffer.ts";
 
 /** A JSON number, kept as source text to avoid losing precision. */
 export class JsonNumber {

@@ -2,6 +2,7 @@
 // It accepts .proto and camelCase field names, 64-bit integers as numbers or strings, base64 bytes, enums by name or number, and null
 // for unset fields. Unknown fields are ignored. Maps and well-known types are not supported.
 import type { DescEnum, DescField, DescMessage, Message } from "@bufbuild/protobuf";
+import { Buffer } from "../../../platform/buffer.ts";
 import { create, protobufEs } from "../../model/protobuf.ts";
 import { type Json, JsonError, JsonNumber, readJson } from "./json.ts";
 

@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { rootCertificates } from "node:tls";
-import { HttpTransport } from "../../client/http.ts";
-import { startApiServer } from "../../testing/api-server.ts";
-import { externalFetch } from "../outside-fetch.ts";
-import { directFetch } from "../runtime/direct-fetch.ts";
-import { connectTls } from "../sockets.ts";
-import { issueCertificate } from "./certificate.ts";
-import { systemCAs, tlsTrustOptions } from "./trust.ts";
+import { HttpTransport } from "../client/http.ts";
+import { startApiServer } from "../testing/api-server.ts";
+import { issueCertificate } from "./crypto/certificate.ts";
+import { externalFetch } from "./outside-fetch.ts";
+import { directFetch } from "./runtime/direct-fetch.ts";
+import { connectTls } from "./sockets.ts";
+import { systemCAs, tlsTrustOptions } from "./tls-trust.ts";
 
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
 

@@ -1,0 +1,75 @@
+// Runs the messages that the worker thread for large requests (worker.ts) receives.
+
+import { parseJsonInt64 } from "../api/codec/exact.ts";
+import { defaultGates, gatesOf } from "../api/features/gates.ts";
+import { kindOf } from "../api/kinds/mod.ts";
+import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
+import { nameOfKind } from "../api/object.ts";
+import { badRequest, entityTooLarge, StatusError } from "../api/status.ts";
+import { type CodecMessage, codecTasks } from "./offload/codec.ts";
+import type { TaskOutcome } from "./offload/thread.ts";
+import type { ValidationScope } from "./registry/checks.ts";
+import type { Strategy } from "./registry/registry.ts";
+import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
+
+/** The maximum number of warnings that a task collects. It is already more than fit in a response. */
+const MAX_WARNINGS = 1000;
+
+type KindAndStrategy = Pick<ValidationScope, "info" | "strategy">;
+
+/** Caches the last CRD's kinds, so that the steps of one write compile its CEL rules only once. */
+let cachedCrd: { definition: string; kinds: readonly KindAndStrategy[] } | undefined;
+
+async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndStrategy> {
+  if (definition === undefined) {
+    const strategies: Readonly<Record<string, Strategy | undefined>> = (await import("./gen/strategies.ts")).strategies;
+    return { info: kindOf(kind)!, strategy: strategies[nameOfKind(kind)] ?? {} };
+  }
+  if (cachedCrd?.definition !== definition) {
+    const { kindsOf } = await import("./customresources/kind/kind.ts");
+    // The host's feature gates matter only for OpenAPI, which no task builds.
+    const host = {
+      gates: defaultGates,
+      isTerminating: () => false,
+      sendReview: () => Promise.reject(new Error("tasks do not convert objects")),
+    };
+    cachedCrd = { definition, kinds: kindsOf(JSON.parse(definition), host) };
+  }
+  return cachedCrd.kinds.find(({ info }) => info.version === kind.version)!;
+}
+
+async function runTask(message: TaskMessage): Promise<TaskResult> {
+  const [{ tasks }, rules] = await Promise.all([import("./registry/tasks.ts"), resolveKind(message)]);
+  const warnings: string[] = [];
+  const warn = (text: string) => void (warnings.length < MAX_WARNINGS && warnings.push(text));
+  const scope: ValidationScope = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
+  const input = message.definition === undefined ? JSON.parse(message.input) : parseJsonInt64(message.input);
+  try {
+    return { warnings, value: checkResultSize(await tasks[message.task](scope, input)) };
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error;
+    return { warnings, status: error.status };
+  }
+}
+
+/** Rejects a result that is too large, because the main thread has to deserialize it. */
+function checkResultSize<T>(value: T): T {
+  const tooLarge = (limit: string) => entityTooLarge(`with its defaults and managed fields, an object may not exceed ${limit}`);
+  if (jsonSize(value, MAX_OBJECT_BYTES) > MAX_OBJECT_BYTES) throw tooLarge(`${MAX_OBJECT_BYTES} bytes as JSON`);
+  if (fieldCount(value) > MAX_OBJECT_FIELDS) throw tooLarge(`${MAX_OBJECT_FIELDS} fields`);
+  return value;
+}
+
+export type WorkerMessage = TaskMessage | CodecMessage;
+
+export async function runMessage(message: WorkerMessage): Promise<unknown> {
+  if ("task" in message) return runTask(message);
+  return message.codec === "parse" ? checkResultSize(await codecTasks.parse(...message.args)) : codecTasks.toYaml(...message.args);
+}
+
+export function errorOutcome(error: unknown): TaskOutcome {
+  if (error instanceof StatusError) return { status: error.status };
+  if (error instanceof RangeError && /call stack/.test(error.message))
+    return { status: badRequest("exceeded max depth: the object is nested too deeply for this operation").status };
+  return { error: error instanceof Error ? error.message : String(error) };
+}

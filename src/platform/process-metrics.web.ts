@@ -1,0 +1,5 @@
+// Web APIs do not measure a process, so the web build has no process_* and go_* metrics.
+
+export const startTimeMetric = (): string => "";
+export const processMetrics = (): string => "";
+export const runtimeMetrics = (): string => "";
