@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { settingRows } from "../src/cluster/model/spec.ts";
-import { shownDefault } from "../src/cmd/model/help.ts";
+import { formatDefault } from "../src/cmd/model/help.ts";
 import { commands } from "../src/cmd/table.ts";
 import { flagOf } from "../src/cmd/up/flags.ts";
 import { specSchema } from "../src/cmd/up/schema.ts";
@@ -24,7 +24,7 @@ async function flagsOf(command: string): Promise<string> {
   const rows = Object.entries(flags)
     .filter(([, flag]) => !flag.hidden)
     .map(([name, flag]) => {
-      const value = shownDefault(flag);
+      const value = formatDefault(flag);
       return `| \`--${name}${flag.placeholder ? cell(` ${flag.placeholder}`) : ""}\` | ${cell(flag.help)} | ${value ? `\`${cell(value)}\`` : ""} |`;
     });
   return ["| Flag | Description | Default |", "| --- | --- | --- |", ...rows].join("\n");

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
 import { SpecError } from "../src/cluster/model/spec-error.ts";
-import { withFlags } from "../src/cmd/up/request.ts";
+import { renderWithFlagNames } from "../src/cmd/up/request.ts";
 import { upToDate } from "./component-pages.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -28,7 +28,7 @@ test("every message that the troubleshooting page quotes is in the source", () =
   const source = [...new Bun.Glob("src/**/*.ts").scanSync(root)]
     .filter((file) => !/\.test\.ts$|\/gen\//.test(file))
     // A SpecError names fields, which users see as flags.
-    .map((file) => withFlags(new SpecError(readFileSync(join(root, file), "utf8"))));
+    .map((file) => renderWithFlagNames(new SpecError(readFileSync(join(root, file), "utf8"))));
   // A heading in backticks is kubun's own message, with … for its variable parts.
   const messages = [...readFileSync(join(root, "docs/troubleshooting.md"), "utf8").matchAll(/^### `(.*)`$/gm)].map(([, text]) => text!);
   expect(messages.length).toBeGreaterThan(10);

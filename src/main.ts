@@ -8,5 +8,5 @@ if (isExecutable && process.execPath.endsWith("/bun"))
   process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], { ...process.env, BUN_BE_BUN: "1" });
 
 deferJit();
-const [{ main }, { wordsOfProcess }] = await Promise.all([import("./cmd/main.ts"), import("./cmd/names.ts")]);
-main(wordsOfProcess());
+const [{ main }, { normalizedProcessArgs }] = await Promise.all([import("./cmd/main.ts"), import("./cmd/names.ts")]);
+main(normalizedProcessArgs());

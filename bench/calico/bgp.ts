@@ -116,7 +116,7 @@ function converge(nodes: number, reflectors: number): { simulated: number; cpu: 
   const before = process.cpuUsage();
   for (const n of all) {
     const others = all.filter((o) => o !== n && (reflectors === 0 || isReflector(n) || isReflector(o)));
-    const neighbors = others.map((o) => neighbor(ip(o), { passive: o > n, client: isReflector(n) && !isReflector(o) }));
+    const neighbors = others.map((o) => neighbor(ip(o), { passive: o > n, isReflectorClient: isReflector(n) && !isReflector(o) }));
     network.add(ip(n), {
       neighbors,
       routes: [ownRoute(`10.${100 + (n >> 8)}.${n & 255}.0/26`)],

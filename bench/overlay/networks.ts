@@ -154,6 +154,6 @@ export async function disableLinkOffloads(network: TestNetwork): Promise<void> {
 /** Connects the hosts' pods by the named data path, until it is disposed. */
 export async function connectBy(name: string, network: TestNetwork): Promise<DataPath> {
   const dataPath = await dataPaths[name]!(network);
-  for (const host of network.hosts) await host.pod("ip", "link", "set", "eth0", "mtu", String(dataPath.mtu));
+  for (const host of network.hosts) await host.runInPod("ip", "link", "set", "eth0", "mtu", String(dataPath.mtu));
   return dataPath;
 }

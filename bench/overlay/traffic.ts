@@ -53,7 +53,7 @@ export async function transfer({ hosts }: TestNetwork, dataPath: DataPath, secon
   await server.stdout.getReader().read();
   const carriers = [...dataPath.pids, ...softirqs];
   const before = carriers.map((pid) => cpuOf(pid));
-  const text = await a!.pod("iperf3", "-c", POD, "-t", String(seconds), "-J", ...argv);
+  const text = await a!.runInPod("iperf3", "-c", POD, "-t", String(seconds), "-J", ...argv);
   const carried = carriers.reduce<number>((sum, pid, i) => sum + cpuOf(pid) - before[i]!, 0);
   await server.exited;
   const { end, error } = JSON.parse(text) as Report;
@@ -78,7 +78,7 @@ export async function transfer({ hosts }: TestNetwork, dataPath: DataPath, secon
 export async function roundTrips({ hosts }: TestNetwork, count: number, interval: number): Promise<{ p50: number; p99: number }> {
   // A pipe would wake its reader for every reply, so the output goes through a file.
   const script = 'out=$(mktemp); ping "$@" > "$out"; cat "$out"; rm "$out"';
-  const text = await hosts[0]!.pod("sh", "-c", script, "sh", "-U", "-i", String(interval), "-c", String(count), "-w", "10", POD);
+  const text = await hosts[0]!.runInPod("sh", "-c", script, "sh", "-U", "-i", String(interval), "-c", String(count), "-w", "10", POD);
   const times = [...text.matchAll(/time=([\d.]+) ms/g)].map(([, ms]) => Number(ms) * 1000).sort((x, y) => x - y);
   if (times.length === 0) throw new Error(`no answer from ${POD}:\n${text}`);
   return { p50: times[times.length >> 1]!, p99: times[Math.floor(times.length * 0.99)]! };

@@ -3,9 +3,9 @@
 import { compileKernel } from "../../scripts/kernels.ts";
 import { parseNetwork } from "../../src/api/rules/ip.ts";
 import { loadKernel } from "../../src/flannel/udp/kernel.ts";
-import { type KernelTwin, twin } from "../../src/flannel/udp/kernel-twin.ts";
+import { createKernelTwin, type KernelTwin } from "../../src/flannel/udp/kernel-twin.ts";
 import { OverlayMemory } from "../../src/flannel/udp/memory.ts";
-import { build, type Packet, tcp, udp } from "../../src/flannel/udp/testing/packets.ts";
+import { buildPacket, type Packet, tcp, udp } from "../../src/flannel/udp/testing/packets.ts";
 import { socketAddress } from "../../src/platform/linux/datagram-socket.ts";
 import * as L from "../../wasm/overlay/layout.ts";
 import { bestRate, type Comparison } from "./comparison.ts";
@@ -51,7 +51,7 @@ async function compareLookups(memory: OverlayMemory, routes: number, millisecond
   const code = new WebAssembly.Module(new Uint8Array(await compileKernel("overlay", "lookups.ts")));
   const instance = new WebAssembly.Instance(code, { env: { memory: memory.memory } });
   const lookups = instance.exports.lookups as (table: number, addresses: number, count: number) => number;
-  const { lookup4 } = twin(memory.memory);
+  const { lookup4 } = createKernelTwin(memory.memory);
   const wasm = () => (lookups(table, addresses.byteOffset, count) > 0 ? count : 0);
   const typeScript = () => {
     let found = 0;
@@ -67,7 +67,7 @@ function shortPackets(memory: OverlayMemory, kernel: KernelTwin, routes: number)
   const packets = Array.from({ length: L.OUT_MAX }, (_, i) =>
     Buffer.concat([
       Buffer.alloc(L.HEADER_BYTES),
-      build(packet(2, 256 + Math.floor(Math.random() * routes * 256), 17, udp(i, Buffer.alloc(64)))),
+      buildPacket(packet(2, 256 + Math.floor(Math.random() * routes * 256), 17, udp(i, Buffer.alloc(64)))),
     ]),
   );
   return () => {
@@ -87,7 +87,7 @@ const SEGMENT = 44;
 function segmenting(memory: OverlayMemory, kernel: KernelTwin): () => number {
   const virtio = Buffer.alloc(L.HEADER_BYTES);
   virtio.set([1, 1, 52, 0, MSS & 255, MSS >> 8, 20, 0, 16, 0]);
-  const read = Buffer.concat([virtio, build(packet(2, 258, 6, tcp(1, 1, 0x10, Buffer.alloc(MSS * SEGMENT, 5), 3)), true)]);
+  const read = Buffer.concat([virtio, buildPacket(packet(2, 258, 6, tcp(1, 1, 0x10, Buffer.alloc(MSS * SEGMENT, 5), 3)), true)]);
   const bytes = new Uint8Array(memory.memory.buffer);
   return () => {
     const at = L.FIRST_OUT;
@@ -99,7 +99,7 @@ function segmenting(memory: OverlayMemory, kernel: KernelTwin): () => number {
 
 /** Coalesces the same packets. */
 function coalescing(memory: OverlayMemory, kernel: KernelTwin): () => number {
-  const parts = Array.from({ length: SEGMENT }, (_, i) => build(packet(258, 2, 6, tcp(1, i * MSS, 0x10, Buffer.alloc(MSS, 5), 3))));
+  const parts = Array.from({ length: SEGMENT }, (_, i) => buildPacket(packet(258, 2, 6, tcp(1, i * MSS, 0x10, Buffer.alloc(MSS, 5), 3))));
   const received = Buffer.concat(parts);
   const bytes = new Uint8Array(memory.memory.buffer);
   const view = new DataView(memory.memory.buffer);
@@ -117,7 +117,9 @@ export async function compareOverlay(quick: boolean): Promise<Comparison[]> {
   const milliseconds = quick ? 200 : 1000;
   const found: Comparison[] = [];
   const compare = (workload: string, memory: OverlayMemory, work: (kernel: KernelTwin) => () => number) => {
-    const [wasm, other] = [loadKernel(memory.memory), twin(memory.memory)].map((kernel) => bestRate(work(kernel), milliseconds));
+    const [wasm, other] = [loadKernel(memory.memory), createKernelTwin(memory.memory)].map((kernel) =>
+      bestRate(work(kernel), milliseconds),
+    );
     found.push({ workload, unit: "packets/s", wasm: wasm!, twin: other! });
   };
   for (const routes of [10, 1000, 100_000]) {

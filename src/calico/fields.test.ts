@@ -3,8 +3,8 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { allDefinitions } from "./resources/all.ts";
-import { isInert } from "./resources/schema.ts";
+import { calicoCrds } from "./resources/all.ts";
+import { isIgnoredOrUnsupported } from "./resources/schema.ts";
 
 /** The directories that implement each kind. */
 const implementedBy: Record<string, readonly string[]> = {
@@ -64,14 +64,14 @@ interface Schema {
 test("each field of Calico's resources is implemented", () => {
   const forgotten: string[] = [];
   const used = new Set<string>();
-  for (const { spec } of allDefinitions) {
+  for (const { spec } of calicoCrds) {
     const { kind } = spec.names;
     const words = new Set(implementedBy[kind]!.flatMap((directory) => sources(directory).match(/\w+/g) ?? []));
     const visit = ({ properties = {}, items }: Schema, path: string) => {
       if (items) visit(items, path);
       for (const [field, schema] of Object.entries(properties)) {
         const name = `${path}.${field}`;
-        if (isInert(schema)) continue;
+        if (isIgnoredOrUnsupported(schema)) continue;
         const other = Object.keys(exemptions).find((end) => name.endsWith(`.${end}`));
         if (other) {
           used.add(other);

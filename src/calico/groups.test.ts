@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { startApiServer } from "../testing/api-server.ts";
 import { untilTrue } from "../testing/until.ts";
 import { checkHostEndpoint } from "./felix/convert/calico.ts";
-import { allDefinitions } from "./resources/all.ts";
+import { calicoCrds } from "./resources/all.ts";
 import { felixSpecFor } from "./resources/felix.ts";
 
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const [V1, V3] = ["crd.projectcalico.org/v1", "projectcalico.org/v3"];
 
-const ours = (kind: string) => allDefinitions.find(({ spec }) => spec.names.kind === kind)!;
+const ours = (kind: string) => calicoCrds.find(({ spec }) => spec.names.kind === kind)!;
 const theirs = {
   ...{ apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition" },
   metadata: { name: "globalnetworksets.crd.projectcalico.org" },

@@ -8,7 +8,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import { NAT_KEEPALIVE } from "../network/pod-network.ts";
 import { type Clock, realClock, wait } from "../platform/time/clock.ts";
 import { type IpPool, ipPools, ipReservations } from "./ipam/model/resources.ts";
-import { allDefinitions } from "./resources/all.ts";
+import { calicoCrds } from "./resources/all.ts";
 import { felixConfigurations } from "./resources/felix.ts";
 import { kubeControllersConfigurations } from "./resources/kube-controllers.ts";
 
@@ -18,7 +18,7 @@ const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 /** Milliseconds between checks whether a new CRD is served. */
 const POLL = 10;
 
-export interface Installation {
+export interface InstallOptions {
   /** For example "10.244.0.0/16", and an IPv6 network with dual stack. */
   podNetworks: readonly string[];
   /** Subnets that must not be assigned to pods. */
@@ -34,26 +34,26 @@ const ignoreAlreadyExists = async (creation: Promise<unknown>): Promise<void> =>
 /** Marks the CRDs that kubun installed and may replace. Its value is a digest. */
 const INSTALLED_ANNOTATION = "kubun.dev/installed";
 
-async function applyCrd(api: ApiTransport, definition: (typeof allDefinitions)[number]): Promise<void> {
+async function applyCrd(api: ApiTransport, definition: (typeof calicoCrds)[number]): Promise<void> {
   const crds = resource(api, definitions);
   const { metadata, ...rest } = definition;
   const digest = createHash("sha256").update(JSON.stringify(definition)).digest("hex").slice(0, 16);
-  const marked = { ...rest, metadata: { ...metadata, annotations: { ...annotationsOf(definition), [INSTALLED_ANNOTATION]: digest } } };
+  const annotated = { ...rest, metadata: { ...metadata, annotations: { ...annotationsOf(definition), [INSTALLED_ANNOTATION]: digest } } };
   try {
-    await crds.create(marked as never);
+    await crds.create(annotated as never);
   } catch (error) {
     if (!isAlreadyExists(error)) throw error;
     const found = await crds.get(metadata.name);
     const before = found.metadata.annotations?.[INSTALLED_ANNOTATION];
     if (before === undefined || before === digest) return;
-    await crds.update({ ...marked, metadata: { ...marked.metadata, resourceVersion: found.metadata.resourceVersion } } as never);
+    await crds.update({ ...annotated, metadata: { ...annotated.metadata, resourceVersion: found.metadata.resourceVersion } } as never);
   }
 }
 
 const annotationsOf = ({ metadata }: { metadata: object }) => (metadata as KubeObject["metadata"]).annotations;
 
 /** Retries a request until the API server serves its new CRD. */
-async function onceServed<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
+async function retryUntilServed<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await request();
@@ -64,9 +64,9 @@ async function onceServed<T>(clock: Clock, request: () => Promise<T>): Promise<T
   }
 }
 
-function ensureExists<T extends KubeObject>(api: ApiTransport, of: Collection<T>, name: string, spec: object): Promise<void> {
-  const object = { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name }, spec };
-  return ignoreAlreadyExists(resource(api, of).create(object as unknown as T & object));
+function ensureExists<T extends KubeObject>(api: ApiTransport, target: Collection<T>, name: string, spec: object): Promise<void> {
+  const object = { apiVersion: `${target.group}/${target.version}`, kind: target.kind, metadata: { name }, spec };
+  return ignoreAlreadyExists(resource(api, target).create(object as unknown as T & object));
 }
 
 /** Creates the default KubeControllersConfiguration, unless it exists. */
@@ -74,14 +74,15 @@ export const createControllersConfiguration = (api: ApiTransport): Promise<void>
   ensureExists(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
 
 /** Installs the CRDs and any missing default objects. Default pools are only created if there is no pool at all. */
-export async function install(api: ApiTransport, { podNetworks, reserved }: Installation, clock = realClock): Promise<void> {
-  await Promise.all(allDefinitions.map((definition) => applyCrd(api, definition)));
+export async function install(api: ApiTransport, { podNetworks, reserved }: InstallOptions, clock = realClock): Promise<void> {
+  await Promise.all(calicoCrds.map((definition) => applyCrd(api, definition)));
   const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
-  await onceServed(clock, () => ensureExists(api, clusterInformations, "default", information));
+  await retryUntilServed(clock, () => ensureExists(api, clusterInformations, "default", information));
   // Upstream's `calicoctl ipam check` fails without a KubeControllersConfiguration.
-  await onceServed(clock, () => createControllersConfiguration(api));
-  if (reserved.length > 0) await onceServed(clock, () => ensureExists(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
-  const { items } = await onceServed(clock, () => resource<IpPool>(api, ipPools).list());
+  await retryUntilServed(clock, () => createControllersConfiguration(api));
+  if (reserved.length > 0)
+    await retryUntilServed(clock, () => ensureExists(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
+  const { items } = await retryUntilServed(clock, () => resource<IpPool>(api, ipPools).list());
   if (items.length > 0) return;
   for (const cidr of podNetworks) {
     const isV6 = cidr.includes(":");
@@ -91,18 +92,18 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
 }
 
 /** This annotation on the default FelixConfiguration records that its WireGuard fields were set by `up --wireguard`. */
-const WIREGUARD_MARK = "kubun.dev/wireguard";
+const WIREGUARD_ANNOTATION = "kubun.dev/wireguard";
 
 /** Enables WireGuard for all nodes, or disables it if this function had enabled it. */
-export async function switchWireGuard(api: ApiTransport, isOn: boolean, clock: Clock = realClock): Promise<void> {
+export async function setWireGuardEnabled(api: ApiTransport, isOn: boolean, clock: Clock = realClock): Promise<void> {
   const configurations = resource(api, felixConfigurations);
-  const { items } = await onceServed(clock, () => configurations.list());
+  const { items } = await retryUntilServed(clock, () => configurations.list());
   const found = items.find(({ metadata }) => metadata.name === "default");
-  if (!isOn && !found?.metadata.annotations?.[WIREGUARD_MARK]) return;
+  if (!isOn && !found?.metadata.annotations?.[WIREGUARD_ANNOTATION]) return;
   if (!found) await ensureExists(api, felixConfigurations, "default", {});
   const wireguardKeepAlive = isOn ? (found?.spec?.wireguardKeepAlive ?? `${NAT_KEEPALIVE}s`) : null;
   await configurations.patch("default", "merge", {
-    metadata: { annotations: { [WIREGUARD_MARK]: isOn ? "true" : null } },
+    metadata: { annotations: { [WIREGUARD_ANNOTATION]: isOn ? "true" : null } },
     spec: { wireguardEnabled: isOn || null, wireguardEnabledV6: isOn || null, wireguardKeepAlive },
   });
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { formatNetwork, parseNetwork } from "../api/rules/ip.ts";
-import { protocolFor, reservedIn } from "./pod-network.ts";
+import { protocolFor, reservedCidrsIn } from "./pod-network.ts";
 
 test("a cluster picks an unused route protocol, and finds it again", () => {
   const [ours, theirs] = [[parseNetwork("10.1.0.0/16")], [parseNetwork("10.2.0.0/16")]];
@@ -13,6 +13,6 @@ test("a cluster picks an unused route protocol, and finds it again", () => {
 });
 
 test("the first node's addresses and its bridge's broadcast address are reserved", () => {
-  expect(reservedIn(parseNetwork("10.244.0.0/16")).map(formatNetwork)).toEqual(["10.244.0.0/26", "10.244.0.255/32"]);
-  expect(reservedIn(parseNetwork("fd44::/56")).map(formatNetwork)).toEqual(["fd44::/122"]);
+  expect(reservedCidrsIn(parseNetwork("10.244.0.0/16")).map(formatNetwork)).toEqual(["10.244.0.0/26", "10.244.0.255/32"]);
+  expect(reservedCidrsIn(parseNetwork("fd44::/56")).map(formatNetwork)).toEqual(["fd44::/122"]);
 });

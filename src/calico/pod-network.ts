@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { contains, familyOf, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { Nft } from "../network/nft.ts";
-import { type NetworkCluster, overWireGuard, type PodNetwork, type Uplink } from "../network/pod-network.ts";
+import { type NetworkCluster, type PodNetwork, type Uplink, wireGuardRequirements } from "../network/pod-network.ts";
 import { calicoPlugins } from "./cni/plugin.ts";
-import { install, switchWireGuard } from "./install.ts";
+import { install, setWireGuardEnabled } from "./install.ts";
 import { CalicoNode } from "./node/node.ts";
 import { removeWireGuard } from "./overlay/wireguard.ts";
 
@@ -28,7 +28,7 @@ const vniOf = (clusterId: string) => 1 + (Number.parseInt(clusterId, 16) % 0xfff
 /** rtm_protocol numbers that are unassigned in iproute2's rt_protos. */
 const protocols = { first: 108, count: 78 } as const;
 
-interface MarkedRoute {
+interface KernelRoute {
   dst: string;
   type?: string;
   protocol?: string;
@@ -37,24 +37,28 @@ interface MarkedRoute {
 const networksOf = ({ clusterPodCidr, clusterPodCidrV6 }: NetworkCluster): Network[] =>
   [clusterPodCidr, clusterPodCidrV6].filter((n) => n !== undefined).map(parseNetwork);
 
-const isWithin = (networks: readonly Network[], { dst }: MarkedRoute) => {
+const isWithin = (networks: readonly Network[], { dst }: KernelRoute) => {
   const address = parseAddress(dst.split("/")[0]!);
   return address !== undefined && networks.some((network) => contains(network, address));
 };
 
 /** Returns the protocol of this cluster's existing routes, or else one that is unused on this host. */
-export function protocolFor(clusterId: string, networks: readonly Network[], routes: readonly MarkedRoute[]): number {
+export function protocolFor(clusterId: string, networks: readonly Network[], routes: readonly KernelRoute[]): number {
   const start = Number.parseInt(clusterId, 16) % protocols.count;
   const all = Array.from({ length: protocols.count }, (_, i) => protocols.first + ((start + i) % protocols.count));
-  const marked = (protocol: number) => routes.filter((route) => route.protocol === String(protocol));
-  return all.find((p) => marked(p).some((route) => isWithin(networks, route))) ?? all.find((p) => marked(p).length === 0) ?? all[0]!;
+  const routesWithProtocol = (protocol: number) => routes.filter((route) => route.protocol === String(protocol));
+  return (
+    all.find((p) => routesWithProtocol(p).some((route) => isWithin(networks, route))) ??
+    all.find((p) => routesWithProtocol(p).length === 0) ??
+    all[0]!
+  );
 }
 
-const listRoutes = async (): Promise<readonly MarkedRoute[]> =>
-  (await new IpRoute().list<MarkedRoute>("ip", ["route show table all"]))[0]!.rows;
+const listRoutes = async (): Promise<readonly KernelRoute[]> =>
+  (await new IpRoute().list<KernelRoute>("ip", ["route show table all"]))[0]!.rows;
 
 /** Reserves the first block, which has the first node's address, and the broadcast address of that node's bridge. */
-export const reservedIn = ({ family, base }: Network): Network[] =>
+export const reservedCidrsIn = ({ family, base }: Network): Network[] =>
   family === "IPv6"
     ? [{ family, base, prefix: 122 }]
     : [
@@ -63,8 +67,8 @@ export const reservedIn = ({ family, base }: Network): Network[] =>
       ];
 
 export const calicoNetwork: PodNetwork = {
-  betweenMachines: {
-    ports: [{ protocol: "tcp", port: 179 }, { protocol: "udp", port: 4789 }, ...overWireGuard.ports],
+  underlayRequirements: {
+    ports: [{ protocol: "tcp", port: 179 }, { protocol: "udp", port: 4789 }, ...wireGuardRequirements.ports],
     isRouted: true,
     requirement:
       "Calico needs TCP port 179 (BGP) between the machines; across a router or in a cloud also vxlanMode: Always in the IPPool, and UDP port 4789; with WireGuard, UDP port 51820 (IPv6: 51821)",
@@ -77,8 +81,8 @@ export const calicoNetwork: PodNetwork = {
   routes: () => [],
   async install(api, cluster) {
     const networks = networksOf(cluster);
-    await install(api, { podNetworks: networks.map(formatNetwork), reserved: networks.flatMap(reservedIn).map(formatNetwork) });
-    await switchWireGuard(api, cluster.wireguard);
+    await install(api, { podNetworks: networks.map(formatNetwork), reserved: networks.flatMap(reservedCidrsIn).map(formatNetwork) });
+    await setWireGuardEnabled(api, cluster.wireguard);
   },
   async join(node) {
     const { clusterId, name, podCidrV6, runDir } = node;
@@ -97,7 +101,7 @@ export const calicoNetwork: PodNetwork = {
         },
         // Nodes in network namespaces on this machine reach the first node through their default route,
         // but other machines need a route from Calico.
-        announced: address && !node.hasJoined ? node.address : undefined,
+        advertisedHostAddress: address && !node.hasJoined ? node.address : undefined,
       });
       return current;
     };
@@ -107,7 +111,7 @@ export const calicoNetwork: PodNetwork = {
     return {
       daemon,
       plugins: () => [{ type: "calico", ipam: { type: "calico-ipam", ...families } }],
-      programs: calicoPlugins({ transport, nodeName: name, linkPrefix, mtu: () => current?.mtu ?? node.mtu }),
+      inProcessPlugins: calicoPlugins({ transport, nodeName: name, linkPrefix, mtu: () => current?.mtu ?? node.mtu }),
       masquerades: true,
       podLinks: `${linkPrefix}*`,
     };
@@ -125,5 +129,5 @@ export const calicoNetwork: PodNetwork = {
     for (const family of ["ip", "ip6"] as const) await new Nft().delete({ family, name: tableOf(cluster.clusterId) });
   },
   // A pod's veth disappears with its namespace, and garbage collection releases its address after the next start.
-  teardownPrograms: new Map([["calico", async () => undefined]]),
+  teardownPlugins: new Map([["calico", async () => undefined]]),
 };

@@ -9,7 +9,7 @@ import { Auth } from "../rpc/gen/etcd/rpc_pb.ts";
 import { Store } from "../store/mod.ts";
 import { startEtcd } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
-import { Collector } from "../testing/store-contract.ts";
+import { WatchRecorder } from "../testing/store-contract.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 import { EtcdClient, type EtcdClientOptions } from "./etcd-grpc.ts";
 import { sendsProgressInOrder } from "./etcd-grpc-progress.ts";
@@ -66,7 +66,7 @@ test.skipIf(lacks("etcd"))(
     await using etcd = await startEtcd();
     const writer = etcd.client();
     const c = etcd.client();
-    const seen = new Collector();
+    const seen = new WatchRecorder();
     const w = c.watch(bytes("/own/"), { end: bytes("/own0") }, seen);
     await seen.until((s) => s.createdAt !== undefined);
     for (let i = 0; i < 20; i++) {
@@ -75,7 +75,7 @@ test.skipIf(lacks("etcd"))(
       let early = false;
       seen.progress = (revision) => {
         early ||= revision >= own && seen.seen.at(-1)?.kv.modRevision !== own;
-        Collector.prototype.progress.call(seen, revision);
+        WatchRecorder.prototype.progress.call(seen, revision);
       };
       w.requestProgress();
       await seen.until((s) => (s.progressAt ?? 0) >= foreign);
@@ -90,7 +90,7 @@ test.skipIf(lacks("etcd"))(
 test.skipIf(lacks("etcd"))("a watch whose missed events were compacted ends with that reason", async () => {
   await using etcd = await startEtcd();
   const c = etcd.client();
-  const seen = new Collector();
+  const seen = new WatchRecorder();
   const w = c.watch(bytes("/own/"), { end: bytes("/own0") }, seen);
   await seen.until((s) => s.createdAt !== undefined);
   if (sendsProgressInOrder((await c.status()).version)) return;
@@ -98,8 +98,8 @@ test.skipIf(lacks("etcd"))("a watch whose missed events were compacted ends with
   const last = await put(c, "/other/a");
   await c.compact(last, { physical: true });
   w.requestProgress();
-  await seen.until((s) => s.end !== undefined);
-  expect(seen.end).toMatchObject({ compacted: last, error: { reason: "compacted" } });
+  await seen.until((s) => s.closeReason !== undefined);
+  expect(seen.closeReason).toMatchObject({ compacted: last, error: { reason: "compacted" } });
 });
 
 test("reads and writes fail over when an endpoint is down", async () => {
@@ -161,7 +161,7 @@ test.skipIf(lacks("etcd"))(
     open.push(() => proxy.close());
     const c = client([`http://127.0.0.1:${(proxy.address() as { port: number }).port}`, `http://${etcd.endpoint}`]);
     const writer = etcd.client();
-    const seen = new Collector();
+    const seen = new WatchRecorder();
     const w = c.watch(bytes("/k/"), { end: bytes("/k0") }, seen);
     await seen.until((s) => s.createdAt !== undefined);
     for (let i = 0; i < 30; i++) {
@@ -195,7 +195,7 @@ for (const kind of ["our store", "a real etcd"]) {
     await enableAuth(endpoint);
     const known = client([endpoint], { user: { name: "root", password: "secret" } });
     const revision = await put(known, "a");
-    const seen = new Collector();
+    const seen = new WatchRecorder();
     known.watch(bytes("a"), { startRevision: revision }, seen);
     await seen.until((s) => s.seen.length === 1);
     const { id } = await known.leaseGrant(60);

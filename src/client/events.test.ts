@@ -55,7 +55,7 @@ test("stopping does not wait for an unreachable server, and leaves no timer", as
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   let tried = 0;
-  api.refuse = () => {
+  api.beforeWrite = () => {
     tried++;
     throw new Error("connection refused");
   };

@@ -65,7 +65,7 @@ test("a leader that can't renew stops before another may take over", async () =>
   const b = candidate(api, clock, "b", log);
   await advance(clock, 4);
   let stoppedAt = 0;
-  api.refuse = (verb, _, object) => {
+  api.beforeWrite = (verb, _, object) => {
     if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
   };
   for (let i = 0; i < 60 && log.length < 3; i++) {
@@ -150,7 +150,7 @@ test("wall clock changes neither expire a live leader's lease nor extend a dead 
   await advance(clock, 30);
   expect(log).toEqual(["a leads"]);
   clock.stepWallClock(-7_200_000);
-  api.refuse = (verb, _, object) => {
+  api.beforeWrite = (verb, _, object) => {
     if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
   };
   await advance(clock, 30);

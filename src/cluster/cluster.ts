@@ -10,12 +10,12 @@ import { rewriteSecrets } from "./spec/encryption.ts";
 import { saveStorageSettings } from "./spec/save.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
-import { admitPeers, followRotations, startPlane } from "./steps/control-plane.ts";
+import { startControlPlaneStep, startMembership, startRotationParticipant } from "./steps/control-plane.ts";
 import { publishPorts } from "./steps/host-ports.ts";
 import { prepareMachine } from "./steps/machine.ts";
 import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
 import type { StartPlan } from "./steps/start.ts";
-import { beginStart, finishStart, type Start } from "./steps/start.ts";
+import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
 
 export interface RunningCluster {
   server: string;
@@ -37,33 +37,33 @@ export async function startComponents(dir: DataDir, stored: ClusterFile, plan: S
   }
 }
 
-async function runSteps(start: Start): Promise<StatusSources> {
+async function runSteps(start: StartupContext): Promise<StatusSources> {
   await startFetchThread();
   const machine = await prepareMachine(start);
-  const plane = await startPlane(start, machine);
+  const plane = await startControlPlaneStep(start, machine);
   await saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
-  await prepareNodes(start, machine, plane, addons.setup);
-  const first = Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
+  await prepareNodes(start, machine, plane, addons.runSetupTask);
+  const firstNodeStarted = Promise.all([startFirstNode(start, machine, plane), startAddons("onApiServerReady", addons)]);
   // Nodes that are not isolated share the machine's mounts, so worker nodes must wait until the first node has set up the mounts.
-  if (!start.cluster.isolateNodes) await first;
-  const [[node], workers] = await Promise.all([first, startWorkerNodes(start, machine, plane)]);
-  await addons.setup("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
-  await startAddons("afterNodes", addons);
+  if (!start.cluster.isolateNodes) await firstNodeStarted;
+  const [[node], workers] = await Promise.all([firstNodeStarted, startWorkerNodes(start, machine, plane)]);
+  await addons.runSetupTask("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
+  await startAddons("onNodesReady", addons);
   if (start.previous.pid !== undefined) await terminateLeftovers(start.dir);
   await finishStart(start, plane.server, {
     runtimeEndpoint: runtimeEndpointOf(start),
     hostCidr: machine.hosts?.cidr ?? start.cluster.hostCidr,
   });
-  await admitPeers(start, plane);
-  await followRotations(start, plane);
+  await startMembership(start, plane);
+  await startRotationParticipant(start, plane);
   return {
     dir: start.dir,
     cluster: start.cluster,
     certificates: start.renewal.certificates,
     server: plane.server,
     api: addons.api,
-    controlPlane: start.shown,
+    controlPlane: start.statusComponents,
     members: async () => plane.machine?.status(),
     childComponents: async () => (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
   };

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type Membership, writeMembership } from "./control-plane/machines/membership.ts";
-import { checkDeletion, checkFewerNodes, lossOf } from "./deletion.ts";
+import { checkDeletion, checkScaleDown, deletionImpactOf } from "./deletion.ts";
 import type { ClusterFile, Worker } from "./model/cluster-file.ts";
 import { DataDir } from "./model/data-dir.ts";
 
@@ -35,13 +35,13 @@ test.each<[string, Partial<ClusterFile>, Partial<Membership> | undefined, string
   ["a superseded machine", {}, { peers, supersededBy: peers.two }, [], ["pvc-1"]],
 ])("the cost of deleting %s is known while it is stopped", async (_, role, membership, peers, volumes) => {
   const dir = stoppedMachine(role, membership);
-  expect(await lossOf(dir, dir.read()!)).toEqual({ machine: "one", peers, volumes });
+  expect(await deletionImpactOf(dir, dir.read()!)).toEqual({ machine: "one", peers, volumes });
 });
 
 test("the peers of an earlier release's machine come from its node's list of servers", async () => {
   const dir = stoppedMachine({}, {});
   writeFileSync(dir.file("servers.json"), JSON.stringify({ members: ["https://127.0.0.1:6443", peers.two] }));
-  expect((await lossOf(dir, dir.read()!)).peers).toEqual(["203.0.113.77"]);
+  expect((await deletionImpactOf(dir, dir.read()!)).peers).toEqual(["203.0.113.77"]);
 });
 
 test("a deletion that loses data is refused with advice, unless the command accepts the loss", () => {
@@ -61,12 +61,12 @@ test("a purge leaves only kept volumes, and only a join reuses them", async () =
     "node/volumes/pvc-1/data",
   ]);
   expect(() => dir.create(spec)).toThrow("is not empty");
-  expect((await lossOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual(["pvc-1"]);
+  expect((await deletionImpactOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual(["pvc-1"]);
 });
 
 test("a local node that has volumes is not removed", () => {
   const dir = stoppedMachine({ nodes: 2 });
-  expect(() => checkFewerNodes(dir, dir.read()!, 1)).not.toThrow();
+  expect(() => checkScaleDown(dir, dir.read()!, 1)).not.toThrow();
   mkdirSync(dir.file("node2/volumes/pvc-2"), { recursive: true });
-  expect(() => checkFewerNodes(dir, dir.read()!, 1)).toThrow("one-2 holds the data of the PersistentVolumes pvc-2");
+  expect(() => checkScaleDown(dir, dir.read()!, 1)).toThrow("one-2 holds the data of the PersistentVolumes pvc-2");
 });

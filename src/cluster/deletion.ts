@@ -6,10 +6,10 @@ import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes, nodeName } from "./model/node-layout.ts";
 import { remedy } from "./model/remedy.ts";
-import { readableNames } from "./model/state-dir.ts";
+import { tryReadDir } from "./model/state-dir.ts";
 
 /** What the rest of a cluster would lose with one machine. */
-export interface Loss {
+export interface DeletionImpact {
   machine: string;
   /** The control plane machines that would still count this machine as a member. */
   peers: readonly string[];
@@ -22,7 +22,7 @@ export interface Loss {
  *
  * @param advice the remedy to print for each kind of loss. Omit a kind to skip its check.
  */
-export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial<Record<"peers" | "volumes", string>>): void {
+export function checkDeletion({ machine, peers, volumes }: DeletionImpact, advice: Partial<Record<"peers" | "volumes", string>>): void {
   if (advice.peers && peers.length > 0)
     throw new UsageError(`${machine} shares a control plane with ${peers.join(", ")}, and counts toward the quorum: ${advice.peers}`);
   if (advice.volumes && volumes.length > 0)
@@ -30,10 +30,10 @@ export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial
 }
 
 /** Throws UsageError if scaling down to `nodes` would remove a node that holds volume data. */
-export function checkFewerNodes(dir: DataDir, cluster: ClusterFile, nodes: number): void {
+export function checkScaleDown(dir: DataDir, cluster: ClusterFile, nodes: number): void {
   for (const home of nodeHomes(dir, cluster).filter(({ index }) => index >= nodes)) {
     const path = join(home.dir, "volumes");
-    const loss = { machine: `the node ${nodeName(cluster, home.index)}`, peers: [], volumes: readableNames(path) };
+    const loss = { machine: `the node ${nodeName(cluster, home.index)}`, peers: [], volumes: tryReadDir(path) };
     checkDeletion(loss, { volumes: `before you remove it, delete their claims, or move the data out of ${path}` });
   }
 }
@@ -42,10 +42,10 @@ export const leaveAdvice = (dir: DataDir): string => `run ${remedy("leave", dir)
 
 /** The names of the PersistentVolumes in a data directory. */
 export const localVolumes = (dir: DataDir, cluster: ClusterFile): string[] =>
-  nodeHomes(dir, cluster).flatMap((home) => readableNames(join(home.dir, "volumes")));
+  nodeHomes(dir, cluster).flatMap((home) => tryReadDir(join(home.dir, "volumes")));
 
 /** What deleting a data directory would lose. The last control plane's volumes do not count, since the whole cluster is deleted. */
-export async function lossOf(dir: DataDir, cluster: ClusterFile): Promise<Loss> {
+export async function deletionImpactOf(dir: DataDir, cluster: ClusterFile): Promise<DeletionImpact> {
   const { peers, isLast } = readMembership(dir)
     ? await (await import("./join/control-plane-leave.ts")).membershipStatus(dir, cluster)
     : { peers: [], isLast: !cluster.worker && !cluster.joinedControlPlane };
@@ -56,7 +56,7 @@ export const removeMachineAdvice = (cluster: ClusterFile): string =>
   `run 'kubun machines remove ${nodeName(cluster, 0)}' on a control plane machine`;
 
 /** Describes the target of a command that stops or deletes it. */
-export function describe({ path }: DataDir, cluster: ClusterFile): string {
+export function describeTarget({ path }: DataDir, cluster: ClusterFile): string {
   if (cluster.worker) return `the node ${cluster.nodeName} of the cluster at ${cluster.server}, in ${path}`;
   return `the cluster ${cluster.name ?? `in ${path}`}`;
 }

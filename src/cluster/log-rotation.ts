@@ -38,6 +38,6 @@ export async function rotateLogs(dir: DataDir, maxSize: number = MAX_SIZE): Prom
 }
 
 /** Rotates the logs for as long as this process runs. */
-export function keepRotatingLogs(dir: DataDir): void {
+export function startLogRotation(dir: DataDir): void {
   setInterval(() => void rotateLogs(dir), INTERVAL).unref();
 }

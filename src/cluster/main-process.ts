@@ -10,17 +10,17 @@ import { logger, setLogWriter } from "../platform/log.ts";
 import { selfCommand } from "../platform/program.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { QUORUM_STEP } from "./control-plane/machines/membership.ts";
-import { keepRotatingLogs } from "./log-rotation.ts";
-import { leaveSession } from "./machine/systemd.ts";
+import { startLogRotation } from "./log-rotation.ts";
+import { moveToSystemdScope } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "./model/data-dir.ts";
 import { explainFullDisk } from "./model/full-disk.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
-import { interactiveStop } from "./node/stop-pods.ts";
+import { interactiveStopOptions } from "./node/stop-pods.ts";
 import { restartRequested } from "./processes/restart.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
-import { type Supervised, supervise } from "./processes/supervisor.ts";
+import { type SupervisorHandle, supervise } from "./processes/supervisor.ts";
 import { Checklist } from "./progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "./progress/progress.ts";
 import type { StartPlan } from "./steps/start.ts";
@@ -39,11 +39,11 @@ export interface MainProcess {
 const PLAN_VARIABLE = "KUBUN_START_PLAN";
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
-const ANSWER_TIMEOUT = 10_000;
+const RESPONSE_TIMEOUT = 10_000;
 
 /** Whether the running cluster answers; false once its process, which may be dying, has ended. */
 export async function isResponding(cluster: ClusterFile): Promise<boolean> {
-  const deadline = performance.now() + ANSWER_TIMEOUT;
+  const deadline = performance.now() + RESPONSE_TIMEOUT;
   // A process that has re-executed itself finds its own PID in cluster.json.
   while (isRunning(cluster) && cluster.pid !== process.pid) {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
@@ -71,7 +71,7 @@ function spawnDetached([program, ...args]: readonly string[], errors: number | "
   return child;
 }
 
-export interface Preloaded extends Disposable {
+export interface PreloadedProcess extends Disposable {
   child: ChildProcess;
 }
 
@@ -79,7 +79,7 @@ export interface Preloaded extends Disposable {
  * Spawns the detached process before its data directory exists, so that it loads its code while this
  * one checks the machine. It does nothing else until `detach` releases it, and exits if this process does.
  */
-export function preloadDetached(dir: DataDir, verbosity: number): Preloaded {
+export function preloadDetached(dir: DataDir, verbosity: number): PreloadedProcess {
   const child = spawnDetached([...detachedCommand("up", dir, verbosity), "--preload"], "ignore");
   return { child, [Symbol.dispose]: () => void child.stdin?.end() };
 }
@@ -176,7 +176,7 @@ function untilStopSignal(): Promise<NodeJS.Signals> {
 
 const nouns = { up: "cluster", join: "node" } as const;
 
-async function announce(server: string, { command, onReady }: MainProcess, progress: Progress): Promise<void> {
+async function reportReady(server: string, { command, onReady }: MainProcess, progress: Progress): Promise<void> {
   if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig: "" });
   sdNotify("READY=1");
   await onReady();
@@ -200,13 +200,13 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   });
   const { dir, plan } = main;
   const stored = dir.read()!;
-  let supervised: Supervised | undefined;
+  let supervised: SupervisorHandle | undefined;
   void restartRequested.then(() => {
     if (interrupt.signal.aborted) return;
     if (supervised) supervised.restart();
     else replaceProcess(main, progress instanceof DetachedProgress);
   });
-  const leftSession = progress instanceof DetachedProgress ? leaveSession(stored) : Promise.resolve();
+  const leftSession = progress instanceof DetachedProgress ? moveToSystemdScope(stored) : Promise.resolve();
   // Wait until this process has left the login session, because child processes spawned before then would stay in the session.
   const [, { startMachine }] = await Promise.all([leftSession, import("./start.ts")]);
   const running = await startMachine(dir, plan, progress, interrupt.signal).catch((error: Error) => {
@@ -218,8 +218,8 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   const command = detachedCommand(main.command, dir, plan.verbosity);
   supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: stored.runDir, command }) : undefined;
   if (running) {
-    keepRotatingLogs(dir);
-    await announce(running.server, main, progress);
+    startLogRotation(dir);
+    await reportReady(running.server, main, progress);
   }
   const signal = await stop;
   supervised?.[Symbol.dispose]();
@@ -227,7 +227,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   // Ctrl-C stops the containers too. SIGTERM may be part of an upgrade, so they keep running.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
-    await takeDown(dir, interactiveStop());
+    await takeDown(dir, interactiveStopOptions());
   }
   return 0;
 }

@@ -14,11 +14,11 @@ import { procFile } from "./machine/sysctls.ts";
 import { stopAtShutdown } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { roleOf } from "./model/cluster-file.ts";
-import { alreadyStarting, type DataDir, isRunning } from "./model/data-dir.ts";
-import { Access, share } from "./model/owner.ts";
+import { alreadyStartingError, type DataDir, isRunning } from "./model/data-dir.ts";
+import { Access, grantAccess } from "./model/owner.ts";
 import { remedy } from "./model/remedy.ts";
 import { withSpec } from "./model/spec-values.ts";
-import { type ClusterStatus, controlSocket, serveControl } from "./processes/status-socket.ts";
+import { type ClusterStatus, serveStatusSocket, statusSocketPath } from "./processes/status-socket.ts";
 import { restartProblems, restartsOf } from "./processes/supervisor.ts";
 import type { Progress, StepEvent } from "./progress/progress.ts";
 import { StartMonitor } from "./progress/start-monitor.ts";
@@ -28,7 +28,7 @@ import { takeDown } from "./take-down.ts";
 const log = logger("kubun");
 
 /** Whether containers or processes of an earlier start may still run, as after a crash or during an upgrade. */
-const hasSurvivors = ({ id, pid, controlPlanes = 1 }: ClusterFile): boolean =>
+const mayHaveRunningProcesses = ({ id, pid, controlPlanes = 1 }: ClusterFile): boolean =>
   pid !== undefined && (controlPlanes > 1 || existsSync(procFile(`net/ipv4/conf/${bridgeName(id)}`)));
 
 function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined {
@@ -48,7 +48,7 @@ function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
   const runsElsewhere = (current: ClusterFile | undefined) => isRunning(current) && current.pid !== process.pid;
   if (lock && !runsElsewhere(dir.read())) return lock;
   lock?.[Symbol.dispose]();
-  throw alreadyStarting(dir);
+  throw alreadyStartingError(dir);
 }
 
 /** What `status` shows during the start. */
@@ -75,14 +75,14 @@ async function startMonitored(
 ): Promise<RunningCluster> {
   const monitor = new StartMonitor(progress, realClock, interrupt);
   let running: RunningCluster | undefined;
-  const control = serveControl(cluster.runDir, async () => running?.status() ?? startingStatus(cluster, monitor.steps));
-  const unwatch = onWarningOrError((text) => monitor.problem(text));
+  const statusServer = serveStatusSocket(cluster.runDir, async () => running?.status() ?? startingStatus(cluster, monitor.steps));
+  const unwatch = onWarningOrError((text) => monitor.recordProblem(text));
   const timer = setInterval(() => monitor.check(), 1000);
   try {
-    share(realPath(controlSocket(cluster.runDir)), cluster.owner, Access.connect);
+    grantAccess(realPath(statusSocketPath(cluster.runDir)), cluster.owner, Access.connect);
     running = await start(monitor);
   } catch (error) {
-    control.stop();
+    statusServer.stop();
     throw error;
   } finally {
     clearInterval(timer);
@@ -92,7 +92,7 @@ async function startMonitored(
   return {
     ...running,
     stop() {
-      control.stop();
+      statusServer.stop();
       return stop();
     },
   };
@@ -110,7 +110,7 @@ export async function startMachine(dir: DataDir, plan: StartPlan, progress: Prog
     roleOf(before) === "worker"
       ? (await import("./join/worker.ts")).startWorker(dir, withSpec(before as WorkerFile, plan.spec), monitor)
       : startComponents(dir, before, plan, monitor);
-  const keepsPods = hasSurvivors(before) || restartsOf(before) > 0;
+  const keepsPods = mayHaveRunningProcesses(before) || restartsOf(before) > 0;
   const shutdownUnitCreated = plan.spec.runtime !== "none" ? stopAtShutdown(before, dir.path) : undefined;
   try {
     return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => shutdownUnitCreated));

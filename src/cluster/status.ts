@@ -14,7 +14,13 @@ import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
 import { type Problem, problem } from "./model/problems.ts";
-import { type ClusterStatus, type ComponentStatus, collectRows, type MemberStatus, type NodeStatus } from "./processes/status-socket.ts";
+import {
+  type ClusterStatus,
+  type ComponentStatus,
+  collectStatuses,
+  type MemberStatus,
+  type NodeStatus,
+} from "./processes/status-socket.ts";
 import { restartProblems } from "./processes/supervisor.ts";
 import { rotationProblems } from "./tokens/published.ts";
 
@@ -63,7 +69,7 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
   ];
 }
 
-/** Collects the cluster's status. `ready` covers components and nodes; `examineRunning` also takes the problems into account. */
+/** Collects the cluster's status. `ready` covers components and nodes; `checkRunningCluster` also takes the problems into account. */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const [machines, { nodes, problems }, ...rows] = await Promise.all([
     s.members(),
@@ -72,8 +78,8 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       nodes: undefined,
       problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],
     })),
-    collectRows(s.controlPlane, ""),
-    s.node ? collectRows(s.node.components, s.node.name) : [],
+    collectStatuses(s.controlPlane, ""),
+    s.node ? collectStatuses(s.node.components, s.node.name) : [],
     s.childComponents(),
   ]);
   const components = rows.flat();

@@ -8,36 +8,36 @@ import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { isLinux } from "../platform/system.ts";
-import { heal } from "./hosts/hosts.ts";
+import { clearFaults } from "./hosts/hosts.ts";
 import { removeHosts } from "./hosts/namespaces.ts";
 import { removeBridge } from "./machine/bridge.ts";
-import { restoreMachine } from "./machine/machine.ts";
+import { restoreHostSettings } from "./machine/machine.ts";
 import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
 import { removeShutdownUnit } from "./machine/systemd.ts";
 import { type ClusterFile, namespacesOf } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
-import { cgroupRootOf, flowTable, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
+import { cgroupRootOf, flowTable, machineFirewallTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { isInClusterNamespaces } from "./model/user.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { type PodStopOptions, stopPods } from "./node/stop-pods.ts";
 import { terminateGroup } from "./processes/process-group.ts";
 import { terminateMainProcess } from "./processes/supervisor.ts";
-import { takeDownInside } from "./rootless/namespaces.ts";
+import { stopNamespacedCluster } from "./rootless/namespaces.ts";
 
 /** Stops the cluster and removes its resources from the machine. Returns false if `dir` has no cluster. */
 export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
   if (namespacesOf(cluster).cgroup && !isInClusterNamespaces()) {
-    await takeDownInside(dir, cluster, options.gracePeriod);
+    await stopNamespacedCluster(dir, cluster, options.gracePeriod);
     return true;
   }
   await terminateMainProcess(dir, cluster);
   await Promise.all([terminateGroup(dir, "addon"), terminateGroup(dir, "balancer"), terminateGroup(dir, "node")]);
   const homes = nodeHomes(dir, cluster);
   // Pods may need the network to shut down gracefully.
-  if (process.getuid?.() === 0) await heal(cluster);
+  if (process.getuid?.() === 0) await clearFaults(cluster);
   if (process.getuid?.() === 0 && (cluster.controlPlanes ?? 1) > 1) {
     await terminateGroup(dir, "control-plane");
     // Node namespaces are removed below, after their containers.
@@ -49,7 +49,7 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
     if (homes.length > 1 || cluster.network) await removeHosts(cluster.id);
     const [proxy, felix] = await Promise.all([import("../proxy/mod.ts"), import("../calico/felix/mod.ts")]);
     await proxy.cleanup(proxyTable(cluster.id));
-    await new Firewall(machinesTag(cluster.id)).close();
+    await new Firewall(machineFirewallTag(cluster.id)).removeRules();
     for (const table of [policyTable, flowTable]) await felix.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
     await (await podNetwork(cluster)).remove({
@@ -63,7 +63,7 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
   await removeShutdownUnit(cluster);
   if (isLinux) detachAllUnder(cluster.runDir);
   await removeTree(cluster.runDir);
-  if (process.getuid?.() === 0) restoreMachine();
+  if (process.getuid?.() === 0) restoreHostSettings();
   const { pid: _, startTime: __, ...rest } = dir.read() ?? cluster;
   try {
     dir.write(rest as ClusterFile);

@@ -1,7 +1,7 @@
 // `kubun addon NAME`: the process of an add-on, which `AddonProcess` starts.
 import { readFileSync } from "node:fs";
 import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-process.ts";
-import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
+import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import type { Component } from "../platform/component.ts";
 import { UsageError } from "./model/flags.ts";
 import { subprocessCommand } from "./subprocess.ts";
@@ -32,13 +32,13 @@ export default subprocessCommand({
     const settings = JSON.parse(readFileSync(addonSettingsFile(runDir, name), "utf8"));
     const component = await program.default(settings as never);
     await component.start();
-    const rows = () => componentRows([component], "");
-    const control = serveControl(addonRunDir(runDir, name), rows);
+    const rows = () => componentStatuses([component], "");
+    const statusServer = serveStatusSocket(addonRunDir(runDir, name), rows);
     return {
       server: component.address ?? "",
-      rows: rows(),
+      componentStatuses: rows(),
       async stop() {
-        control.stop();
+        statusServer.stop();
         await component.stop();
       },
     };

@@ -15,11 +15,11 @@ import { serveConsole } from "../console/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { requestHeaderFlags, requestHeadersOf } from "./apiserver/request-header-flags.ts";
 import { openOverrides, serversOverrides } from "./apiserver/servers-overrides.ts";
-import { followCaBundle, followCertificateFiles } from "./certificate-files.ts";
+import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
 import { certDir, servingCertificate } from "./health-server.ts";
 import { integer, list, optionalText, text, UsageError, verbosity } from "./model/flags.ts";
-import { runComponent, untilSignal } from "./run-component.ts";
+import { runComponent, waitForShutdownSignal } from "./run-component.ts";
 
 export default componentCommand({
   name: "apiserver",
@@ -78,7 +78,7 @@ export default componentCommand({
   },
   settings: apiServerOptions,
   unused: unusedApiserverFlags,
-  async run(o, _args, given, flags) {
+  async run(o, _args, explicitFlags, flags) {
     setVerbosity(o.v);
     if (o["etcd-servers"].length === 0) throw new UsageError("--etcd-servers must be specified");
     checkEndpoints(o["etcd-servers"]);
@@ -113,7 +113,7 @@ export default componentCommand({
     const warn = (text: string) => logger("kube-apiserver").warn(text);
     const gates = gatesOf(settingsOf(apiServerOptions, o));
     const hasPeers = gates.enabled("UnknownVersionInteroperabilityProxy");
-    for (const flag of given)
+    for (const flag of explicitFlags)
       if (flag.startsWith("peer-") && !hasPeers)
         warn(`--${flag} has no effect without the feature gate UnknownVersionInteroperabilityProxy`);
     if (hasPeers && o["peer-ca-file"] && !o["proxy-client-cert-file"])
@@ -151,25 +151,25 @@ export default componentCommand({
       proxyClient: { cert: file("proxy-client-cert-file"), key: file("proxy-client-key-file") },
       peers: hasPeers ? { ca: file("peer-ca-file"), ip: o["peer-advertise-ip"] || undefined, port: o["peer-advertise-port"] } : {},
       requestHeaders: requestHeadersOf(o, file("requestheader-client-ca-file")),
-      ...(await openAccessControl(o, settingsOf(apiServerOptions, o).authorizationModes, given, warn, gates)),
+      ...(await openAccessControl(o, settingsOf(apiServerOptions, o).authorizationModes, explicitFlags, warn, gates)),
       explainers,
       flags,
       console: serveConsole,
     };
-    const end = new AbortController();
+    const abort = new AbortController();
     try {
-      const ended = untilSignal();
-      for (const each of [store, ...new Set(overrides.values())]) if (!(await waitForStore(each, ended))) return 0;
+      const shutdownRequested = waitForShutdownSignal();
+      for (const each of [store, ...new Set(overrides.values())]) if (!(await waitForStore(each, shutdownRequested))) return 0;
       const envtest = process.env.KUBUN_ENVTEST ? (await import("./envtest/server.ts")).envtestServer(options) : undefined;
       const server = envtest?.server ?? new ApiServer(options);
-      const reloadOptions = { signal: end.signal, log: logger("kube-apiserver") };
+      const reloadOptions = { signal: abort.signal, log: logger("kube-apiserver") };
       const [clientCaPem, proxyCaPem] = [options.tls.clientCa, options.requestHeaders?.clientCa ?? ""];
-      void followCertificateFiles(o, { ...reloadOptions, first: tls, use: (next) => server.useCertificate(next) });
-      void followCaBundle(o["client-ca-file"], { ...reloadOptions, first: clientCaPem, use: (next) => server.useClientCa(next) });
-      void followCaBundle(o["requestheader-client-ca-file"], {
+      void watchCertificateFiles(o, { ...reloadOptions, initial: tls, onChange: (next) => server.useCertificate(next) });
+      void watchCaBundle(o["client-ca-file"], { ...reloadOptions, initial: clientCaPem, onChange: (next) => server.useClientCa(next) });
+      void watchCaBundle(o["requestheader-client-ca-file"], {
         ...reloadOptions,
-        first: proxyCaPem,
-        use: (next) => server.useProxyCa(next),
+        initial: proxyCaPem,
+        onChange: (next) => server.useProxyCa(next),
       });
       return await runComponent(envtest?.component ?? server);
     } catch (error) {
@@ -178,7 +178,7 @@ export default componentCommand({
       if (code === "EADDRNOTAVAIL" || code === "EACCES") throw new UsageError(`--bind-address ${bind}: ${message}`);
       throw error;
     } finally {
-      end.abort();
+      abort.abort();
       signer?.close();
       for (const each of [store, ...new Set(overrides.values())]) await each.close();
     }

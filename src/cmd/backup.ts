@@ -52,7 +52,7 @@ export default command({
       if (given && values.keep > 0) throw new UsageError("--keep needs a directory, or a URL that ends with a slash");
       const name = given ?? backupName(cluster, new Date());
       await location.write(name, content);
-      process.stdout.write(`Saved ${summary.describe()} to ${location.describe(name)}\n`);
+      process.stdout.write(`Saved ${summary.describe()} to ${location.displayPath(name)}\n`);
       if (values.keep > 0) for (const old of backupsToPrune(await location.list(), cluster, name, values.keep)) await location.delete(old);
     }
     for (const line of summary.backupNotes(isRunning(cluster))) note(line);

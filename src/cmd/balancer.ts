@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { Balancer } from "../cluster/control-plane/balancer.ts";
 import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
-import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
+import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
 import { tlsTrustOptions } from "../platform/tls-trust.ts";
@@ -30,11 +30,11 @@ export default subprocessCommand({
       },
     });
     await balancer.start();
-    const control = serveControl(balancerRunDir(cluster), () => componentRows([balancer], ""));
+    const statusServer = serveStatusSocket(balancerRunDir(cluster), () => componentStatuses([balancer], ""));
     return {
       server: balancer.address,
       async stop() {
-        control.stop();
+        statusServer.stop();
         await balancer.stop();
       },
     };

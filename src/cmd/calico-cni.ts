@@ -16,7 +16,7 @@ const versions = ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];
 /** The error codes of the CNI specification, section "Error". */
 const codes = { version: 1, input: 6, environment: 4, other: 999 } as const;
 
-class Failure extends Error {
+class CniError extends Error {
   readonly code: number;
   constructor(kind: keyof typeof codes, message: string) {
     super(message);
@@ -33,7 +33,7 @@ function parseConfig(text: string): Config {
   } catch {
     // The error is reported below.
   }
-  throw new Failure("input", "standard input is not a JSON network configuration");
+  throw new CniError("input", "standard input is not a JSON network configuration");
 }
 
 /** Parses CNI_ARGS, such as "K8S_POD_NAME=web;K8S_POD_NAMESPACE=default". */
@@ -48,10 +48,10 @@ const argsOf = (text: string) =>
 function callOf(env: NodeJS.ProcessEnv, config: Config): CniCall {
   const requestedCommand = env.CNI_COMMAND;
   if (requestedCommand !== "ADD" && requestedCommand !== "DEL" && requestedCommand !== "CHECK")
-    throw new Failure("environment", `unknown CNI_COMMAND ${JSON.stringify(requestedCommand)}`);
+    throw new CniError("environment", `unknown CNI_COMMAND ${JSON.stringify(requestedCommand)}`);
   const needed = ["CNI_CONTAINERID", "CNI_IFNAME", ...(requestedCommand === "DEL" ? [] : ["CNI_NETNS"])];
   const missing = needed.filter((name) => !env[name]);
-  if (missing.length > 0) throw new Failure("environment", `required env variables [${missing.join(",")}] missing`);
+  if (missing.length > 0) throw new CniError("environment", `required env variables [${missing.join(",")}] missing`);
   return {
     command: requestedCommand,
     containerId: env.CNI_CONTAINERID!,
@@ -67,10 +67,10 @@ async function forwardCall(socket: string, call: CniCall): Promise<object | unde
   try {
     const response = await directFetch("http://kubun/", { unix: socket, method: "POST", body: JSON.stringify(call) });
     const { result, error } = (await response.json()) as { result?: object; error?: string };
-    if (error !== undefined) throw new Failure("other", error);
+    if (error !== undefined) throw new CniError("other", error);
     return result;
   } catch (error) {
-    if (error instanceof Failure || call.command !== "DEL") throw error;
+    if (error instanceof CniError || call.command !== "DEL") throw error;
     // The cluster is down. The pod's link is deleted with its namespace, and its address is released when the cluster runs again.
     return undefined;
   }
@@ -81,12 +81,12 @@ async function handleCall(type: string, socket: string): Promise<object | undefi
   const { cniVersion = "0.2.0" } = config;
   if (process.env.CNI_COMMAND === "VERSION") return { cniVersion: versions.at(-1), supportedVersions: versions };
   if (!versions.includes(cniVersion))
-    throw new Failure("version", `cniVersion ${cniVersion} is not supported: use one of ${versions.join(", ")}`);
+    throw new CniError("version", `cniVersion ${cniVersion} is not supported: use one of ${versions.join(", ")}`);
   const call = callOf(process.env, config);
   if (socket !== "") return forwardCall(socket, call);
   const kubeconfig = config.kubernetes?.kubeconfig;
   if (!kubeconfig)
-    throw new Failure("input", "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server");
+    throw new CniError("input", "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server");
   const { calicoPlugins } = await import("../calico/cni/plugin.ts");
   const plugins = calicoPlugins({
     transport: datastoreTransport(new HttpTransport(await defaultConfig(kubeconfig), { userAgent: "calico-cni" })),
@@ -103,18 +103,18 @@ export default command({
   usage: "[ipam]",
   maxArguments: 1,
   flags: { socket: text("FILE", "", "Unix socket of a running kubun process to forward the CNI call to") },
-  async run({ socket }, [which]) {
-    if (!process.env.CNI_COMMAND || (which !== undefined && which !== "ipam"))
+  async run({ socket }, [pluginType]) {
+    if (!process.env.CNI_COMMAND || (pluginType !== undefined && pluginType !== "ipam"))
       throw new UsageError(
         "CNI_COMMAND is not set: this command is for container runtimes; link kubun as calico and calico-ipam in their CNI plugin directory",
       );
     const printJson = (value: object) => process.stdout.write(`${JSON.stringify(value)}\n`);
     try {
-      const result = await handleCall(which === "ipam" ? "calico-ipam" : "calico", socket);
+      const result = await handleCall(pluginType === "ipam" ? "calico-ipam" : "calico", socket);
       if (result) printJson(result);
       return 0;
     } catch (error) {
-      printJson({ cniVersion: versions.at(-1), code: error instanceof Failure ? error.code : codes.other, msg: (error as Error).message });
+      printJson({ cniVersion: versions.at(-1), code: error instanceof CniError ? error.code : codes.other, msg: (error as Error).message });
       return 1;
     }
   },

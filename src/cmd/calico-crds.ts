@@ -1,5 +1,5 @@
 // `kubun calico crds | kubectl apply -f -`: installs Calico's CRDs in a cluster.
-import { allDefinitions } from "../calico/resources/all.ts";
+import { calicoCrds } from "../calico/resources/all.ts";
 import { command } from "./model/flags.ts";
 
 export default command({
@@ -8,6 +8,6 @@ export default command({
   examples: [["kubun calico crds | kubectl apply -f -", "Install the CRDs in the current cluster"]],
   flags: {},
   async run() {
-    process.stdout.write(`${JSON.stringify({ apiVersion: "v1", kind: "List", items: allDefinitions }, null, 2)}\n`);
+    process.stdout.write(`${JSON.stringify({ apiVersion: "v1", kind: "List", items: calicoCrds }, null, 2)}\n`);
   },
 });

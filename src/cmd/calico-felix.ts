@@ -11,7 +11,7 @@ import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { nodes } from "../client/resources.ts";
-import { restoreMachineOf, setSysctlFor } from "../cluster/machine/machine.ts";
+import { releaseHostSettings, setSysctlFor } from "../cluster/machine/machine.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -52,7 +52,7 @@ export default command({
     const tableName = o["nftables-table"];
     if (o.cleanup) {
       await cleanup(tableName);
-      restoreMachineOf(tableName);
+      releaseHostSettings(tableName);
       return 0;
     }
     const transport = datastoreTransport(
@@ -81,7 +81,7 @@ export default command({
       port: o["metrics-port"],
       notReady: () => felix.notReady(),
       metrics: () => felix.metrics.text(),
-      metricsForbidden: () => felix.metricsWithheld(),
+      metricsForbidden: () => felix.metricsDisabledReason(),
     });
     try {
       return await runComponent(felix);

@@ -11,7 +11,7 @@ import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
 /** Parses a comma-separated environment variable, ignoring case. Undefined if unset. Throws a UsageError for an unknown value. */
-function choices<T extends string>(variable: string, allowed: readonly T[]): T[] | undefined {
+function parseEnvChoices<T extends string>(variable: string, allowed: readonly T[]): T[] | undefined {
   if (!process.env[variable]) return undefined;
   return process.env[variable].split(",").map((word) => {
     const found = allowed.find((value) => value.toLowerCase() === word.trim().toLowerCase());
@@ -34,9 +34,9 @@ export default command({
     setVerbosity(o.v);
     const { controllers, KubeControllers } = await import("../calico/kube-controllers/kube-controllers.ts");
     const { createControllersConfiguration } = await import("../calico/install.ts");
-    choices("DATASTORE_TYPE", ["kubernetes"]);
-    const enabled = choices("ENABLED_CONTROLLERS", Object.keys(controllers) as ControllerName[]);
-    const [autoHostEndpoints] = choices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
+    parseEnvChoices("DATASTORE_TYPE", ["kubernetes"]);
+    const enabled = parseEnvChoices("ENABLED_CONTROLLERS", Object.keys(controllers) as ControllerName[]);
+    const [autoHostEndpoints] = parseEnvChoices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const transport = datastoreTransport(new HttpTransport(config, { userAgent: "calico-kube-controllers" }));
     await createControllersConfiguration(transport).catch((error: unknown) => {

@@ -9,7 +9,7 @@ import { annotate } from "../calico/model/annotations.ts";
 import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { cleanup } from "../calico/node/cleanup.ts";
 import { checkEnvironment, felixEnvironment } from "../calico/node/environment.ts";
-import { chosenAddress, createDefaultPools } from "../calico/node/startup.ts";
+import { createDefaultPools, selectNodeAddress } from "../calico/node/startup.ts";
 import { removeWireGuard } from "../calico/overlay/wireguard.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
@@ -84,7 +84,7 @@ export default command({
     const node = await transport.get<coreV1.Node>({ ...nodes, name: nodeName }).catch((error: unknown) => {
       throw isNotFound(error) ? new UsageError(`node ${nodeName} not found in the cluster: set --node-name to this host's node`) : error;
     });
-    const chosen = o.interface ? undefined : await chosenAddress(env, node);
+    const chosen = o.interface ? undefined : await selectNodeAddress(env, node);
     if (env.AS) await annotate(transport, node, { ASNumber: env.AS });
     await createDefaultPools(transport, env);
     const uplink = o.interface || chosen?.link || (await uplinkOf(node));
@@ -100,15 +100,15 @@ export default command({
       ...{ transport, nodeName, tableName: POLICY_TABLE, podNetworks: [], bridge: `${LINK_PREFIX}*`, overrides },
       setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),
     });
-    const both = combine([routes, felix]);
+    const component = combine([routes, felix]);
     const health = serveHealth({
       ...{ flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] },
-      notReady: () => both.notReady(),
+      notReady: () => component.notReady(),
       metrics: () => routes.metrics() + felix.metrics.text(),
-      metricsForbidden: () => felix.metricsWithheld(),
+      metricsForbidden: () => felix.metricsDisabledReason(),
     });
     try {
-      return await runComponent(both);
+      return await runComponent(component);
     } finally {
       await health.stop();
     }

@@ -11,7 +11,7 @@ import { logger } from "../platform/log.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { followCaBundle, followCertificateFiles } from "./certificate-files.ts";
+import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 
 /** The name in the certificate that a new connection receives. */
 function shown(server: string, ca: string): Promise<unknown> {
@@ -40,7 +40,7 @@ test.skipIf(lacks("kubectl"))("a server reloads a renewed certificate once its k
   writeFileSync(flags["tls-cert-file"], next!.cert);
   const errors: string[] = [];
   const log = Object.assign(Object.create(logger("test")), { info() {}, error: (_: string, error: unknown) => errors.push(`${error}`) });
-  void followCertificateFiles(flags, { first: pair!, use: (found) => s.api.useCertificate(found), signal: end.signal, log }, 5);
+  void watchCertificateFiles(flags, { initial: pair!, onChange: (found) => s.api.useCertificate(found), signal: end.signal, log }, 5);
   await until("half of a pair to be refused", () => errors.length > 0);
   expect(await shown(s.server, s.ca)).toBe("kube-apiserver");
 
@@ -84,7 +84,7 @@ test("a server trusts the CAs that are now in its file, also on existing connect
   writeFileSync(file, s.ca + next.cert.slice(0, 300));
   const errors: string[] = [];
   const log = Object.assign(Object.create(logger("test")), { info() {}, error: (_: string, error: unknown) => errors.push(`${error}`) });
-  void followCaBundle(file, { first: s.ca, use: (found) => s.api.useClientCa(found), signal: end.signal, log }, 5);
+  void watchCaBundle(file, { initial: s.ca, onChange: (found) => s.api.useClientCa(found), signal: end.signal, log }, 5);
   await until("half of a file to be refused", () => errors.length > 0);
   expect(errors[0]).toBe("Error: the file has no complete certificate");
 

@@ -11,29 +11,29 @@ const PERIOD = 2000;
 
 export interface ReloadOptions<T> {
   /** The initial content. */
-  first: T;
+  initial: T;
   /** Throws for invalid content, as when only one file of a pair has been replaced. */
-  use(next: T): Promise<void> | void;
+  onChange(next: T): Promise<void> | void;
   signal: AbortSignal;
   log: Logger;
 }
 
 /** Resolves when the signal aborts. */
-async function follow(
+async function pollFiles(
   file: string,
   others: readonly string[],
-  { first, use, signal, log }: ReloadOptions<string[]>,
+  { initial, onChange, signal, log }: ReloadOptions<string[]>,
   period: number,
 ): Promise<void> {
-  let used = first;
+  let current = initial;
   let lastError: string | undefined;
   while (file && !signal.aborted) {
     try {
       await delay(period, undefined, { signal, ref: false });
       const next = await Promise.all([file, ...others].map((path) => readFile(path, "utf8")));
-      if (next.every((text, i) => text === used[i])) continue;
-      await use(next);
-      [used, lastError] = [next, undefined];
+      if (next.every((text, i) => text === current[i])) continue;
+      await onChange(next);
+      [current, lastError] = [next, undefined];
       log.info("Reloaded certificate file", { file });
     } catch (error) {
       if (!signal.aborted && lastError !== `${error}`)
@@ -44,23 +44,32 @@ async function follow(
 }
 
 /** Reloads --tls-cert-file and its key. */
-export function followCertificateFiles(
+export function watchCertificateFiles(
   flags: CertificateFlags,
-  { first, use, ...rest }: ReloadOptions<KeyPair>,
+  { initial, onChange, ...rest }: ReloadOptions<KeyPair>,
   period = PERIOD,
 ): Promise<void> {
-  const usePair = ([cert = "", key = ""]: string[]) => use({ cert, key });
-  return follow(flags["tls-cert-file"], [flags["tls-private-key-file"]], { ...rest, first: [first.cert, first.key], use: usePair }, period);
+  const usePair = ([cert = "", key = ""]: string[]) => onChange({ cert, key });
+  return pollFiles(
+    flags["tls-cert-file"],
+    [flags["tls-private-key-file"]],
+    { ...rest, initial: [initial.cert, initial.key], onChange: usePair },
+    period,
+  );
 }
 
 /** Reloads a CA bundle such as --client-ca-file, if set. */
-export function followCaBundle(file: string | undefined, { first, use, ...rest }: ReloadOptions<string>, period = PERIOD): Promise<void> {
+export function watchCaBundle(
+  file: string | undefined,
+  { initial, onChange, ...rest }: ReloadOptions<string>,
+  period = PERIOD,
+): Promise<void> {
   const useChecked = ([pem = ""]: string[]) => {
     const parsed = certificatesIn(pem).map((one) => new X509Certificate(one));
     // A partly written bundle would lock users out.
     if (parsed.length === 0 || parsed.length < pem.split("-----BEGIN CERTIFICATE").length - 1)
       throw new Error("the file has no complete certificate");
-    return use(pem);
+    return onChange(pem);
   };
-  return follow(file ?? "", [], { ...rest, first: [first], use: useChecked }, period);
+  return pollFiles(file ?? "", [], { ...rest, initial: [initial], onChange: useChecked }, period);
 }

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
-import { byName } from "../cluster/catalog/select.ts";
+import { findByName } from "../cluster/catalog/select.ts";
 import { cloneCluster } from "../cluster/clone/clone.ts";
 import { checkKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
 import { up } from "../cluster/lifecycle/up.ts";
@@ -14,16 +14,16 @@ import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isRoot, isRootless } from "../cluster/model/owner.ts";
 import { remedy, startRemedy, storedCluster } from "../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
-import { clusterTitle, kubernetesOf } from "../cluster/model/title.ts";
+import { clusterTitle, kubernetesVersionLabel } from "../cluster/model/title.ts";
 import { isLinux } from "../platform/system.ts";
-import { type ClusterChoice, clusterNames, clusterToStart, findCluster } from "./model/find-cluster.ts";
+import { type ClusterSelector, clusterNames, clusterToStart, findCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 import { runAsMappedRoot } from "./model/mapped-root.ts";
 import { timeFlag } from "./model/time.ts";
 import { reporter } from "./up/report.ts";
 
 /** Parses a cluster name or, if it contains a slash, a directory. */
-function choiceOf(word: string): ClusterChoice {
+function choiceOf(word: string): ClusterSelector {
   if (word.includes("/")) return { "data-dir": word };
   try {
     return { name: parseClusterName(word) };
@@ -41,7 +41,7 @@ export async function cloneInto(
   target: DataDir,
   options: { name?: string | undefined; at?: number | undefined } = {},
 ): Promise<string[]> {
-  const isDirectory = existsSync(join(source, "cluster.json")) && !byName(knownClusters(), source);
+  const isDirectory = existsSync(join(source, "cluster.json")) && !findByName(knownClusters(), source);
   const { dir, cluster } = await findCluster(isDirectory ? { "data-dir": source } : choiceOf(source));
   if (!isRoot() && cluster.owner) throw needsRoot("only root can read this cluster's data");
   checkMayChange(cluster);
@@ -75,7 +75,7 @@ export default command({
     kubeconfig: optionalText("FILE", "where to write the clone's admin kubeconfig, instead of switching kubectl's context"),
   },
   maxArguments: 2,
-  words: (_, args) => (args.length === 0 ? clusterNames() : []),
+  validArgs: (_, args) => (args.length === 0 ? clusterNames() : []),
   async run({ at, start, kubeconfig }, [source, target]) {
     if (!source || !target) throw new UsageError("clone needs a cluster and a name for its copy: kubun clone SOURCE NAME");
     if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
@@ -86,7 +86,8 @@ export default command({
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
     // This is the re-executed process in the user namespace. Its parent starts the clone.
     if (isRootless()) return;
-    if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}. It has ${kubernetesOf(storedCluster(dir))}.\n`);
+    if (!start)
+      return void process.stdout.write(`Start it with ${startRemedy(dir)}. It has ${kubernetesVersionLabel(storedCluster(dir))}.\n`);
     return await up(dir, {}, { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) }, reporter, preloaded).catch(
       (error: unknown) => {
         process.stderr.write(

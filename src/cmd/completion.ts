@@ -14,7 +14,7 @@ export default command({
   ],
   flags: {},
   maxArguments: 1,
-  words: () => shells,
+  validArgs: () => shells,
   async run(_, [shell = ""]) {
     const script = scripts[shell as keyof typeof scripts];
     if (!script)

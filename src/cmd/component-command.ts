@@ -9,7 +9,7 @@ import { type ConfigKind, configDirFlag, configFlag, readConfig } from "../clust
 import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
 import { checkUnused, type UnusedFlags, unusedFlags } from "../cluster/components/model/unused-flags.ts";
 import { logger } from "../platform/log.ts";
-import { overlay } from "./model/flag-file.ts";
+import { mergeFlagSources } from "./model/flag-file.ts";
 import { type AnyCommand, type Command, command, type FlagTable, parseFlags, UsageError, withSettings } from "./model/flags.ts";
 import { printKubernetesVersion, versionFlag } from "./version-flag.ts";
 
@@ -46,17 +46,20 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
         return printKubernetesVersion(commandLine.version as string, featuresIn(values).kubernetesVersion);
       const warnings: string[] = [];
       if (config && (commandLine.config || commandLine["config-dir"])) {
-        const read = await readConfig(
+        const configFile = await readConfig(
           commandLine.config as string | undefined,
           config,
           flags,
           commandLine["config-dir"] as string | undefined,
         );
-        warnings.push(...read.warnings);
-        const fromFile = [...read.values]
+        warnings.push(...configFile.warnings);
+        const fromFile = [...configFile.values]
           .filter(([name]) => !given.has(name) || flags[name]!.mergesWithConfig)
           .map(([name, text]) => `--${name}=${text}`);
-        Object.assign(values, overlay(flags, { values: commandLine, given }, parseFlags({ name: c.name, flags }, fromFile)).values);
+        Object.assign(
+          values,
+          mergeFlagSources(flags, { values: commandLine, given }, parseFlags({ name: c.name, flags }, fromFile)).values,
+        );
       }
       if ("feature-gates" in implementedFlags) warnings.push(...(await gateWarnings([c.name], featuresIn(values))));
       warnings.push(...checkUnused(unused, (name) => values[name]));

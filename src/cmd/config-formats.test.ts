@@ -28,10 +28,10 @@ import { injectDevices } from "../runtime/oci/cdi.ts";
 import type { OciSpec } from "../runtime/oci/types.ts";
 import { readResources } from "./calicoctl/common.ts";
 import kubelet from "./kubelet.ts";
-import { withConfigFlag, withFile } from "./model/flag-file.ts";
+import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { type AnyCommand, type FlagValues, parseFlags } from "./model/flags.ts";
 import scheduler from "./scheduler.ts";
-import { stagesIn } from "./simulate.ts";
+import { readStagesFile } from "./simulate.ts";
 import { readSettings } from "./store/sources.ts";
 import { readSpecFile } from "./up/spec-file.ts";
 import up from "./up.ts";
@@ -85,7 +85,7 @@ interface Format {
   readonly isUntyped?: true;
 }
 
-const flagsOf = (command: AnyCommand, file: string) => withFile(withConfigFlag(command), parseFlags(command, ["--config", file]));
+const flagsOf = (command: AnyCommand, file: string) => mergeConfigFile(withConfigFlag(command), parseFlags(command, ["--config", file]));
 
 /** The flags that a component's own configuration file stands for. */
 async function componentFlags(command: AnyCommand, kind: ConfigKind, file: string): Promise<unknown> {
@@ -283,7 +283,7 @@ providers:
   },
   "KWOK stages": {
     text: "apiVersion: kwok.x-k8s.io/v1alpha1\nkind: Stage\nspec:\n  <<: { resourceRef: { kind: Pod } }\n  next:\n    delete: no\n",
-    read: stagesIn,
+    read: readStagesFile,
     expected: [{ spec: { resourceRef: { kind: "Pod" }, next: { delete: false } } }],
   },
   "CDI devices": {

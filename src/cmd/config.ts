@@ -5,29 +5,32 @@ import { withDefaults } from "../api/options/settings.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { SettingKey } from "../cluster/model/spec.ts";
 import { settingRows, specSettings } from "../cluster/model/spec.ts";
-import { valuesOf } from "../cluster/model/spec-values.ts";
+import { specToValues } from "../cluster/model/spec-values.ts";
 import { mapSpecPaths } from "../cluster/spec/files.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, choice, command, UsageError } from "./model/flags.ts";
-import { API_VERSION, KIND, nested, specSchema } from "./up/schema.ts";
+import { API_VERSION, KIND, nestByPath, specSchema } from "./up/schema.ts";
 
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
 
 /** Returns the cluster's ClusterSpec, with absolute paths. */
 export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise<object> {
-  const all = withDefaults(specSettings, valuesOf(await mapSpecPaths(cluster, (path) => resolve(dataDir, path))));
+  const settings = withDefaults(specSettings, specToValues(await mapSpecPaths(cluster, (path) => resolve(dataDir, path))));
   const applies: Partial<Record<SettingKey, unknown>> = {
-    ipv6Only: all.ipv6Only,
-    flannelBackend: all.network === "flannel",
-    nodes: !all.controlPlaneOnly,
-    runtime: all.runtime !== "auto",
+    ipv6Only: settings.ipv6Only,
+    flannelBackend: settings.network === "flannel",
+    nodes: !settings.controlPlaneOnly,
+    runtime: settings.runtime !== "auto",
     etcdPrefix: cluster.etcd ?? cluster.storePrefix,
   };
   const values = settingRows
-    .filter(([key]) => !isEmpty(all[key]) && (!(key in applies) || applies[key]))
-    .map(([key, row]) => [row.field, row.write?.(all[key]) ?? (row.placeholder === "DURATION" ? row.show?.(all[key]) : all[key])] as const);
-  return { apiVersion: API_VERSION, kind: KIND, ...nested(values) };
+    .filter(([key]) => !isEmpty(settings[key]) && (!(key in applies) || applies[key]))
+    .map(
+      ([key, row]) =>
+        [row.field, row.write?.(settings[key]) ?? (row.placeholder === "DURATION" ? row.show?.(settings[key]) : settings[key])] as const,
+    );
+  return { apiVersion: API_VERSION, kind: KIND, ...nestByPath(values) };
 }
 
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;

@@ -31,7 +31,7 @@ async function checkConnection(config: RestConfig): Promise<void> {
 }
 
 /** If a cluster does not report its name, such as one that is not kubun's, the name of its kubeconfig context is used. */
-async function factsOf(config: RestConfig, kubeconfig: string): Promise<ClusterInfo> {
+async function fetchClusterInfo(config: RestConfig, kubeconfig: string): Promise<ClusterInfo> {
   const api = new HttpTransport(config, { timeout: CONNECT_TIMEOUT });
   const facts = await api
     .raw(CLUSTER_INFO_PATH)
@@ -50,11 +50,11 @@ function openBrowser(local: LocalConsole): boolean {
   const sudoUid = sudoUser()?.uid;
   const [program, ...args] = browserCommand(process.env, (name) => which(name) !== undefined, sudoUid) ?? [];
   if (!program) return false;
-  const failed = (why: string) => process.stderr.write(`Failed to open a browser (${why}); use the link above.\n`);
+  const reportFailure = (why: string) => process.stderr.write(`Failed to open a browser (${why}); use the link above.\n`);
   // Detached, so that Ctrl-C does not close the browser.
   spawn(program, [...args, local.signInUrl(sudoUid ?? process.getuid!())], { stdio: "ignore", detached: true })
-    .on("error", (error) => failed(error.message))
-    .on("exit", (code) => code && failed(`${program} exited with code ${code}`))
+    .on("error", (error) => reportFailure(error.message))
+    .on("exit", (code) => code && reportFailure(`${program} exited with code ${code}`))
     .unref();
   return true;
 }
@@ -79,7 +79,7 @@ export default command({
   async run(values) {
     const config = await apiConfig(values.kubeconfig, values);
     await checkConnection(config);
-    const facts = () => factsOf(config, values.kubeconfig);
+    const facts = () => fetchClusterInfo(config, values.kubeconfig);
     await using local = await startLocalConsole(config, { port: values.port, facts }).catch((error: NodeJS.ErrnoException) => {
       throw error.code ? new UsageError(`cannot listen on 127.0.0.1:${values.port} (${error.code}); choose another --port`) : error;
     });

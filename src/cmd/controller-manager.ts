@@ -7,7 +7,7 @@ import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { ServiceAccountTransports } from "../client/service-account.ts";
-import { checkControllers, managerFlags } from "../cluster/components/controller-manager.ts";
+import { checkControllers, controllerManagerFlags } from "../cluster/components/controller-manager.ts";
 import { unusedManagerFlags } from "../cluster/components/upstream/controller-manager.ts";
 import { managerOptions } from "../controllers/framework/settings.ts";
 import { ControllerManager } from "../controllers/mod.ts";
@@ -31,7 +31,7 @@ export default componentCommand({
   ],
   flags: {
     ...clientFlags,
-    ...managerFlags.flags,
+    ...controllerManagerFlags.flags,
     ...leaderFlags("kube-controller-manager"),
     "allocate-node-cidrs": bool(false, "allocate a pod CIDR from --cluster-cidr to each node"),
     "root-ca-file": optionalText("FILE", "CA file published in each namespace as kube-root-ca.crt (default: the CA of the kubeconfig)"),
@@ -70,7 +70,7 @@ export default componentCommand({
     });
     await using _ = await serveSecurePort("kube-controller-manager", o, given, {
       transport,
-      described: () => ({ ...manager.described, flags: () => flags }),
+      componentInfo: () => ({ ...manager.described, flags: () => flags }),
       component: {
         // A standby counts as ready.
         notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),

@@ -15,7 +15,7 @@ interface Address {
   port: number;
 }
 
-function address(s: string): Address {
+function parseListenAddress(s: string): Address {
   const match = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(s);
   const port = Number(match?.[3] ?? 53);
   if (!match || port > 65535) throw new Error('must be an address such as "127.0.0.1:5353" or "[::1]:5353"');
@@ -26,7 +26,7 @@ const addresses = (fallback: readonly string[], help: string): Flag<readonly str
   ...list("IP:PORT", fallback, help),
   parse: (s) => {
     const each = s.split(",").filter((x) => x !== "");
-    for (const one of each) address(one);
+    for (const one of each) parseListenAddress(one);
     return each;
   },
 });
@@ -74,7 +74,7 @@ export default command({
     const dns = new DnsServer({
       transport: new HttpTransport(config, { userAgent: "kubun-dns" }),
       domain: o["cluster-domain"],
-      listen: o.listen.map(address),
+      listen: o.listen.map(parseListenAddress),
       ...(upstreams.length > 0 ? { upstreams } : { resolvConf: o["resolv-conf"] }),
       ...settingsOf(dnsOptions, o),
       ...(o.conf ? { corefile: { path: o.conf } } : {}),

@@ -1,14 +1,14 @@
 // `kubun doctor`: checks whether this machine can run a cluster, and suggests fixes.
 
 import { evaluate } from "../cluster/doctor/checks.ts";
-import { gather } from "../cluster/doctor/facts.ts";
+import { gatherFacts } from "../cluster/doctor/facts.ts";
 import { type Check, canStart, renderChecks } from "../cluster/doctor/finding.ts";
-import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
+import { checkDataDirFiles, checkRunningCluster } from "../cluster/health/examine.ts";
 import { type DataDir, isRunning } from "../cluster/model/data-dir.ts";
-import { GET_LINUX } from "../cluster/model/needs-linux.ts";
+import { NEEDS_LINUX_HINT } from "../cluster/model/needs-linux.ts";
 import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
 import { isLinux } from "../platform/system.ts";
-import { chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
+import { clusterFlags, locateCluster, selectedCluster } from "./model/find-cluster.ts";
 import { command, optionalText } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 
@@ -17,8 +17,13 @@ const render = (checks: readonly Check[]): string =>
 
 async function clusterProblems(dir: DataDir): Promise<Problem[]> {
   const cluster = dir.read();
-  if (!isRunning(cluster)) return cluster ? examineFiles(dir, cluster) : [];
-  return (await examineRunning(dir, cluster))?.problems ?? [problem("NotResponding", String(cluster.pid)), ...examineFiles(dir, cluster)];
+  if (!isRunning(cluster)) return cluster ? checkDataDirFiles(dir, cluster) : [];
+  return (
+    (await checkRunningCluster(dir, cluster))?.problems ?? [
+      problem("NotResponding", String(cluster.pid)),
+      ...checkDataDirFiles(dir, cluster),
+    ]
+  );
 }
 
 /** Converts a cluster's problem to a check. Its state is "missing" only if the problem prevents a start. */
@@ -30,7 +35,12 @@ const asCheck = (found: Problem): Check => ({
   fix: found.remedy,
 });
 
-const notLinux: Check = { name: "system", state: "missing", message: "a node needs Linux; the control plane does not", fix: GET_LINUX };
+const notLinux: Check = {
+  name: "system",
+  state: "missing",
+  message: "a node needs Linux; the control plane does not",
+  fix: NEEDS_LINUX_HINT,
+};
 
 export default command({
   name: "doctor",
@@ -46,8 +56,8 @@ export default command({
   },
   async run(values) {
     // The machine can be checked even if it is unclear which cluster is meant.
-    const { dir } = await locateCluster(values).catch(() => chosenCluster(values));
-    const checks = [...(isLinux ? evaluate(await gather(dir)) : [notLinux]), ...(await clusterProblems(dir)).map(asCheck)];
+    const { dir } = await locateCluster(values).catch(() => selectedCluster(values));
+    const checks = [...(isLinux ? evaluate(await gatherFacts(dir)) : [notLinux]), ...(await clusterProblems(dir)).map(asCheck)];
     const ready = canStart(checks);
     process.stdout.write(values.output === "json" ? `${JSON.stringify({ ready, checks }, null, 2)}\n` : render(checks));
     return ready ? 0 : 1;

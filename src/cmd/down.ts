@@ -1,17 +1,17 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
-import { hasData, reviveDataDir } from "../cluster/catalog/orphan.ts";
-import { checkDeletion, describe, leaveAdvice, lossOf, removeMachineAdvice } from "../cluster/deletion.ts";
+import { hasData, recreateDataDir } from "../cluster/catalog/orphan.ts";
+import { checkDeletion, deletionImpactOf, describeTarget, leaveAdvice, removeMachineAdvice } from "../cluster/deletion.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
 import { clusterTitle } from "../cluster/model/title.ts";
-import { interactiveStop } from "../cluster/node/stop-pods.ts";
+import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
 import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { stopService } from "./install/stop-service.ts";
-import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
+import { clusterFlags, locateCluster, missingClusterMessage } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 
 /** Deletes the cluster's data and kubeconfig entries. Returns the text to append to the "stopped" message. */
@@ -50,19 +50,19 @@ export default command({
   },
   async run(values) {
     const located = await locateCluster(values, { stops: true, deletes: values.purge });
-    const { orphan, inferred } = located;
+    const { orphan, inferredSelector } = located;
     const cluster = orphan ?? located.dir.read();
-    if (!cluster) return void process.stdout.write(`${whyMissing(located)}\n`);
-    if (values.purge && inferred)
-      throw new UsageError(`--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferred}`);
+    if (!cluster) return void process.stdout.write(`${missingClusterMessage(located)}\n`);
+    if (values.purge && inferredSelector)
+      throw new UsageError(`--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferredSelector}`);
     checkMayChange(cluster);
-    if (values.purge && !orphan) checkDeletion(await lossOf(located.dir, cluster), { peers: leaveAdvice(located.dir) });
-    process.stdout.write(`stopping ${describe(located.dir, cluster)}\n`);
-    using revived = orphan && (await reviveDataDir(located.dir.path, orphan));
-    const { dir } = revived ?? located;
+    if (values.purge && !orphan) checkDeletion(await deletionImpactOf(located.dir, cluster), { peers: leaveAdvice(located.dir) });
+    process.stdout.write(`stopping ${describeTarget(located.dir, cluster)}\n`);
+    using recreatedDir = orphan && (await recreateDataDir(located.dir.path, orphan));
+    const { dir } = recreatedDir ?? located;
     const seconds = values["grace-period"];
     await stopService(located.dir);
-    await takeDown(dir, { ...interactiveStop(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
+    await takeDown(dir, { ...interactiveStopOptions(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
     let outcome = `; the data stays in ${dir.path}`;
     if (values.purge) outcome = await purge(dir);
     else if (orphan && !hasData(dir)) {

@@ -13,7 +13,7 @@ import type { Explanation } from "../scheduler/explain.ts";
 import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { command, optionalText, UsageError } from "./model/flags.ts";
-import { clusterConfig, output } from "./model/shared-flags.ts";
+import { clusterKubeconfigFlag, output } from "./model/shared-flags.ts";
 
 /** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
 async function fromFile(api: ApiTransport, file: string, objectName: string | undefined, defaultNamespace: string): Promise<coreV1.Pod> {
@@ -67,7 +67,7 @@ export default command({
   maxArguments: 1,
   flags: {
     ...clusterFlags,
-    kubeconfig: clusterConfig,
+    kubeconfig: clusterKubeconfigFlag,
     namespace: { ...optionalText("NAME", "namespace of the pod (default: that of the context)"), short: "n" },
     filename: {
       ...optionalText("FILE", "file with a pod or a workload to explain, instead of a pod in the cluster; - for standard input"),

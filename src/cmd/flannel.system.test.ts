@@ -88,7 +88,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     await until("both are ready", async () => (await health(a, "/readyz")) === "ok" && (await health(b, "/readyz")) === "ok");
     expect(await health(a, "/healthz")).toBe("ok");
     expect(await health(a, "/metrics")).toMatch(/^flannel_hosts \d$/m);
-    await until("their pods reach each other", () => a.reaches(b));
+    await until("their pods reach each other", () => a.canPing(b));
     expect(readFileSync(join(dir, "1.env"), "utf8")).toBe(
       "FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.1.1/24\nFLANNEL_MTU=1450\nFLANNEL_IPMASQ=true\n",
     );
@@ -98,7 +98,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     expect(await a.run("nft", "list", "chain", "ip", "flannel-ipv4", "postrtg")).toContain("masquerade fully-random");
     first.kill("SIGTERM");
     expect(await first.exited).toBe(0);
-    expect(await a.reaches(b)).toBe(true);
+    expect(await a.canPing(b)).toBe(true);
   }, 60_000);
 
   test("takes its subnet from the node of its pod, and its configuration from a file", async () => {

@@ -5,12 +5,12 @@ import { flowLogWarnings } from "../client/flow-text.ts";
 import { Code, ListFlowsRequest_Filter as Filter, type ListFlowsResponse, RpcError, servicesOf } from "../client/services.ts";
 import { printAll } from "../platform/output.ts";
 import { formatColumns } from "../platform/text-table.ts";
-import { headings, jsonOf, rowOf } from "./flows/output.ts";
+import { flowAsJson, flowAsRow, headings } from "./flows/output.ts";
 import { suggestPolicies } from "./flows/suggest.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { bool, choice, command, integer, optionalText, UsageError } from "./model/flags.ts";
-import { exitWithReader } from "./model/reader.ts";
+import { exitWhenStdoutCloses } from "./model/reader.ts";
 import { output } from "./model/shared-flags.ts";
 import { localTime, timeFlag } from "./model/time.ts";
 
@@ -45,14 +45,14 @@ async function* follow(fetchFlows: ListFlows, first: ListFlowsResponse, isJson: 
   let widths: number[] = [];
   for (let response = first; ; response = await fetchFlows(cursors)) {
     const flows = response.flows.toReversed();
-    const rows = [...(widths.length === 0 && flows.length > 0 ? [headings] : []), ...flows.map(rowOf)];
+    const rows = [...(widths.length === 0 && flows.length > 0 ? [headings] : []), ...flows.map(flowAsRow)];
     for (const row of rows) widths = row.map((cell, i) => Math.max(widths[i] ?? 0, cell.length));
     const padded = (row: string[]) => row.map((cell, i) => cell.padEnd(widths[i]! + 3)).join("");
-    for (const line of isJson ? flows.map(jsonOf) : rows.map(padded)) yield `${line.trimEnd()}\n`;
+    for (const line of isJson ? flows.map(flowAsJson) : rows.map(padded)) yield `${line.trimEnd()}\n`;
     for (const { node, cursor, problem } of response.nodes) if (!problem) cursors[node] = cursor;
-    const gaps = flowLogWarnings(response.nodes);
-    for (const gap of gaps) if (!reported.includes(gap)) note(gap);
-    reported = gaps;
+    const warnings = flowLogWarnings(response.nodes);
+    for (const warning of warnings) if (!reported.includes(warning)) note(warning);
+    reported = warnings;
     await sleep(FOLLOW_PERIOD);
   }
 }
@@ -101,18 +101,18 @@ export default command({
         throw isDown ? new Error(`cannot read flows at ${config.server}: ${error.message}`) : error;
       });
     const response = await fetchFlows();
-    for (const gap of flowLogWarnings(response.nodes)) note(gap);
+    for (const warning of flowLogWarnings(response.nodes)) note(warning);
     if (response.nodes.every((node) => node.problem)) throw new Error("no node of the cluster can record flows");
     note(recordingSince(response));
     const isJson = o.output === "json";
     if (o.suggest) return suggest(response, o.suggest, isJson);
     if (o.follow) {
-      exitWithReader();
+      exitWhenStdoutCloses();
       return void (await printAll(follow(fetchFlows, response, isJson)));
     }
     const flows = response.flows.toReversed();
-    if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);
-    else if (flows.length > 0) process.stdout.write(`${formatColumns([headings, ...flows.map(rowOf)])}\n`);
+    if (isJson) process.stdout.write(`[${flows.map(flowAsJson).join(",\n")}]\n`);
+    else if (flows.length > 0) process.stdout.write(`${formatColumns([headings, ...flows.map(flowAsRow)])}\n`);
     else note("No flows found.");
   },
 });

@@ -1,7 +1,7 @@
 // `kubun forward-ports`: forwards host ports into a rootless cluster's network namespace. `up` runs it.
 import { Forwarder } from "../cluster/rootless/forwarder.ts";
 import { command, text, UsageError } from "./model/flags.ts";
-import { untilSignal } from "./run-component.ts";
+import { waitForShutdownSignal } from "./run-component.ts";
 
 export default command({
   name: "forward-ports",
@@ -12,7 +12,7 @@ export default command({
     if (runDir === "") throw new UsageError("--run-dir is required");
     const forwarder = new Forwarder(runDir);
     await forwarder.start();
-    await untilSignal();
+    await waitForShutdownSignal();
     forwarder.stop();
   },
 });

@@ -22,29 +22,29 @@ export interface HealthOptions extends MonitoredComponent {
   /** If set, a port that is in use is only a warning, because a component of `kubun up` may already listen on the default port. */
   isDefaultPort?: boolean;
   /** Replaces the default handler. */
-  answer?(request: Request): Response | Promise<Response>;
+  handler?(request: Request): Response | Promise<Response>;
 }
 
 /** Starts the health server. Throws a UsageError if it cannot listen. */
 export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   if (o.port === 0) return { stop: async () => {} };
   const endpoints = healthEndpoints(o);
-  const answer = async ({ url, headers }: Request): Promise<Response> => {
+  const defaultHandler = async ({ url, headers }: Request): Promise<Response> => {
     const { pathname: path } = new URL(url);
     if (path === "/metrics" && o.metrics && !o.metricsForbidden?.())
       return scrapeResponse({ text: o.metrics, native: o.nativeHistograms?.() }, headers.get("accept"));
     return endpoints(path);
   };
   try {
-    return serveHttp(o, o.answer ?? answer);
+    return serveHttp(o, o.handler ?? defaultHandler);
   } catch (error) {
-    listenFailed(o, error);
+    handleListenError(o, error);
     return { stop: async () => {} };
   }
 }
 
 /** Handles a listen error: logs a warning if the default port is in use, and otherwise throws a UsageError. */
-export function listenFailed(o: Pick<HealthOptions, "flag" | "host" | "port" | "isDefaultPort">, error: unknown): void {
+export function handleListenError(o: Pick<HealthOptions, "flag" | "host" | "port" | "isDefaultPort">, error: unknown): void {
   const { code, message } = error as NodeJS.ErrnoException;
   const isInUse = code === "EADDRINUSE";
   if (!isInUse || !o.isDefaultPort)

@@ -3,7 +3,7 @@ import type { RestConfig } from "../client/http.ts";
 import { type Change, type Gap, type ListChangesRequest, servicesOf } from "../client/services.ts";
 import { unescapedOutput } from "../platform/output.ts";
 import { changesAsDiffs, changesAsJson, changesAsTable, describeGap } from "./history/output.ts";
-import { explain, objectOf, TIMEOUT } from "./history/request.ts";
+import { parseObjectArgs, TIMEOUT, toHistoryError } from "./history/request.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { bool, command, integer, optionalText } from "./model/flags.ts";
@@ -64,7 +64,7 @@ export default command({
   },
   maxArguments: 2,
   async run(values, args, given) {
-    const { resource, name } = objectOf(args);
+    const { resource, name } = parseObjectArgs(args);
     const config = await userConfig(values.kubeconfig, values);
     const query: HistoryQuery = {
       resource,
@@ -76,7 +76,7 @@ export default command({
     };
     const limit = given.has("limit") || name || values.since !== undefined ? values.limit : DEFAULT_LIMIT;
     const { changes, gaps, hasMore } = await fetchChanges(config, query, limit).catch((error: unknown) => {
-      throw explain(error, "read", config.server);
+      throw toHistoryError(error, "read", config.server);
     });
     const notes = gaps.map(describeGap);
     if (hasMore) notes.push(`Only the newest ${limit} changes are shown; --limit 0 shows all.`);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { run } from "../platform/process.ts";
 import { TestHost } from "../runtime/testing/host.ts";
-import { ended, logOf, runPod, startContainer } from "../runtime/testing/pods.ts";
+import { logOf, runPod, startContainer, waitForExit } from "../runtime/testing/pods.ts";
 import { executable } from "../testing/executable.ts";
 import { containers, lacks } from "../testing/needs.ts";
 import { freePort } from "../testing/ports.ts";
@@ -50,7 +50,7 @@ async function expectPruning(host: TestHost, data: string, podConfig?: never): P
   };
   await build("used");
   const pod = await runPod(host, podConfig);
-  await ended(host, await startContainer(host, pod, "", { image: { image: "pruned:1" }, command: ["/true"] } as never));
+  await waitForExit(host, await startContainer(host, pod, "", { image: { image: "pruned:1" }, command: ["/true"] } as never));
   await build("unused");
   await build("current");
   // The output is not compared: containerd may have collected the second build by itself.
@@ -86,7 +86,7 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     expect([built.stdout, built.stderr, built.code]).toEqual(["docker.io/library/app:1\n", "", 0]);
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "", { image: { image: "app:1" }, command: [] } as never);
-    await ended(host, id);
+    await waitForExit(host, id);
     expect(await logOf(host, id)).toBe("built me");
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
     const listed = await kubun("list", "--data-dir", data);
@@ -100,7 +100,7 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
   test("prune --all keeps what a container uses, and the built-in image", async () => {
     await script("kubun image build app -t used:1; mkdir spare; kubun image build spare -t spare:1");
     const pod = await runPod(host);
-    await ended(host, await startContainer(host, pod, "", { image: { image: "used:1" }, command: [] } as never));
+    await waitForExit(host, await startContainer(host, pod, "", { image: { image: "used:1" }, command: [] } as never));
     const { stdout } = await script("kubun image prune --all >/dev/null; kubun image list");
     expect(stdout.match(/^\S+/gm)).toEqual(["NAME", "docker.io/library/used:1", "kubun.dev/bun:latest"]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
@@ -125,7 +125,7 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
   async function printedBy(image: string): Promise<string> {
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "", { image: { image }, command: [] } as never);
-    await ended(host, id);
+    await waitForExit(host, id);
     const log = await logOf(host, id);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
     return log;
@@ -338,7 +338,7 @@ ${sudo("image load absent --from docker")}`);
         other.connect();
         const pod = await runPod(other, { linux: { cgroupParent: `/kubun-${other.id}/pod` } } as never);
         const id = await startContainer(other, pod, "", { image: { image: "app:1" }, command: [] } as never);
-        await ended(other, id);
+        await waitForExit(other, id);
         expect(await logOf(other, id)).toBe("built me");
         expect((await kubun("rm", "app:1", "--data-dir", data)).code).toBe(0);
         await expectPruning(other, data, {

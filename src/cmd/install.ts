@@ -11,26 +11,26 @@ import { environmentVersion } from "../cluster/model/default-version.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { commandLine, remedy } from "../cluster/model/remedy.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { clusterTitle, kubernetesOf } from "../cluster/model/title.ts";
+import { clusterTitle, kubernetesVersionLabel } from "../cluster/model/title.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
-import { inits, runningInit } from "../cluster/service/init.ts";
+import { detectInitSystem, initSystems } from "../cluster/service/init.ts";
 import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
 import {
   commandsWithDataDir,
-  installed,
-  LINK,
-  PROGRAM,
-  SETTINGS,
-  settingsOf,
+  findInstalledServices,
+  INSTALLED_EXECUTABLE,
+  PATH_SYMLINK,
+  SETTINGS_DIR,
+  settingsFileOf,
   underRoot,
-  unitOf,
+  unitNameOf,
   workingDirOf,
 } from "../cluster/service/service.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { shellQuote } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
-import { flagsIn, installedDataDir, settingsText } from "./install/settings-file.ts";
+import { installedDataDir, parseRawFlags, settingsText } from "./install/settings-file.ts";
 import { readFlags, withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
@@ -44,7 +44,7 @@ const defaultsOf = (name: string, root: string): Record<string, string> => {
   const user = root === "" ? sudoUser() : undefined;
   const owner: Record<string, string> = user ? { owner: `${user.uid}:${user.gid}` } : {};
   if (name === "up")
-    return { "data-dir": workingDirOf(name), kubeconfig: `${SETTINGS}/admin.kubeconfig`, "backup-schedule": "0 */12 * * *", ...owner };
+    return { "data-dir": workingDirOf(name), kubeconfig: `${SETTINGS_DIR}/admin.kubeconfig`, "backup-schedule": "0 */12 * * *", ...owner };
   if (name === "join") return { "data-dir": workingDirOf(name) };
   return name === "provisioner" ? { path: `${workingDirOf(name)}/volumes` } : {};
 };
@@ -72,13 +72,13 @@ function parseServiceCommand(words: readonly string[]): ServiceCommand {
 const asRoot = (words: string): string => `'${commandLine(words.split(" "), sudoUser() !== undefined)}'`;
 
 const savedSettings = (root: string, name: string): string | undefined =>
-  existsSync(underRoot(root, settingsOf(name))) ? readTextFile(underRoot(root, settingsOf(name))) : undefined;
+  existsSync(underRoot(root, settingsFileOf(name))) ? readTextFile(underRoot(root, settingsFileOf(name))) : undefined;
 
 /** The text of the service's settings file with these flags. Throws a UsageError for flags that the command would not take. */
 export async function newSettings(root: string, { service: { name, load }, argv }: ServiceCommand): Promise<string> {
-  const found = withConfigFlag(await load());
-  const written = await flagsIn(found, argv);
-  const flags = new Map((await found.forService?.(written)) ?? written);
+  const serviceCommand = withConfigFlag(await load());
+  const rawFlags = await parseRawFlags(serviceCommand, argv);
+  const flags = new Map((await serviceCommand.adjustServiceFlags?.(rawFlags)) ?? rawFlags);
   if (flags.has("detach")) throw new UsageError("--detach cannot be used for a service, which systemd or OpenRC supervises");
   const defaults = defaultsOf(name, root);
   const adopted = name === "up" && root === "" ? await adoptedCluster(flags) : undefined;
@@ -94,38 +94,40 @@ export async function newSettings(root: string, { service: { name, load }, argv 
 /** Refuses to point an installed service at another data directory, which would leave the first cluster's pods without a kubelet. */
 async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
   const current = new DataDir(await installedDataDir("", name));
-  if (current.path === dir.path || !existsSync(settingsOf(name)) || !current.read()) return;
+  if (current.path === dir.path || !existsSync(settingsFileOf(name)) || !current.read()) return;
   throw new UsageError(
-    `${settingsOf(name)} has the flags of ${clusterTitle(current)}, not of the one in ${dir.path}: stop that cluster with ${remedy("down", current)} and move that file away, or delete both with ${asRoot(`uninstall ${name}`)}`,
+    `${settingsFileOf(name)} has the flags of ${clusterTitle(current)}, not of the one in ${dir.path}: stop that cluster with ${remedy("down", current)} and move that file away, or delete both with ${asRoot(`uninstall ${name}`)}`,
   );
 }
 
 /** Throws a UsageError, before anything is changed, for a service that would not start. */
-async function planUnit(root: string, service: Service, settings: string | undefined, starts: boolean): Promise<Unit> {
+async function planUnit(root: string, service: Service, settings: string | undefined, shouldStart: boolean): Promise<Unit> {
   const { name, load } = service;
-  const line =
+  const parsedFlags =
     commandsWithDataDir.includes(name) &&
-    (starts || settings) &&
-    (await readFlags(withConfigFlag(await load()), settingsOf(name), settings ?? savedSettings(root, name) ?? ""));
-  if (!line) return { ...service, settings, starts };
-  const dir = starts
-    ? new DataDir(resolve(workingDirOf(name), String(line.values["data-dir"] ?? (name === "up" ? ".kubun" : ""))))
+    (shouldStart || settings) &&
+    (await readFlags(withConfigFlag(await load()), settingsFileOf(name), settings ?? savedSettings(root, name) ?? ""));
+  if (!parsedFlags) return { ...service, settings, shouldStart };
+  const dir = shouldStart
+    ? new DataDir(resolve(workingDirOf(name), String(parsedFlags.values["data-dir"] ?? (name === "up" ? ".kubun" : ""))))
     : undefined;
   if (dir && settings) await checkSameDirectory(name, dir);
-  if (name === "up") await checkService(line, dir?.path);
-  return { ...service, settings, starts, dir };
+  if (name === "up") await checkService(parsedFlags, dir?.path);
+  return { ...service, settings, shouldStart, dir };
 }
 
 function printCluster(dir: DataDir | undefined, isNew: boolean): void {
   const cluster = dir?.read();
   if (cluster)
-    process.stdout.write(`The service runs ${clusterTitle(dir!)}, with ${kubernetesOf(cluster)}. 'kubun uninstall' deletes its data.\n`);
+    process.stdout.write(
+      `The service runs ${clusterTitle(dir!)}, with ${kubernetesVersionLabel(cluster)}. 'kubun uninstall' deletes its data.\n`,
+    );
   const others = cluster && isNew ? knownClusters().flatMap(({ name, id }) => (name && id !== cluster.id ? name : [])) : [];
   if (others.length > 0)
     process.stdout.write(
       `It is a new cluster. To start ${others.join(" or ")} at boot instead, run ${asRoot("uninstall up")} and then ${asRoot(`install up --name ${others[0]}`)}.\n`,
     );
-  process.stdout.write(`\nexport KUBECONFIG=${shellQuote(cluster?.kubeconfig ?? `${SETTINGS}/admin.kubeconfig`)}\n`);
+  process.stdout.write(`\nexport KUBECONFIG=${shellQuote(cluster?.kubeconfig ?? `${SETTINGS_DIR}/admin.kubeconfig`)}\n`);
 }
 
 export default command({
@@ -146,20 +148,20 @@ export default command({
   },
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: true,
-  words: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
+  validArgs: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
   async run({ root, init: initName, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     // A strict umask would prevent other users from running the program, and the cluster's owner from reading the kubeconfig.
     setDefaultUmask();
-    const init = initName === "auto" ? runningInit() : inits[initName];
-    const installedServices = installed(services, root, init.file);
+    const init = initName === "auto" ? detectInitSystem() : initSystems[initName];
+    const installedServices = findInstalledServices(services, root, init.unitFile);
     const requested =
       words.length > 0 ? parseServiceCommand(words) : installedServices.length === 0 ? parseServiceCommand(["up"]) : undefined;
     if (requested) checkUnit(root, init, requested.service);
     const units: Unit[] = [];
     for (const service of services.filter((each) => installedServices.includes(each) || each === requested?.service)) {
       const settings = service === requested?.service ? await newSettings(root, requested) : undefined;
-      const isChanged = !requested || settings !== undefined || process.execPath !== PROGRAM;
+      const isChanged = !requested || settings !== undefined || process.execPath !== INSTALLED_EXECUTABLE;
       units.push(await planUnit(root, service, settings, root === "" && start && isChanged));
     }
     if (requested && root === "") installPackages(packagesByCommand[requested.service.name] ?? []);
@@ -167,9 +169,10 @@ export default command({
     const isNew = cluster?.dir?.read() === undefined;
     const progress = new Checklist();
     await install({ root, init, units, copyProgram: copySelf }, progress).finally(() => progress.close());
-    const names = units.map(({ name }) => unitOf(name)).join(", ");
-    process.stdout.write(`\ninstalled: ${names}; flags are in ${SETTINGS}, and 'kubun uninstall' removes all of it\n`);
-    if (!linkProgram(root)) process.stdout.write(`${LINK} belongs to another program; kubun is installed as ${PROGRAM}\n`);
+    const names = units.map(({ name }) => unitNameOf(name)).join(", ");
+    process.stdout.write(`\ninstalled: ${names}; flags are in ${SETTINGS_DIR}, and 'kubun uninstall' removes all of it\n`);
+    if (!linkProgram(root))
+      process.stdout.write(`${PATH_SYMLINK} belongs to another program; kubun is installed as ${INSTALLED_EXECUTABLE}\n`);
     if (cluster) printCluster(cluster.dir, isNew);
   },
 });

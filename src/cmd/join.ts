@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { parseServer } from "../cluster/join/discovery.ts";
-import type { WorkerChoices } from "../cluster/join/enroll.ts";
+import type { JoinNodeOptions } from "../cluster/join/enroll.ts";
 import { joinWorker } from "../cluster/lifecycle/join-worker.ts";
 import { runDetached } from "../cluster/lifecycle/launch.ts";
 import { expandArguments } from "../cluster/lifecycle/node-arguments.ts";
@@ -10,14 +10,14 @@ import { roleOf } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeFlags } from "../cluster/model/node-spec.ts";
 import { isRoot } from "../cluster/model/owner.ts";
-import { setSubject } from "../cluster/model/remedy.ts";
+import { setTargetCluster } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import { bool, choice, command, integer, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { reporter } from "./up/report.ts";
-import { requestOf } from "./up/request.ts";
+import { specValuesFromFlags } from "./up/request.ts";
 
 const flags = {
   token: optionalText("TOKEN", "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again"),
@@ -52,11 +52,11 @@ export default command({
   ],
   flags,
   settings: nodeFlags,
-  forService: async (texts) => (await import("./up/service.ts")).withAbsoluteArguments(texts),
+  adjustServiceFlags: async (texts) => (await import("./up/service.ts")).withAbsoluteArguments(texts),
   async run(values, [url = values.server], given) {
     setVerbosity(values.v);
     const dir = new DataDir(values["data-dir"] ?? join(stateDir(), "join"));
-    setSubject(dir);
+    setTargetCluster(dir);
     if (values["detached-child"]) return runDetached("join", dir.path, values.v);
     if (url !== (values.server ?? url)) throw new UsageError(`--server ${values.server} and the argument ${url} name different servers`);
     const server = url === undefined ? undefined : parseServer(url);
@@ -66,8 +66,8 @@ export default command({
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
     if (values.v === 0) setLogWriter(() => {});
-    const choices = (await expandArguments(await requestOf({ values, given }))) as WorkerChoices;
-    const request = { dir, server, token, choices, detach: values.detach, verbosity: values.v };
+    const nodeOptions = (await expandArguments(await specValuesFromFlags({ values, given }))) as JoinNodeOptions;
+    const request = { dir, server, token, nodeOptions, detach: values.detach, verbosity: values.v };
     if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane") return joinWorker(request, () => printNode(dir));
     return (await import("../cluster/lifecycle/join-control-plane.ts")).joinControlPlane(request, reporter);
   },

@@ -18,6 +18,6 @@ export default command({
   forwardsArguments: "flags too",
   forwardsConfig: true,
   flags: { version: bool(false, "print the version of kind that kubun behaves as") },
-  words: (_, args) => subcommandWords(args),
+  validArgs: (_, args) => subcommandWords(args),
   run: ({ version }, args) => dispatch(version ? ["--version", ...args] : args),
 });

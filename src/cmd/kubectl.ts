@@ -9,7 +9,7 @@ import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
 import { kubectlCandidates } from "./kubectl/complete.ts";
 import { cacheDir, findKubectl, installedKubectl } from "./kubectl/find.ts";
-import { type ClusterChoice, clusterFlags, findCluster, locateCluster } from "./model/find-cluster.ts";
+import { type ClusterSelector, clusterFlags, findCluster, locateCluster } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 
 /** The value of KUBECONFIG that selects the cluster. Unlike --context, it also reaches kubectl's plugins. */
@@ -48,7 +48,7 @@ async function isAboutUserConfig([verb, action = ""]: readonly string[]): Promis
 }
 
 /** Selects the target cluster. Returns its Kubernetes version, and an environment whose KUBECONFIG points kubectl at it. */
-async function select(choice: ClusterChoice, args: readonly string[]): Promise<{ version: string; env: NodeJS.ProcessEnv }> {
+async function select(choice: ClusterSelector, args: readonly string[]): Promise<{ version: string; env: NodeJS.ProcessEnv }> {
   const isImplicit = (choice.name ?? choice["data-dir"]) === undefined;
   const editsContexts = isImplicit && (await isAboutUserConfig(args));
   const found = editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(choice);

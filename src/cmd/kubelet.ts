@@ -18,7 +18,7 @@ import type { RemoveAllOptions } from "../kubelet/mod.ts";
 import { kubeletOptions } from "../kubelet/settings.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
-import { followCaBundle, followCertificateFiles } from "./certificate-files.ts";
+import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
 import { certDir, serveHealth, servingCertificate } from "./health-server.ts";
 import { bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
@@ -51,13 +51,13 @@ async function removePods(o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">>
   await removeAllPods({ ...o, runtimeEndpoint });
 }
 
-async function connect(rotates: boolean, version: KubernetesVersion, o: ClientCertificateOptions): Promise<HttpTransport> {
+async function connect(shouldRotate: boolean, version: KubernetesVersion, o: ClientCertificateOptions): Promise<HttpTransport> {
   if (o.bootstrapKubeconfig && !o.kubeconfig)
     throw new UsageError("--bootstrap-kubeconfig requires --kubeconfig, the path to write the new kubeconfig to");
   const certificate = new ClientCertificate(o);
-  const config = await (rotates || o.bootstrapKubeconfig ? certificate.open() : defaultConfig(o.kubeconfig || undefined));
+  const config = await (shouldRotate || o.bootstrapKubeconfig ? certificate.loadOrBootstrap() : defaultConfig(o.kubeconfig || undefined));
   const transport = new HttpTransport(config, { userAgent: userAgentOf("kubelet", version) });
-  if (rotates) void certificate.rotate((pair) => transport.useCertificate(pair));
+  if (shouldRotate) void certificate.rotate((pair) => transport.useCertificate(pair));
   return transport;
 }
 
@@ -118,14 +118,14 @@ export default componentCommand({
     ]);
     const settings = settingsOf(kubeletOptions, o);
     const nodeName = o["hostname-override"].toLowerCase() || nodeNameOf();
-    const end = new AbortController();
+    const abort = new AbortController();
     const pki = o["cert-dir"] || join(settings.rootDir, "pki");
     const transport = await connect(o["rotate-certificates"], settings.kubernetesVersion, {
       nodeName,
       kubeconfig: o.kubeconfig,
       bootstrapKubeconfig: o["bootstrap-kubeconfig"],
       certDir: pki,
-      signal: end.signal,
+      signal: abort.signal,
     });
     const clientCa = o["client-ca-file"] && readPem("client-ca-file", o["client-ca-file"]);
     const kubelet = new Kubelet({
@@ -140,12 +140,12 @@ export default componentCommand({
         host: o.address,
         port: o.port,
         tls: { ...tls, ...(clientCa ? { clientCa } : {}) },
-        listening(hosts, { useCertificate: use, useClientCa }) {
-          const [{ signal }, log] = [end, logger("kubelet")];
-          void followCaBundle(o["client-ca-file"], { first: clientCa, use: useClientCa, signal, log });
+        onListening(hosts, { useCertificate, useClientCa }) {
+          const [{ signal }, log] = [abort, logger("kubelet")];
+          void watchCaBundle(o["client-ca-file"], { initial: clientCa, onChange: useClientCa, signal, log });
           if (o["rotate-server-certificates"] && !o["tls-cert-file"])
-            void new ServingCertificate({ transport, nodeName, hosts, certDir: pki, use, signal }).rotate();
-          else void followCertificateFiles(o, { first: tls, use, signal, log });
+            void new ServingCertificate({ transport, nodeName, hosts, certDir: pki, onCertificate: useCertificate, signal }).rotate();
+          else void watchCertificateFiles(o, { initial: tls, onChange: useCertificate, signal, log });
         },
       },
     });
@@ -162,7 +162,7 @@ export default componentCommand({
       });
       return await runComponent(kubelet, shutdownDone);
     } finally {
-      end.abort();
+      abort.abort();
       await health.stop();
       transport.close();
     }

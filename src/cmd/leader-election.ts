@@ -8,7 +8,7 @@ import { electionOptions } from "../client/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { bool, type FlagValues, text, UsageError } from "./model/flags.ts";
-import { untilSignal } from "./run-component.ts";
+import { waitForShutdownSignal } from "./run-component.ts";
 
 const electionFlags = {
   "leader-elect": bool(true, "use leader election, so that only one replica is active"),
@@ -32,7 +32,7 @@ export async function runAsLeader(
   component: Component,
   o: FlagValues<ReturnType<typeof leaderFlags>>,
 ): Promise<number> {
-  const end = new AbortController();
+  const abort = new AbortController();
   const failed = Promise.withResolvers<never>();
   const options = {
     namespace: o["leader-elect-resource-namespace"],
@@ -48,13 +48,13 @@ export async function runAsLeader(
   } catch (e) {
     throw new UsageError(`--leader-elect-…: ${(e as Error).message}`);
   }
-  const election = elector.run(end.signal).then(() => 1);
+  const election = elector.run(abort.signal).then(() => 1);
   try {
-    return await Promise.race([untilSignal().then(() => 0), election, failed.promise]);
+    return await Promise.race([waitForShutdownSignal().then(() => 0), election, failed.promise]);
   } finally {
     // The component stops before another candidate can become leader.
     await component.stop();
-    end.abort();
+    abort.abort();
     await election;
   }
 }

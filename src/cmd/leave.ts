@@ -5,21 +5,21 @@ import { join } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { findSuccessor } from "../cluster/control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
-import { checkDeletion, describe, localVolumes, removeMachineAdvice } from "../cluster/deletion.ts";
+import { checkDeletion, describeTarget, localVolumes, removeMachineAdvice } from "../cluster/deletion.ts";
 import { deregister, isConnected } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
-import { remedy, setSubject } from "../cluster/model/remedy.ts";
+import { remedy, setTargetCluster } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
-import { interactiveStop } from "../cluster/node/stop-pods.ts";
-import { inits } from "../cluster/service/init.ts";
-import { installed, workingDirOf } from "../cluster/service/service.ts";
+import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
+import { initSystems } from "../cluster/service/init.ts";
+import { findInstalledServices, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { shellQuote } from "../platform/shell-word.ts";
-import { chosenCluster, clusterName } from "./model/find-cluster.ts";
+import { clusterNameFlag, selectedCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 
 /** Returns the default data directory of `join`. A node in another directory is only suggested in an error, since `leave` deletes data. */
@@ -31,7 +31,8 @@ function defaultDir(): DataDir {
 }
 
 const isInstalled = (dir: DataDir): boolean =>
-  dir.path === workingDirOf("join") && Object.values(inits).some(({ file }) => installed([{ name: "join" }], "", file).length > 0);
+  dir.path === workingDirOf("join") &&
+  Object.values(initSystems).some(({ unitFile }) => findInstalledServices([{ name: "join" }], "", unitFile).length > 0);
 
 /** Returns whether the node was also removed from the cluster. */
 async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean): Promise<boolean> {
@@ -39,13 +40,13 @@ async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean):
   // Without a certificate, the directory is left from an interrupted join or leave.
   if (!connected && !force && existsSync(dir.file("node/pki/kubelet-client.pem")))
     throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
-  await takeDown(dir, interactiveStop());
+  await takeDown(dir, interactiveStopOptions());
   if (connected) await deregister(dir, cluster);
   return connected;
 }
 
 async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: boolean): Promise<boolean> {
-  const { leaveControlPlane, otherMachines } = await import("../cluster/join/control-plane-leave.ts");
+  const { leaveControlPlane, otherControlPlaneMachines } = await import("../cluster/join/control-plane-leave.ts");
   const isMember = existsSync(dir.file(MEMBERSHIP_FILE)) && !(await findSuccessor(dir, cluster));
   const withoutQuorum = (error: Error): undefined => {
     if (force) return;
@@ -53,8 +54,8 @@ async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: bo
       `no API server with a quorum responds (${error.message}): start the control plane machines, this one too, or add --force, after which the others may need 'kubun machines recover'`,
     );
   };
-  const others = isMember ? await otherMachines(dir, cluster).catch(withoutQuorum) : undefined;
-  const stop = () => takeDown(dir, interactiveStop());
+  const others = isMember ? await otherControlPlaneMachines(dir, cluster).catch(withoutQuorum) : undefined;
+  const stop = () => takeDown(dir, interactiveStopOptions());
   await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
@@ -73,7 +74,7 @@ export default command({
     ["kubun leave --force --purge", "The same if the cluster is gone, and even if the node holds volumes"],
   ],
   flags: {
-    name: clusterName("name or ID that 'kubun list' shows, instead of --data-dir"),
+    name: clusterNameFlag("name or ID that 'kubun list' shows, instead of --data-dir"),
     "data-dir": optionalText("DIR", "data directory of the node (default: /var/lib/kubun/join)"),
     purge: bool(false, "leave even if the node holds PersistentVolumes, and delete their data"),
     "keep-volumes": bool(false, "leave even if the node holds PersistentVolumes, and keep their data for a later join"),
@@ -82,8 +83,8 @@ export default command({
   async run(values) {
     const keepsVolumes = values["keep-volumes"];
     if (keepsVolumes && values.purge) throw new UsageError("--purge deletes the volumes that --keep-volumes keeps: choose one");
-    const dir = (values.name ?? values["data-dir"]) === undefined ? defaultDir() : chosenCluster(values).dir;
-    setSubject(dir);
+    const dir = (values.name ?? values["data-dir"]) === undefined ? defaultDir() : selectedCluster(values).dir;
+    setTargetCluster(dir);
     const cluster = dir.read();
     if (!cluster) return void process.stdout.write(`no node in ${dir.path}: this machine has not joined a cluster\n`);
     if (roleOf(cluster) === "first" && !existsSync(dir.file(MEMBERSHIP_FILE)))
@@ -98,7 +99,7 @@ export default command({
         { machine: "this node", peers: [], volumes },
         { volumes: "add --keep-volumes to keep it, or add --purge to delete it" },
       );
-    process.stdout.write(`leaving ${isWorker(cluster) ? `the cluster at ${cluster.server}` : describe(dir, cluster)}\n`);
+    process.stdout.write(`leaving ${isWorker(cluster) ? `the cluster at ${cluster.server}` : describeTarget(dir, cluster)}\n`);
     const connected = await (isWorker(cluster)
       ? leaveAsWorker(dir, cluster, values.force)
       : leaveAsControlPlane(dir, cluster, values.force));

@@ -1,7 +1,7 @@
 // `kubun list`: every cluster of this machine.
 
 import { type KnownCluster, knownClusters } from "../cluster/catalog/catalog.ts";
-import { byContext } from "../cluster/catalog/select.ts";
+import { findByContext } from "../cluster/catalog/select.ts";
 import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
 import { currentContext } from "../cluster/kubeconfig/user-config.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
@@ -35,7 +35,7 @@ export default command({
   flags: { output },
   async run(values) {
     const known = knownClusters();
-    const current = byContext(known, await currentContext());
+    const current = findByContext(known, await currentContext());
     const clusters = known.map((c) => describe(c, c === current));
     if (values.output === "json") return void process.stdout.write(`${JSON.stringify(clusters, null, 2)}\n`);
     if (clusters.length === 0) return void process.stderr.write("no clusters: 'kubun up --name NAME' creates one\n");

@@ -3,22 +3,22 @@
 import { readdirSync } from "node:fs";
 import { basename } from "node:path";
 import { closestMatch } from "../api/options/nearest.ts";
-import { componentAliases, components, loggersOf } from "../cluster/logs/components.ts";
+import { componentAliases, loggersByComponent, loggersOf } from "../cluster/logs/components.ts";
 import { readLogs } from "../cluster/logs/read.ts";
 import type { LogRecord } from "../cluster/logs/records.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { printAll } from "../platform/output.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, duration, integer, UsageError } from "./model/flags.ts";
-import { exitWithReader } from "./model/reader.ts";
+import { exitWhenStdoutCloses } from "./model/reader.ts";
 
 /** A component's logger names. Throws UsageError for an unknown component. */
 function knownLoggersOf(name: string): readonly string[] {
   const loggers = loggersOf(name);
   if (loggers) return loggers;
-  const suggestion = closestMatch(name, [...Object.keys(components), ...Object.keys(componentAliases)]);
+  const suggestion = closestMatch(name, [...Object.keys(loggersByComponent), ...Object.keys(componentAliases)]);
   throw new UsageError(
-    `no component ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `there are ${Object.keys(components).join(", ")}`} (for the logs of pods, use 'kubectl logs')`,
+    `no component ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `there are ${Object.keys(loggersByComponent).join(", ")}`} (for the logs of pods, use 'kubectl logs')`,
   );
 }
 
@@ -45,7 +45,7 @@ export default command({
   },
   // A component name, as `kubun status` shows it, can have up to three words.
   maxArguments: 3,
-  words: () => Object.keys(components),
+  validArgs: () => Object.keys(loggersByComponent),
   async run(o, words) {
     const loggers = words.length > 0 ? knownLoggersOf(words.join(" ")) : undefined;
     const files = logFiles((await findCluster(o)).dir);
@@ -61,7 +61,7 @@ function format({ text }: LogRecord, file: string): string {
 }
 
 function interruption(): AbortSignal {
-  exitWithReader();
+  exitWhenStdoutCloses();
   const interrupted = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => interrupted.abort());
   return interrupted.signal;

@@ -1,24 +1,24 @@
 // The CLI entry point: parses the arguments, runs the command, and exits with its exit code.
 
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
-import { checkSystem } from "../cluster/model/needs-linux.ts";
+import { checkCommandSupportsOs } from "../cluster/model/needs-linux.ts";
 import { SpecError } from "../cluster/model/spec-error.ts";
-import { recordTypedWords } from "../cluster/model/typed-words.ts";
+import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
 import { guardOutput } from "../platform/output.ts";
 import { restoreJitAfter } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
 import { installCrashHandlers } from "./crash-handler.ts";
-import { withConfigFlag, withFile } from "./model/flag-file.ts";
+import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
 import { helpText, terminalWidth } from "./model/help.ts";
-import { whileWorking } from "./model/working.ts";
+import { withProgressMessages } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
 import { exitWithParent } from "./parent-watch.ts";
 import { unknownCommand } from "./suggest.ts";
-import { commands, groups } from "./table.ts";
+import { commandGroups, commands } from "./table.ts";
 import version from "./version.ts";
 
 const commandsInGroup = (group: readonly string[]) => commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
@@ -45,7 +45,7 @@ async function printVersions(): Promise<number> {
 async function complete(words: readonly string[]): Promise<number> {
   const { candidates } = await import("./completion/candidates.ts");
   const { list, paths = "" } = await candidates(
-    groups.flatMap(({ label, rows }) => (label === undefined ? [] : rows)),
+    commandGroups.flatMap(({ label, rows }) => (label === undefined ? [] : rows)),
     words,
   );
   process.stdout.write([...list.map(({ text, help }) => `${text}\t${help}\n`), `:${paths}\n`].join(""));
@@ -66,29 +66,29 @@ async function run(words: readonly string[]): Promise<number> {
   if (isDeno && row.needsBun) throw new UsageError(`'${row.name}' needs Bun, and this is Deno: run it with 'npm run kubun -- ${row.name}'`);
   // Other tools have "node add" and "node list"; kubun's "node" takes no argument.
   if (row.name === "node" && /^[a-z]/.test(words[1] ?? "")) return overviewOf([], [words.slice(0, 2).join(" ")]);
-  recordTypedWords(words, row.name);
-  const found = withConfigFlag(await row.load());
+  recordOriginalArgs(words, row.name);
+  const command = withConfigFlag(await row.load());
   let rest = words.slice(row.name.split(" ").length);
   // Accept "kubelet version" as an alias of "kubelet --version".
-  if (rest.length === 1 && rest[0] === "version" && !found.maxArguments) rest = ["--version"];
-  if (rest.length === 1 && rest[0] === "--version" && !found.flags.version) return printVersions();
-  const parsed = await withFile(found, parseFlags(found, rest));
+  if (rest.length === 1 && rest[0] === "version" && !command.maxArguments) rest = ["--version"];
+  if (rest.length === 1 && rest[0] === "--version" && !command.flags.version) return printVersions();
+  const parsed = await mergeConfigFile(command, parseFlags(command, rest));
   if (parsed.help) {
-    process.stdout.write(helpText(found, terminalWidth(), commands));
+    process.stdout.write(helpText(command, terminalWidth(), commands));
     return 0;
   }
-  checkSystem(row.name);
+  checkCommandSupportsOs(row.name);
   if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
   restoreJitAfter();
-  if (row.isLarge) shrinkWhenIdle();
-  const work = () => found.run(parsed.values, parsed.args, parsed.given);
-  return (await (found.progressMessage ? whileWorking(found.progressMessage, work) : work())) ?? 0;
+  if (row.releasesMemoryWhenIdle) shrinkWhenIdle();
+  const work = () => command.run(parsed.values, parsed.args, parsed.given);
+  return (await (command.progressMessage ? withProgressMessages(command.progressMessage, work) : work())) ?? 0;
 }
 
 /** Prints why a command failed, and returns its exit code. */
 async function report(error: unknown): Promise<number> {
   const message = error instanceof Error ? error.message : String(error);
-  process.stderr.write(`kubun: ${error instanceof SpecError ? (await import("./up/request.ts")).withFlags(error) : message}\n`);
+  process.stderr.write(`kubun: ${error instanceof SpecError ? (await import("./up/request.ts")).renderWithFlagNames(error) : message}\n`);
   if (error instanceof UsageError) return 2;
   if (process.env.KUBUN_DEBUG && error instanceof Error) process.stderr.write(`${error.stack}\n`);
   return 1;

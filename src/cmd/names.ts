@@ -2,7 +2,7 @@
 // invoked as (kube-apiserver, kubelet, …).
 import { basename } from "node:path";
 import { componentNames } from "../cluster/model/component-names.ts";
-import { namesOf, type Row } from "./model/row.ts";
+import { type CommandEntry, namesOf } from "./model/row.ts";
 import { commands } from "./table.ts";
 
 /** Upstream's program names, for links to one executable. */
@@ -19,7 +19,7 @@ const links: Record<string, string> = { ...aliases, kind: "kind", calico: "calic
 /** The names under which projects keep their own copy of kind: kind-v0.32.0, kind_0.32.0, kind-linux-amd64. */
 const KIND_DOWNLOAD = /^kind[-_@](v?\d|linux).*/;
 
-function longestMatch(words: readonly string[]): Row | undefined {
+function longestMatch(words: readonly string[]): CommandEntry | undefined {
   for (let n = Math.min(words.length, 3); n > 0; n--) {
     const row = commands.find((c) => namesOf(c).includes(words.slice(0, n).join(" ")));
     if (row) return row;
@@ -28,7 +28,7 @@ function longestMatch(words: readonly string[]): Row | undefined {
 }
 
 /** The command with the longest name that the words begin with. */
-export const commandOf = (words: readonly string[]): Row | undefined =>
+export const commandOf = (words: readonly string[]): CommandEntry | undefined =>
   longestMatch(words) ?? longestMatch([aliases[words[0] ?? ""] ?? "", ...words.slice(1)]);
 
 /** Moves a subcommand in front of the flags: "image --data-dir DIR list" becomes "image list --data-dir DIR". */
@@ -55,7 +55,7 @@ function calledAs(): string | undefined {
 }
 
 /** The words that this process was started with, the command's name first. */
-export function wordsOfProcess(): string[] {
+export function normalizedProcessArgs(): string[] {
   const called = calledAs();
   const argv = process.argv.slice(2);
   return called ? [...called.split(" "), ...argv] : subcommandFirst(expandShorthands(argv));

@@ -15,7 +15,7 @@ import { machineHost } from "../cluster/node/machine-host.ts";
 import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
 import { restartRequested } from "../cluster/processes/restart.ts";
-import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
+import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
@@ -25,20 +25,20 @@ const read = (file: string): string => readFileSync(file, "utf8");
 async function startFirst(
   { dir, cluster, progress }: SubprocessContext,
   file: NodeProcessFile,
-  undo: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
 ): Promise<RunningNode> {
-  const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
+  const renewal = cleanup.adopt(new Renewal(), (renewal) => renewal.stop());
   const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
-  const servers = undo.adopt(
+  const servers = cleanup.adopt(
     new ServerList(dir.file(SERVERS_FILE), { local: file.server, generation: cluster.generation ?? 0 }),
     (servers) => servers.stop(),
   );
-  const follow = ({ name }: LeafSpec): Certificate => {
+  const watchCertificate = ({ name }: LeafSpec): Certificate => {
     const [cert, key] = [dir.file("pki", `${name}.crt`), dir.file("pki", `${name}.key`)];
-    return renewal.followFiles(cert, () => ({ cert: read(cert), key: read(key) }));
+    return renewal.watchFiles(cert, () => ({ cert: read(cert), key: read(key) }));
   };
-  const credentials = issuedCredentials(node, follow, servers.pool);
-  servers.follow(credentials.agent);
+  const credentials = issuedCredentials(node, watchCertificate, servers.pool);
+  servers.watchRecords(credentials.agent);
   const host =
     roleOf(cluster) === "control-plane" ? await machineHost(dir, cluster, file.ip) : firstHost(dir, cluster, file.hostNetworks ?? []);
   return startNode(credentials, host, file.settings, progress);
@@ -48,12 +48,12 @@ async function startFirst(
 async function startWorker(
   { dir, cluster, index, progress }: SubprocessContext,
   file: NodeProcessFile,
-  undo: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
 ): Promise<RunningNode> {
   const host = namespaceHost(dir, cluster, index, file.ip);
-  const connection = new ClusterConnection(undo.use(new ServerPool({ servers: [file.server] })), read(dir.file("pki/ca.crt")));
+  const connection = new ClusterConnection(cleanup.use(new ServerPool({ servers: [file.server] })), read(dir.file("pki/ca.crt")));
   const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, index), address: file.ip, dir: host.dir, token: file.token });
-  undo.defer(() => identity.stop());
+  cleanup.defer(() => identity.stop());
   await progress.run(identity.name, () => identity.start());
   return startNode(identity, host, { ...file.settings, cluster: await currentSettings(identity.agent, file.settings.cluster) }, progress);
 }
@@ -65,17 +65,17 @@ export default subprocessCommand({
   async start(context) {
     const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;
-    await using undo = new AsyncDisposableStack();
-    const node = await (index === 0 ? startFirst : startWorker)(context, file, undo);
-    undo.defer(() => node.stop());
-    const rows = () => componentRows(node.components, node.name);
-    undo.adopt(serveControl(processDir(dir, cluster, index), rows), (control) => control.stop());
-    const running = undo.move();
+    await using cleanup = new AsyncDisposableStack();
+    const node = await (index === 0 ? startFirst : startWorker)(context, file, cleanup);
+    cleanup.defer(() => node.stop());
+    const rows = () => componentStatuses(node.components, node.name);
+    cleanup.adopt(serveStatusSocket(processDir(dir, cluster, index), rows), (control) => control.stop());
+    const running = cleanup.move();
     return {
       server: file.server,
       kubeconfig: cluster.kubeconfig,
-      rows: rows(),
-      broken: restartRequested,
+      componentStatuses: rows(),
+      fatalError: restartRequested,
       stop: () => running.disposeAsync(),
     };
   },

@@ -1,12 +1,12 @@
 // The lists of commands that `kubun help` prints.
 import { displayName } from "../cluster/model/component-names.ts";
 import { commandLines, paragraph, section } from "./model/help.ts";
-import type { Row } from "./model/row.ts";
-import { commands, groups } from "./table.ts";
+import type { CommandEntry } from "./model/row.ts";
+import { commandGroups, commands } from "./table.ts";
 
 const everydayNames = ["up", "down", "list", "status", "kubectl", "console", "logs", "image build", "clone", "run", "doctor"];
 
-const firstWord = ({ name }: Row): string => displayName(name).split(" ")[0]!;
+const firstWord = ({ name }: CommandEntry): string => displayName(name).split(" ")[0]!;
 
 /** Joins the words with commas, and truncates the list with "..." if it exceeds `width`. */
 function shortened(words: readonly string[], width: number): string {
@@ -17,7 +17,7 @@ function shortened(words: readonly string[], width: number): string {
 /** The everyday commands, and a line for each group. It fits a terminal of 80 by 24. */
 export function shortOverview(width: number): string {
   const everyday = everydayNames.map((name) => commands.find((row) => row.name === name)!);
-  const listed = groups.filter((group) => group.label !== undefined);
+  const listed = commandGroups.filter((group) => group.label !== undefined);
   const left = Math.max(...listed.map(({ label }) => label!.length)) + 2;
   const lines = listed.map(({ label, rows }) => {
     const words = new Set(rows.filter((row) => !everyday.includes(row)).map(firstWord));
@@ -32,7 +32,7 @@ export function shortOverview(width: number): string {
 }
 
 /** Every command of these groups, with its summary. */
-export function fullOverview(width: number, shown: readonly { title: string; rows: readonly Row[] }[] = groups): string {
+export function fullOverview(width: number, shown: readonly { title: string; rows: readonly CommandEntry[] }[] = commandGroups): string {
   const all = shown.flatMap(({ rows }) => rows);
   const lists = shown.map(({ title, rows }) => section(title, commandLines(rows, width, all)));
   return `Usage:\n  kubun <command> [flags]\n${lists.join("")}${paragraph("\nRun 'kubun <command> --help' for a command's flags and examples.", width)}`;

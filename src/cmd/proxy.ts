@@ -9,7 +9,7 @@ import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { hostAndPort, proxyFlags } from "../cluster/components/proxy.ts";
 import { proxyConfig, unusedProxyFlags } from "../cluster/components/upstream/proxy.ts";
-import { restoreMachineOf, setSysctlFor } from "../cluster/machine/machine.ts";
+import { releaseHostSettings, setSysctlFor } from "../cluster/machine/machine.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { checkNodePortAddresses } from "../proxy/node-port-addresses.ts";
@@ -47,10 +47,10 @@ export default componentCommand({
     const settings = settingsOf(proxyOptions, o);
     checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
     if (process.getuid?.() !== 0) throw needsRoot("kube-proxy needs root to change the kernel's tables");
-    const { answerHealth, answerStatus, cleanup, Proxy: KubeProxy } = await import("../proxy/mod.ts");
+    const { handleHealthRequest, handleStatusRequest, cleanup, Proxy: KubeProxy } = await import("../proxy/mod.ts");
     if (o.cleanup) {
       await cleanup(o["nftables-table"]);
-      restoreMachineOf(o["nftables-table"]);
+      releaseHostSettings(o["nftables-table"]);
       return 0;
     }
     const podCidrs = o["cluster-cidr"].map((cidr) => {
@@ -75,8 +75,8 @@ export default componentCommand({
     const notReady = () => proxy.notReady();
     const addressOf = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...hostAndPort(o[flag]) });
     const servers = [
-      serveHealth({ ...addressOf("metrics-bind-address"), notReady, answer: (request) => answerStatus(proxy, request) }),
-      serveHealth({ ...addressOf("healthz-bind-address"), notReady, answer: (request) => answerHealth(proxy, request) }),
+      serveHealth({ ...addressOf("metrics-bind-address"), notReady, handler: (request) => handleStatusRequest(proxy, request) }),
+      serveHealth({ ...addressOf("healthz-bind-address"), notReady, handler: (request) => handleHealthRequest(proxy, request) }),
     ];
     try {
       return await runComponent(proxy);

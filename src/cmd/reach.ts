@@ -9,7 +9,7 @@ import { explainers } from "../cluster/model/explainers.ts";
 import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { choice, command, UsageError } from "./model/flags.ts";
-import { clusterConfig } from "./model/shared-flags.ts";
+import { clusterKubeconfigFlag } from "./model/shared-flags.ts";
 
 /** Parses "[NAMESPACE/]NAME". */
 function parsePodName(word: string, namespace: string): PodName {
@@ -30,32 +30,33 @@ export default command({
   maxArguments: 2,
   flags: {
     ...clusterFlags,
-    kubeconfig: clusterConfig,
+    kubeconfig: clusterKubeconfigFlag,
     namespace: { ...optionalText("NAME", "namespace of pods that are named without one (default: that of the context)"), short: "n" },
     protocol: choice(["TCP", "UDP", "SCTP"], "TCP", "protocol of the connection"),
   },
   async run(o, args) {
     const [source, target] = args;
-    const [, where = "", port = ""] = /^(.+):([^:]+)$/.exec(target ?? "") ?? [];
-    if (args.length !== 2 || where === "") throw new UsageError("reach needs two pods, the second with a port: kubun reach client web:80");
-    const address = where.replace(/^\[(.*)\]$/, "$1");
+    const [, destination = "", port = ""] = /^(.+):([^:]+)$/.exec(target ?? "") ?? [];
+    if (args.length !== 2 || destination === "")
+      throw new UsageError("reach needs two pods, the second with a port: kubun reach client web:80");
+    const address = destination.replace(/^\[(.*)\]$/, "$1");
     const config = await anyClusterConfig(o.kubeconfig, o);
     const namespace = o.namespace ?? (config.namespace || "default");
     const connection: Connection = {
       from: parsePodName(source!, namespace),
-      to: parseAddress(address) ? address : parsePodName(where, namespace),
+      to: parseAddress(address) ? address : parsePodName(destination, namespace),
       protocol: o.protocol as Connection["protocol"],
       port,
     };
     const api = new HttpTransport(config);
-    const answer = await explainers.reachability(api, connection).catch((error: unknown) => {
+    const verdict = await explainers.reachability(api, connection).catch((error: unknown) => {
       const isUsageError = error instanceof StatusError && (error.code === 400 || error.code === 404);
       throw isUsageError ? new UsageError(error.message) : error;
     });
-    const verb = answer.allowed ? "may reach" : "may not reach";
+    const verb = verdict.allowed ? "may reach" : "may not reach";
     process.stdout.write(
-      `${source} ${verb} ${target} over ${o.protocol}\negress of ${source}: ${answer.egress}\ningress of ${where}: ${answer.ingress}\n`,
+      `${source} ${verb} ${target} over ${o.protocol}\negress of ${source}: ${verdict.egress}\ningress of ${destination}: ${verdict.ingress}\n`,
     );
-    return answer.allowed ? 0 : 1;
+    return verdict.allowed ? 0 : 1;
   },
 });

@@ -4,24 +4,24 @@ import { statSync } from "node:fs";
 import { decodeArchive } from "../cluster/backup/archive.ts";
 import { isSnapshot, stateOfSnapshot } from "../cluster/backup/from-snapshot.ts";
 import { openLocation } from "../cluster/backup/location.ts";
-import type { Header, Part } from "../cluster/backup/state.ts";
+import type { BackupHeader, BackupPart } from "../cluster/backup/state.ts";
 import { Summary } from "../cluster/backup/summary.ts";
 import { writeState } from "../cluster/backup/write-state.ts";
 import { isS3, s3Config } from "../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
-import { readPair } from "../cluster/model/dual-stack.ts";
+import { parseCidrPair } from "../cluster/model/dual-stack.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { startRemedy, storedCluster } from "../cluster/model/remedy.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { kubernetesOf } from "../cluster/model/title.ts";
+import { kubernetesVersionLabel } from "../cluster/model/title.ts";
 import { standardInput } from "../platform/runtime/stdin.ts";
-import { clusterName, clusterToStart } from "./model/find-cluster.ts";
+import { clusterNameFlag, clusterToStart } from "./model/find-cluster.ts";
 import { command, type Flag, optionalText, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
 
 const cidr = (help: string): Flag<string | undefined> => ({
   ...optionalText("CIDR", `${help} (default: that of the backup, or a free one if this machine uses it)`),
-  parse: (text) => readPair(text) && text,
+  parse: (text) => parseCidrPair(text) && text,
 });
 
 async function startsAsSnapshot(bytes: AsyncIterable<Uint8Array>): Promise<boolean> {
@@ -34,13 +34,13 @@ async function open(
   configFile: string | undefined,
   files: string | undefined,
   note: (line: string) => void,
-): Promise<AsyncIterable<Part>> {
+): Promise<AsyncIterable<BackupPart>> {
   if (source === "-") return decodeArchive(interruptible(standardInput()), "standard input");
   const { location, name } = openLocation(source, configFile);
   if (!name) {
     const all = (await location.list()).filter((file) => file.endsWith(".backup")).sort();
     throw new UsageError(
-      `${source} is a directory; ${all.length > 0 ? `name one of its backups:\n  ${all.map(location.describe).join("\n  ")}` : "it has no backups"}`,
+      `${source} is a directory; ${all.length > 0 ? `name one of its backups:\n  ${all.map(location.displayPath).join("\n  ")}` : "it has no backups"}`,
     );
   }
   if (!isS3(source) && statSync(source).isFile() && (await startsAsSnapshot(location.read(name))))
@@ -49,7 +49,7 @@ async function open(
   return decodeArchive(interruptible(location.read(name)), source);
 }
 
-function accept({ cluster }: Header): void {
+function checkHeader({ cluster }: BackupHeader): void {
   if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("the cluster in this backup needs root");
 }
 
@@ -64,7 +64,7 @@ export default command({
     ["kubun restore cluster.db --files saved --name dev", "Restore an etcd snapshot, with pki/ and cluster.json from the directory saved"],
   ],
   flags: {
-    name: clusterName("name of the new cluster"),
+    name: clusterNameFlag("name of the new cluster"),
     "data-dir": optionalText("DIR", "data directory of the new cluster, which must be empty (default: .kubun, unless there is a name)"),
     "pod-cidr": cidr("CIDR of pod IPs"),
     "service-cidr": cidr("CIDR of Service cluster IPs"),
@@ -79,12 +79,12 @@ export default command({
     const note = (line: string) => void notes.push(line);
     const summary = new Summary();
     const parts = summary.count(await open(source, values["s3-config"], values.files, note));
-    await writeState(parts, dir, { name, podCidr: values["pod-cidr"], serviceCidr: values["service-cidr"], accept, note });
+    await writeState(parts, dir, { name, podCidr: values["pod-cidr"], serviceCidr: values["service-cidr"], checkHeader, note });
     const lines = [
       `Restored ${summary.describe()} to ${dir.path}`,
       ...notes,
       ...summary.restoreNotes(),
-      `Start the cluster with ${startRemedy(dir)}. It has ${kubernetesOf(storedCluster(dir))}.`,
+      `Start the cluster with ${startRemedy(dir)}. It has ${kubernetesVersionLabel(storedCluster(dir))}.`,
     ];
     process.stdout.write(`${lines.join("\n")}\n`);
   },

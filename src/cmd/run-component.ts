@@ -4,7 +4,7 @@ import { sdNotify } from "../platform/linux/systemd.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 
 /** Resolves at SIGINT or SIGTERM. */
-export function untilSignal(): Promise<void> {
+export function waitForShutdownSignal(): Promise<void> {
   return new Promise((resolve) => {
     const done = () => resolve();
     process.once("SIGINT", done);
@@ -14,7 +14,7 @@ export function untilSignal(): Promise<void> {
 
 /** Runs the component until a signal ends it, or until `stopWhen` settles. */
 export async function runComponent(component: Component, stopWhen: Promise<unknown> = new Promise(() => {})): Promise<number> {
-  const signal = untilSignal();
+  const signal = waitForShutdownSignal();
   await startFetchThread();
   try {
     await Promise.race([component.start().then(() => sdNotify("READY=1")), signal, stopWhen]);

@@ -7,14 +7,14 @@ import { sudoUser } from "../cluster/model/owner.ts";
 import { storedCluster } from "../cluster/model/remedy.ts";
 import { encodeValues } from "../cluster/model/spec-values.ts";
 import { becomeUser, userEnvironment } from "../cluster/model/sudo-user.ts";
-import { kubernetesOf } from "../cluster/model/title.ts";
+import { kubernetesVersionLabel } from "../cluster/model/title.ts";
 import { findProgram, forwardedSignals, runForwardingSignals } from "../cluster/processes/foreground.ts";
 import { resolveSpec } from "../cluster/spec/resolve.ts";
-import { keep } from "../cluster/temporary/keeper.ts";
+import { runKeeper } from "../cluster/temporary/keeper.ts";
 import { Keeper } from "../cluster/temporary/keeper-client.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
-import { withEnvironmentVersion, withRequest } from "./up/request.ts";
+import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";
 
 export default command({
   name: "run",
@@ -32,7 +32,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: true,
   async run(values, [name, ...args], given) {
-    if (values.keeper) return keep();
+    if (values.keeper) return runKeeper();
     if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
     const user = values["as-user"] ? sudoUser() : undefined;
     const inherited = user ? userEnvironment(user) : process.env;
@@ -46,7 +46,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const artifacts = values["keep-on-failure"];
     // Look for --config in the raw arguments: after a flag file is merged, `given` lists the file's flags instead of "config".
     const hasTopology = values.from !== undefined || rawArgs.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
-    const request = await withRequest({ values, given }, async (requested) => {
+    const request = await withSpecValues({ values, given }, async (requested) => {
       // Use a free port unless --port is given, because a file from `kubun config` has the port of a cluster that may be running.
       const all = withRunDefaults(given.has("port") ? requested : { ...requested, port: 0 }, hasTopology);
       // Validate the spec in this process, where an error can name the line of the file.
@@ -60,7 +60,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     for (const signal of forwardedSignals) process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
     const started = await Promise.race([keeper.started, interrupted.promise]);
     if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
-    process.stderr.write(`kubun: the temporary cluster runs ${kubernetesOf(storedCluster({ path: started.dataDir }))}\n`);
+    process.stderr.write(`kubun: the temporary cluster runs ${kubernetesVersionLabel(storedCluster({ path: started.dataDir }))}\n`);
     const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
     const code = await runForwardingSignals(path, file, rest, env, (pid) => keeper.trackCommand(pid));
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");

@@ -44,7 +44,7 @@ export default componentCommand({
     const scheduler = create({ transport, ...settingsOf(schedulerOptions, o) });
     await using _ = await serveSecurePort("kube-scheduler", o, given, {
       transport,
-      described: () => ({ ...scheduler.described, flags: () => flags }),
+      componentInfo: () => ({ ...scheduler.described, flags: () => flags }),
       component: {
         // A standby counts as ready.
         notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),

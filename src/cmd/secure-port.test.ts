@@ -23,7 +23,7 @@ async function serve(...flags: string[]): Promise<Port> {
   const { values, given } = parseFlags(scheduler, ["--bind-address=127.0.0.1", `--secure-port=${port}`, ...flags]);
   const served = await serveSecurePort("kube-scheduler", values as never, given, {
     transport: s.api.transport({ name: "system:kube-scheduler", groups: [] }),
-    described: () => componentInfo("kube-scheduler", {}, { featureGates: { ComponentFlagz: true } }, []),
+    componentInfo: () => componentInfo("kube-scheduler", {}, { featureGates: { ComponentFlagz: true } }, []),
     component: { notReady: () => undefined, metrics: () => "up 1\n" },
   });
   return {

@@ -6,25 +6,25 @@ import { loadKubeconfig } from "../client/kubeconfig.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { MetricsPort, type MetricsPortOptions } from "../cluster/control-plane/metrics-port.ts";
 import { portOptions } from "../cluster/model/port-settings.ts";
-import { certDir, listenFailed, servingCertificate } from "./health-server.ts";
+import { certDir, handleListenError, servingCertificate } from "./health-server.ts";
 import { type FlagValues, integer, text } from "./model/flags.ts";
 
 type Name = "kube-scheduler" | "kube-controller-manager";
 
-const access = {
+const authFlags = {
   "authentication-kubeconfig": text("FILE", "", "kubeconfig file for the TokenReviews of --secure-port (default: --kubeconfig)"),
   "authorization-kubeconfig": text("FILE", "", "kubeconfig file for the SubjectAccessReviews of --secure-port (default: --kubeconfig)"),
 };
 
-const serving = {
+const servingFlags = {
   "bind-address": text("IP", "0.0.0.0", "IP address to listen on for --secure-port"),
   "tls-cert-file": text("FILE", "", "serving certificate file for --secure-port (default: a generated self-signed certificate)"),
   "tls-private-key-file": text("FILE", "", "private key file for --tls-cert-file"),
 };
 
 export const secureFlags = (name: Name) => ({
-  ...serving,
-  ...access,
+  ...servingFlags,
+  ...authFlags,
   "secure-port": integer("N", metricsPorts[name], "HTTPS port of /healthz, /readyz and /metrics; 0 disables them", [0, 65535]),
   "cert-dir": certDir(name),
 });
@@ -37,7 +37,7 @@ export async function serveSecurePort(
   name: Name,
   o: FlagValues<ReturnType<typeof secureFlags>>,
   given: ReadonlySet<string>,
-  served: Pick<MetricsPortOptions, "component" | "described" | "transport">,
+  served: Pick<MetricsPortOptions, "component" | "componentInfo" | "transport">,
 ): Promise<AsyncDisposable> {
   await using resources = new AsyncDisposableStack();
   const { "bind-address": host, "secure-port": port } = o;
@@ -61,7 +61,7 @@ export async function serveSecurePort(
     clientCa: "",
     transport: await transportOf(o["authorization-kubeconfig"]),
     tokenReviews: await transportOf(o["authentication-kubeconfig"]),
-    listenFailed: (error) => listenFailed({ flag: "secure-port", host, port, isDefaultPort: port === metricsPorts[name] }, error),
+    onListenError: (error) => handleListenError({ flag: "secure-port", host, port, isDefaultPort: port === metricsPorts[name] }, error),
   });
   resources.defer(() => server.stop());
   await server.start();

@@ -5,14 +5,14 @@ import type { Service } from "./model/row.ts";
 export const services: readonly Service[] = [
   {
     name: "up",
-    isLarge: true,
+    releasesMemoryWhenIdle: true,
     service: "Kubernetes cluster",
     summary: "Starts a cluster on this machine",
     load: async () => (await import("./up.ts")).default,
   },
   {
     name: "join",
-    isLarge: true,
+    releasesMemoryWhenIdle: true,
     needsBun: true,
     service: "Kubernetes node",
     summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
@@ -20,7 +20,7 @@ export const services: readonly Service[] = [
   },
   {
     name: "apiserver",
-    isLarge: true,
+    releasesMemoryWhenIdle: true,
     service: "Kubernetes API server",
     summary: "Runs the Kubernetes API server",
     load: async () => (await import("./apiserver.ts")).default,

@@ -20,7 +20,7 @@ const files: Flag<readonly string[]> = {
   merge: (before, more) => [...before, ...more],
 };
 
-export function stagesIn(file: string): Stage[] {
+export function readStagesFile(file: string): Stage[] {
   const invalid = (why: string) => new UsageError(`--stages ${file}: ${why}`);
   let objects: { kind?: string; apiVersion?: string }[];
   try {
@@ -52,7 +52,7 @@ export default command({
   settings: simulationOptions,
   async run(o) {
     setVerbosity(o.v);
-    const stages = o.stages.flatMap(stagesIn);
+    const stages = o.stages.flatMap(readStagesFile);
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
       userAgent: "kubun-simulation",
     });

@@ -2,13 +2,13 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
+import { checkDataDirFiles, checkRunningCluster } from "../cluster/health/examine.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../cluster/model/remedy.ts";
 import { clusterTitle } from "../cluster/model/title.ts";
 import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
-import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
+import { clusterFlags, locateCluster, missingClusterMessage } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 import { renderProblems, renderStatus } from "./status/render.ts";
@@ -35,25 +35,25 @@ export default command({
       else process.stderr.write(`${message}\n${renderProblems(problems)}`);
       return 1;
     };
-    if (!cluster) return unavailable(whyMissing(located), []);
+    if (!cluster) return unavailable(missingClusterMessage(located), []);
     if (!isRunning(cluster) && isRestarting(cluster))
       return unavailable(`${clusterTitle(dir)} is not ready`, [
         problem("Restarting", String(cluster.pid)),
         ...restartProblems(cluster),
-        ...examineFiles(dir, cluster),
+        ...checkDataDirFiles(dir, cluster),
       ]);
     if (!isRunning(cluster)) {
-      const problems = examineFiles(dir, cluster);
+      const problems = checkDataDirFiles(dir, cluster);
       const advice = problems.some(preventsStart) ? "" : `; ${startRemedy()} starts it`;
       return unavailable(`${clusterTitle(dir)} is not running${advice}`, problems);
     }
     if (cluster.path !== undefined && !existsSync(join(cluster.path, "cluster.json")))
       return unavailable(`${cluster.path} was moved while its cluster was running: run ${remedy("down")} and ${startRemedy()}`, []);
-    const status = await examineRunning(dir, cluster);
+    const status = await checkRunningCluster(dir, cluster);
     if (!status)
       return unavailable(`${clusterTitle(dir)} is not ready`, [
         problem("NotResponding", String(cluster.pid)),
-        ...examineFiles(dir, cluster),
+        ...checkDataDirFiles(dir, cluster),
       ]);
     process.stdout.write(values.output === "json" ? json({ name: cluster.name, ...status }) : renderStatus(status, cluster));
     return status.ready ? 0 : 1;

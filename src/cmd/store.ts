@@ -7,9 +7,9 @@ import type { ListenError } from "../store/model/listen-error.ts";
 import { VERSION } from "../store/model/version.ts";
 import { serveHealth } from "../store/server/http.ts";
 import { command, UsageError } from "./model/flags.ts";
-import { table } from "./store/flags.ts";
+import { etcdFlags } from "./store/flags.ts";
 import { setUpLog } from "./store/logging.ts";
-import { plan } from "./store/options.ts";
+import { buildEtcdConfig } from "./store/options.ts";
 import { readSettings } from "./store/sources.ts";
 
 export default command({
@@ -22,16 +22,16 @@ export default command({
       "Run the first of three members",
     ],
   ],
-  flags: table,
-  async run(line, _, given) {
-    if (line.version) {
+  flags: etcdFlags,
+  async run(flagValues, _, given) {
+    if (flagValues.version) {
       process.stdout.write(`etcd Version: ${VERSION}\nkubun Version: ${KUBUN}\n`);
       return;
     }
-    const settings = await readSettings(line, given, process.env);
+    const settings = await readSettings(flagValues, given, process.env);
     const { values } = settings;
     const warnings = [...settings.warnings];
-    const { store: options, clients, http, tls } = await plan(settings, warnings);
+    const { store: options, clientListenUrls, httpListenUrls, tls } = await buildEtcdConfig(settings, warnings);
     setUpLog(values);
     const log = logger("etcd");
     for (const warning of warnings) log.warn(warning);
@@ -44,14 +44,14 @@ export default command({
     try {
       await store.start();
     } catch (error) {
-      throw explain(error, options);
+      throw toStartupError(error, options);
     }
     const servers: { stop(): Promise<void> }[] = [];
     try {
-      for (const { address, secure } of http) servers.push(serveHealth(store, address, secure ? tls.server : undefined));
+      for (const { address, secure } of httpListenUrls) servers.push(serveHealth(store, address, secure ? tls.server : undefined));
     } catch (error) {
       await store.stop();
-      throw new UsageError(`--listen-metrics-urls ${http.map((u) => u.url).join(",")}: ${(error as Error).message}`);
+      throw new UsageError(`--listen-metrics-urls ${httpListenUrls.map((u) => u.url).join(",")}: ${(error as Error).message}`);
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
     const leaderWarningTimer = setTimeout(
@@ -59,7 +59,7 @@ export default command({
       LEADER_WARNING_DELAY,
     );
     if (await Promise.race([store.joined, ended.then(() => false)])) {
-      const insecureField = clients.some((u) => u.secure) ? {} : { insecure: true };
+      const insecureField = clientListenUrls.some((u) => u.secure) ? {} : { insecure: true };
       log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...insecureField });
       sdNotify("READY=1");
     }
@@ -78,7 +78,7 @@ const LEADER_WARNING_DELAY = 5000;
 const directoryErrors = new Set(["ENOTDIR", "EEXIST", "EACCES", "EPERM", "EROFS", "ENAMETOOLONG", "ELOOP"]);
 
 /** Converts a startup error to a UsageError if a flag caused it. */
-function explain(error: unknown, { dataDir, walDir }: { dataDir: string; walDir?: string }): unknown {
+function toStartupError(error: unknown, { dataDir, walDir }: { dataDir: string; walDir?: string }): unknown {
   const { message, name, code, path } = error as { message: string; name: string; code?: string; path?: string };
   if (code && path && directoryErrors.has(code)) {
     if (walDir && path.startsWith(walDir)) return new UsageError(`--wal-dir: ${message}`);

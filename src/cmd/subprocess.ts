@@ -3,7 +3,7 @@
 import { isUnavailable } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
-import { setSubject } from "../cluster/model/remedy.ts";
+import { setTargetCluster } from "../cluster/model/remedy.ts";
 import { armWatchdog } from "../cluster/processes/watchdog.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
@@ -22,7 +22,7 @@ export interface SubprocessContext {
   args: readonly string[];
   progress: DetachedProgress;
   /** Resolves on SIGINT or SIGTERM. */
-  ended: Promise<void>;
+  shutdownRequested: Promise<void>;
 }
 
 /** A subprocess whose components have started. */
@@ -31,9 +31,9 @@ export interface RunningSubprocess {
   server: string;
   kubeconfig?: string;
   /** The component statuses, so that `status` can list them while the subprocess does not respond. */
-  rows?: ComponentStatus[];
+  componentStatuses?: ComponentStatus[];
   /** Resolves on a fatal error. The subprocess then stops and exits with code 1. */
-  broken?: Promise<unknown>;
+  fatalError?: Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -41,26 +41,26 @@ export interface SubprocessOptions {
   name: string;
   summary: string;
   /** The default, help text and range of --index. */
-  index: [value: number, what: string, range: [number, number]];
+  index: [defaultValue: number, help: string, range: [number, number]];
   /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
-  start(start: SubprocessContext): Promise<RunningSubprocess>;
+  start(context: SubprocessContext): Promise<RunningSubprocess>;
 }
 
-export const subprocessCommand = ({ name, summary, index: [value, what, range], argument, start }: SubprocessOptions) =>
+export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHelp, range], argument, start }: SubprocessOptions) =>
   command({
     name,
     summary,
     ...(argument ? { usage: argument.usage, maxArguments: 1 } : {}),
     examples: [
       [
-        `kubun ${name}${argument ? ` ${argument.example}` : ""} --data-dir .kubun --index ${value}`,
+        `kubun ${name}${argument ? ` ${argument.example}` : ""} --data-dir .kubun --index ${defaultIndex}`,
         "How 'kubun up' starts it; you do not need to run it yourself",
       ],
     ],
     flags: {
       "data-dir": dataDir,
-      index: integer("N", value, what, range),
+      index: integer("N", defaultIndex, indexHelp, range),
       v: verbosity,
     },
     async run(values, args) {
@@ -68,21 +68,24 @@ export const subprocessCommand = ({ name, summary, index: [value, what, range], 
       deferJitUntilReady();
       await startFetchThread();
       // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
-      const ended = new Promise<void>((done) => {
+      const shutdownRequested = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());
       });
       const progress = new DetachedProgress();
       const unwatch = onWarningOrError((text) => progress.send({ type: "problem", text }));
       try {
         const dir = new DataDir(values["data-dir"]);
-        setSubject(dir);
+        setTargetCluster(dir);
         const cluster = dir.readActive();
         if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
-        const running = await start({ dir, cluster, index: values.index, args, progress, ended }).finally(unwatch);
+        const running = await start({ dir, cluster, index: values.index, args, progress, shutdownRequested }).finally(unwatch);
         markReady();
         armWatchdog();
-        progress.send({ type: "ready", server: running.server, kubeconfig: running.kubeconfig ?? "", rows: running.rows });
-        const code = await Promise.race([ended.then(() => 0), running.broken?.then(() => 1) ?? new Promise<never>(() => {})]);
+        progress.send({ type: "ready", server: running.server, kubeconfig: running.kubeconfig ?? "", rows: running.componentStatuses });
+        const code = await Promise.race([
+          shutdownRequested.then(() => 0),
+          running.fatalError?.then(() => 1) ?? new Promise<never>(() => {}),
+        ]);
         await running.stop();
         return code;
       } catch (e) {

@@ -1,19 +1,19 @@
 // Every command of kubun, in the order in which help lists them. Each is loaded
 // when it is called, so that startup does not import the other commands' modules.
-import type { Row } from "./model/row.ts";
+import type { CommandEntry } from "./model/row.ts";
 import { services } from "./services.ts";
 
-const isJoin = ({ name }: Row) => name === "join";
-const isUp = ({ name }: Row) => name === "up";
+const isJoin = ({ name }: CommandEntry) => name === "join";
+const isUp = ({ name }: CommandEntry) => name === "up";
 
 interface Group {
   readonly title: string;
   /** The title in the short help. A group without a label is internal, and is hidden from the short help and shell completion. */
   readonly label?: string;
-  readonly rows: readonly Row[];
+  readonly rows: readonly CommandEntry[];
 }
 
-export const groups: readonly Group[] = [
+export const commandGroups: readonly Group[] = [
   {
     title: "Clusters on this machine",
     label: "Clusters",
@@ -412,14 +412,14 @@ export const groups: readonly Group[] = [
       },
       {
         name: "node",
-        isLarge: true,
+        releasesMemoryWhenIdle: true,
         needsBun: true,
         summary: "Runs one worker node of a cluster (used by up --nodes)",
         load: async () => (await import("./node.ts")).default,
       },
       {
         name: "addon",
-        isLarge: true,
+        releasesMemoryWhenIdle: true,
         summary: "Runs an add-on of a cluster, such as DNS (used by up)",
         load: async () => (await import("./addon.ts")).default,
       },
@@ -436,7 +436,7 @@ export const groups: readonly Group[] = [
       },
       {
         name: "control-plane",
-        isLarge: true,
+        releasesMemoryWhenIdle: true,
         summary: "Runs one control plane replica (used by up --control-planes)",
         load: async () => (await import("./control-plane.ts")).default,
       },
@@ -444,4 +444,4 @@ export const groups: readonly Group[] = [
   },
 ];
 
-export const commands: readonly Row[] = groups.flatMap(({ rows }) => rows);
+export const commands: readonly CommandEntry[] = commandGroups.flatMap(({ rows }) => rows);

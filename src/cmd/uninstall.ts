@@ -1,7 +1,7 @@
 // `kubun uninstall`: removes what `install` created, and nothing else.
 
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
-import { checkDeletion, leaveAdvice, lossOf } from "../cluster/deletion.ts";
+import { checkDeletion, deletionImpactOf, leaveAdvice } from "../cluster/deletion.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
@@ -9,24 +9,24 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { interactiveStop } from "../cluster/node/stop-pods.ts";
+import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
-import { type Init, inits, runningInit } from "../cluster/service/init.ts";
+import { detectInitSystem, type InitSystem, initSystems } from "../cluster/service/init.ts";
 import {
   commandsWithDataDir,
-  installed,
-  LINK,
-  PROGRAM,
-  SETTINGS,
-  settingsOf,
+  findInstalledServices,
+  INSTALLED_EXECUTABLE,
+  PATH_SYMLINK,
+  SETTINGS_DIR,
+  settingsFileOf,
   underRoot,
-  unitOf,
+  unitNameOf,
   workingDirOf,
 } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { installedDataDir } from "./install/settings-file.ts";
-import { withConfigFlag, withFile } from "./model/flag-file.ts";
+import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, parseFlags, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
 import { initFlag, rootFlag } from "./model/shared-flags.ts";
@@ -52,33 +52,34 @@ async function removeData(root: string, name: string): Promise<string[]> {
   return leftovers;
 }
 
-async function checkData(dir: DataDir): Promise<void> {
+async function checkDataCanBeDeleted(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster) return;
   const volumes = `add --keep-data, and then run ${remedy("leave --keep-volumes", dir)} or ${remedy("leave --purge", dir)}`;
-  checkDeletion(await lossOf(dir, cluster), { peers: leaveAdvice(dir), volumes });
+  checkDeletion(await deletionImpactOf(dir, cluster), { peers: leaveAdvice(dir), volumes });
 }
 
 /** Makes a component undo its changes to the machine, such as rules, mounts and cgroups. */
 async function cleanUp({ name, load }: Service, withData: boolean): Promise<void> {
   const found = withConfigFlag(await load());
   if (!found.flags.cleanup) return;
-  const file = settingsOf(name);
+  const file = settingsFileOf(name);
   const words = [...(existsSync(file) ? [`--config=${file}`] : []), "--cleanup", ...(withData && found.flags.purge ? ["--purge"] : [])];
-  const { values, args, given } = await withFile(found, parseFlags(found, words));
+  const { values, args, given } = await mergeConfigFile(found, parseFlags(found, words));
   await found.run(values, args, given);
 }
 
-function removeUnit(root: string, init: Init, name: string): void {
-  const unit = unitOf(name);
-  for (const path of [init.link(unit), init.file(unit), ...init.leftovers(unit)]) rmSync(underRoot(root, path), { force: true });
+function removeUnit(root: string, init: InitSystem, name: string): void {
+  const unit = unitNameOf(name);
+  for (const path of [init.enableLink(unit), init.unitFile(unit), ...init.leftoverFiles(unit)])
+    rmSync(underRoot(root, path), { force: true });
 }
 
 function removeProgram(root: string): void {
-  const link = underRoot(root, LINK);
-  if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === PROGRAM) rmSync(link);
-  for (const suffix of ["", ".previous", ".next"]) rmSync(underRoot(root, `${PROGRAM}${suffix}`), { force: true });
-  removeDirIfEmpty(underRoot(root, PROGRAM.slice(0, PROGRAM.lastIndexOf("/"))));
+  const link = underRoot(root, PATH_SYMLINK);
+  if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === INSTALLED_EXECUTABLE) rmSync(link);
+  for (const suffix of ["", ".previous", ".next"]) rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}${suffix}`), { force: true });
+  removeDirIfEmpty(underRoot(root, INSTALLED_EXECUTABLE.slice(0, INSTALLED_EXECUTABLE.lastIndexOf("/"))));
 }
 
 export default command({
@@ -96,40 +97,41 @@ export default command({
     "keep-data": bool(false, "keep data and settings for a later install"),
   },
   maxArguments: Number.POSITIVE_INFINITY,
-  words: () => services.map(({ name }) => displayName(name)),
+  validArgs: () => services.map(({ name }) => displayName(name)),
   async run(o, args) {
     const { root } = o;
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
-    const init = o.init === "auto" ? runningInit() : inits[o.init];
-    const found = installed(services, root, init.file);
+    const init = o.init === "auto" ? detectInitSystem() : initSystems[o.init];
+    const found = findInstalledServices(services, root, init.unitFile);
     const installedNames = found.map(({ name }) => name);
-    const isRequested = (name: string) => args.map(shortName).includes(name) || args.join(" ") === name || args.includes(unitOf(name));
+    const isRequested = (name: string) => args.map(shortName).includes(name) || args.join(" ") === name || args.includes(unitNameOf(name));
     const names = args.length === 0 ? installedNames : installedNames.filter(isRequested);
     if (args.length > 0 && names.length === 0)
       throw new UsageError(
         `${args.join(" ")} is not installed; ${installedNames.length > 0 ? `installed: ${installedNames.map(displayName).join(", ")}` : "nothing is"}`,
       );
     if (root === "" && !o["keep-data"])
-      for (const name of names) if (commandsWithDataDir.includes(name)) await checkData(new DataDir(await installedDataDir(root, name)));
+      for (const name of names)
+        if (commandsWithDataDir.includes(name)) await checkDataCanBeDeleted(new DataDir(await installedDataDir(root, name)));
     const progress = new Checklist();
     const leftovers: string[] = [];
     for (const name of names)
-      await progress.run(unitOf(name), async () => {
+      await progress.run(unitNameOf(name), async () => {
         if (root === "") {
-          init.stop(unitOf(name));
-          if (commandsWithDataDir.includes(name)) await takeDown(new DataDir(await installedDataDir(root, name)), interactiveStop());
+          init.stop(unitNameOf(name));
+          if (commandsWithDataDir.includes(name)) await takeDown(new DataDir(await installedDataDir(root, name)), interactiveStopOptions());
           else await cleanUp(found.find((service) => service.name === name)!, !o["keep-data"]);
         }
         removeUnit(root, init, name);
         if (o["keep-data"]) return;
         leftovers.push(...(await removeData(root, name)));
-        rmSync(underRoot(root, settingsOf(name)), { force: true });
+        rmSync(underRoot(root, settingsFileOf(name)), { force: true });
       });
     progress.close();
     if (root === "") init.reload();
     if (names.length === installedNames.length) removeProgram(root);
-    removeDirIfEmpty(underRoot(root, SETTINGS));
+    removeDirIfEmpty(underRoot(root, SETTINGS_DIR));
     for (const line of leftovers) process.stdout.write(`${line}\n`);
-    process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitOf).join(", ")}\n` : "nothing is installed\n");
+    process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitNameOf).join(", ")}\n` : "nothing is installed\n");
   },
 });

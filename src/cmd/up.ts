@@ -9,7 +9,7 @@ import { clusterToStart } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { flags } from "./up/flags.ts";
 import { reporter } from "./up/report.ts";
-import { withEnvironmentVersion, withName, withRequest } from "./up/request.ts";
+import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.ts";
 
 export default command({
   name: "up",
@@ -59,12 +59,12 @@ export default command({
   async run(values, _args, given) {
     setVerbosity(values.v);
     if (values["detached-child"]) return runDetached("up", values["data-dir"], values.v, values.preload);
-    return withRequest({ values, given }, (request) => {
+    return withSpecValues({ values, given }, (request) => {
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
       const kubeconfig = given.has("kubeconfig") ? resolve(values.kubeconfig || dir.file("admin.kubeconfig")) : undefined;
       const named = withName(dir.read() ? request : withEnvironmentVersion(request), name);
       return up(dir, named, { detach: values.detach, verbosity: values.v, owner: values.owner, kubeconfig }, reporter);
     });
   },
-  forService: async (texts) => (await import("./up/service.ts")).flagsForService(texts),
+  adjustServiceFlags: async (texts) => (await import("./up/service.ts")).flagsForService(texts),
 });

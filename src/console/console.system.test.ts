@@ -61,7 +61,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
 
   const type = (text: string) => page.type(text);
   const press = (key: string, modifiers?: number) => page.press(key, modifiers);
-  const shows = (text: string) => page.shows(text);
+  const shows = (text: string) => page.waitForText(text);
   /** Selects text in the manifest editor. */
   const select = async (text: string) => {
     await page.evaluate(`{

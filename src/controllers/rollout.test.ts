@@ -199,7 +199,7 @@ describe("a Deployment", () => {
 
   test("whose pods the API server rejects reports why in its conditions", async () => {
     const c = await cluster();
-    c.api.refuse = (verb, target) => {
+    c.api.beforeWrite = (verb, target) => {
       if (verb === "create" && target.resource === "pods") throw new Error("exceeded quota");
     };
     await c.d.create(web(2));
@@ -212,7 +212,7 @@ describe("a Deployment", () => {
       reason: "FailedCreate",
       message: "exceeded quota",
     });
-    c.api.refuse = undefined;
+    c.api.beforeWrite = undefined;
     await until("two pods", async () => (await c.allPods()).length === 2);
     await until("no failure", async () => !(await c.d.get("web")).status?.conditions?.some((k) => k.type === "ReplicaFailure"));
   });

@@ -11,7 +11,7 @@ export function addressBytes(text: string): Uint8Array | undefined {
 export const reverseKey = (address: Uint8Array): string => address.join(".");
 
 /** The `reverseKey` of a reverse DNS name's address. Undefined for other names. */
-export function addressOfReverse(name: string): string | undefined {
+export function reverseKeyFromName(name: string): string | undefined {
   if (name.endsWith(".in-addr.arpa")) {
     const bytes = addressBytes(name.slice(0, -".in-addr.arpa".length).split(".").reverse().join("."));
     return bytes && reverseKey(bytes);

@@ -1,8 +1,8 @@
 // Caches upstream responses, with negative caching (RFC 2308) and serve-stale (RFC 8767). Callers pass the time, in milliseconds.
 
 import { LruCache } from "../platform/lru-cache.ts";
-import { type CacheConfig, isWithin } from "./model/config.ts";
-import { Rcode, RecordType, type ScannedRecord, scan, u32, withoutOpt } from "./wire.ts";
+import { type CacheConfig, isInZones } from "./model/config.ts";
+import { Rcode, RecordType, type ScannedRecord, scanResponse, u32, withoutOpt } from "./wire.ts";
 
 export interface CacheEntry {
   /** The response, without OPT. */
@@ -10,8 +10,8 @@ export interface CacheEntry {
   /** The offset and original value of each record's TTL. */
   ttls: readonly (readonly [at: number, ttl: number])[];
   negative: boolean;
-  stored: number;
-  expires: number;
+  storedAt: number;
+  expiresAt: number;
   /** The TTL, in seconds, with which the entry is served after it expires. */
   staleTtl: number;
   /** For `prefetch`: the number of recent hits, the time of the last, and whether a prefetch has started. */
@@ -26,7 +26,7 @@ export interface CacheEntry {
  */
 export function defaultCacheConfig(ttl: number): CacheConfig {
   const limits = { ttl, min: 0, capacity: 10_000, except: [] };
-  return { success: limits, denial: limits, failure: 5, stale: { for: 86_400_000, clientTimeout: 1800, answerTtl: 30 } };
+  return { success: limits, denial: limits, servfailTtl: 5, stale: { maxAge: 86_400_000, clientTimeout: 1800, answerTtl: 30 } };
 }
 
 export class AnswerCache {
@@ -52,7 +52,7 @@ export class AnswerCache {
   /** With `stale`, also returns an expired entry that is within the serve-stale period. */
   get(key: string, now: number, stale = false): CacheEntry | undefined {
     const found = this.#success.get(key) ?? this.#denial.get(key);
-    if (!found || now >= found.expires + (stale ? (this.#config.stale?.for ?? 0) : 0)) return undefined;
+    if (!found || now >= found.expiresAt + (stale ? (this.#config.stale?.maxAge ?? 0) : 0)) return undefined;
     return found;
   }
 
@@ -60,36 +60,36 @@ export class AnswerCache {
   shouldPrefetch(entry: CacheEntry, now: number): boolean {
     const { prefetch } = this.#config;
     if (!prefetch) return false;
-    entry.hits = now - (entry.lastHit ?? now) < prefetch.within ? (entry.hits ?? 0) + 1 : 1;
+    entry.hits = now - (entry.lastHit ?? now) < prefetch.window ? (entry.hits ?? 0) + 1 : 1;
     entry.lastHit = now;
-    const threshold = Math.max(1000, (entry.expires - entry.stored) * prefetch.left);
-    if (entry.hits < prefetch.amount || entry.expires - now > threshold || entry.isPrefetching) return false;
+    const threshold = Math.max(1000, (entry.expiresAt - entry.storedAt) * prefetch.remainingFraction);
+    if (entry.hits < prefetch.minHits || entry.expiresAt - now > threshold || entry.isPrefetching) return false;
     entry.isPrefetching = true;
     return true;
   }
 
   /** Expires all entries. They can still be served as stale. */
-  expire(now: number): void {
+  expireAll(now: number): void {
     for (const entries of [this.#success, this.#denial])
-      for (const [key, entry] of entries.entries()) if (entry.expires > now) entries.set(key, { ...entry, expires: now });
+      for (const [key, entry] of entries.entries()) if (entry.expiresAt > now) entries.set(key, { ...entry, expiresAt: now });
   }
 
   /** Builds the entry for a response, and stores it if it is cacheable. Throws a WireError if it is malformed. */
   put(key: string, name: string, response: Uint8Array, now: number): CacheEntry {
-    const message = withoutOpt(response, scan(response));
-    const { records, rcode, truncated } = scan(message);
+    const message = withoutOpt(response, scanResponse(response));
+    const { records, rcode, truncated } = scanResponse(message);
     const hasAnswer = records.some((r) => r.section === "answer");
     const failed = rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
     const negative = !hasAnswer || rcode === Rcode.NXDOMAIN;
-    const ttls = records.map((r) => [r.ttlAt, u32(message, r.ttlAt) & 0x7fffffff] as const);
-    const { success, denial, failure, stale } = this.#config;
+    const ttls = records.map((r) => [r.ttlOffset, u32(message, r.ttlOffset) & 0x7fffffff] as const);
+    const { success, denial, servfailTtl, stale } = this.#config;
     const { ttl, min, capacity, except } = negative ? denial : success;
     const responseTtl = negative ? negativeTtl(message, records, ttl) : minTtl(ttls, ttl);
-    const seconds = failed ? failure : Math.min(ttl, responseTtl === undefined ? 0 : Math.max(min, responseTtl));
-    const entry: CacheEntry = { message, ttls, negative, stored: now, expires: now + seconds * 1000, staleTtl: stale?.answerTtl ?? 0 };
+    const seconds = failed ? servfailTtl : Math.min(ttl, responseTtl === undefined ? 0 : Math.max(min, responseTtl));
+    const entry: CacheEntry = { message, ttls, negative, storedAt: now, expiresAt: now + seconds * 1000, staleTtl: stale?.answerTtl ?? 0 };
     // A failure must not replace an entry that can be served as stale.
     const hasStale = failed && this.get(key, now, true) !== undefined;
-    if (seconds > 0 && capacity > 0 && !truncated && !hasStale && !isWithin(name, except)) {
+    if (seconds > 0 && capacity > 0 && !truncated && !hasStale && !isInZones(name, except)) {
       for (const entries of [this.#success, this.#denial]) entries.delete(key);
       (negative ? this.#denial : this.#success).set(key, entry);
     }
@@ -104,12 +104,12 @@ function minTtl(ttls: readonly (readonly [number, number])[], max: number): numb
 /** The smaller of the SOA's TTL and MINIMUM. Undefined without an SOA, which makes the response uncacheable. */
 function negativeTtl(message: Uint8Array, records: readonly ScannedRecord[], max: number): number | undefined {
   const soa = records.find((r) => r.type === RecordType.SOA && r.section === "authority");
-  return soa ? Math.min(max, u32(message, soa.ttlAt), u32(message, soa.end - 4)) : undefined;
+  return soa ? Math.min(max, u32(message, soa.ttlOffset), u32(message, soa.end - 4)) : undefined;
 }
 
 /** The remaining TTLs, or the stale TTL if the entry has expired. */
 export function ttlsAt(entry: CacheEntry, now: number): [at: number, ttl: number][] {
-  const elapsed = Math.floor((now - entry.stored) / 1000);
-  const stale = now >= entry.expires;
+  const elapsed = Math.floor((now - entry.storedAt) / 1000);
+  const stale = now >= entry.expiresAt;
   return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - elapsed)]);
 }

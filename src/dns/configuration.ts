@@ -3,7 +3,7 @@ import { dirname, resolve } from "node:path";
 import { readTextFile } from "../platform/text-file.ts";
 import { defaultCacheConfig } from "./cache.ts";
 import { type Corefile, readCorefile } from "./corefile/corefile.ts";
-import { type Files, filesOfConfigMap, filesOfDisk } from "./files.ts";
+import { configMapFiles, diskFiles, type Files } from "./files.ts";
 import type { ServerConfig } from "./model/config.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import type { DnsSettings } from "./settings.ts";
@@ -25,33 +25,33 @@ export function defaultConfiguration(
     forwards: [{ zone: "", except: [], to, policy: "sequential", maxConcurrent: 1000 }],
     cache: defaultCacheConfig(cacheTtl),
   };
-  return { servers: [server], notes: [], files: filesOfDisk("/") };
+  return { servers: [server], warnings: [], files: diskFiles("/") };
 }
 
-const read = (text: string, files: Files, domain: string): Configuration => ({
+const parseConfiguration = (text: string, files: Files, domain: string): Configuration => ({
   ...readCorefile(text, {
     domain,
     env: process.env,
-    files: (pattern) => files.matching(pattern),
-    read: (path) => files.read(path),
-    check: (path) => files.check(path),
+    readGlob: (pattern) => files.readGlob(pattern),
+    readFile: (path) => files.read(path),
+    validatePath: (path) => files.validatePath(path),
   }),
   files,
 });
 
 /** Throws an Error with the path and line if the Corefile is invalid or unsupported. */
-export function configurationOfFile(path: string, domain: string): Configuration {
+export function loadCorefile(path: string, domain: string): Configuration {
   const file = resolve(path);
   try {
-    return read(readTextFile(file), filesOfDisk(dirname(file)), domain);
+    return parseConfiguration(readTextFile(file), diskFiles(dirname(file)), domain);
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`, { cause: error });
   }
 }
 
 /** @param resolvConf The path of the host's resolv.conf. */
-export function configurationOfConfigMap(data: Readonly<Record<string, string>>, domain: string, resolvConf: string): Configuration {
+export function loadFromConfigMap(data: Readonly<Record<string, string>>, domain: string, resolvConf: string): Configuration {
   const text = data.Corefile;
   if (text === undefined) throw new Error("the ConfigMap has no key Corefile");
-  return read(text, filesOfConfigMap(data, resolvConf), domain);
+  return parseConfiguration(text, configMapFiles(data, resolvConf), domain);
 }

@@ -8,7 +8,7 @@ import { testPki } from "../testing/certificates.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
-import { data, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
+import { answerData, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
@@ -67,7 +67,7 @@ test("a stub domain is forwarded to its own servers, and excepted names are not 
     }`);
   const answerOf = async (name: string) => {
     const answer = await sendQuery(port, name, "A");
-    return answer.rcode === "NOERROR" ? `${answer.answers![0]!.name} ${data(answer)}` : answer.rcode;
+    return answer.rcode === "NOERROR" ? `${answer.answers![0]!.name} ${answerData(answer)}` : answer.rcode;
   };
   expect(await answerOf("git.corp.test")).toBe("git.corp.test 192.0.2.1");
   expect(await answerOf("www.test")).toBe("www.test 192.0.2.2");
@@ -75,7 +75,7 @@ test("a stub domain is forwarded to its own servers, and excepted names are not 
   expect(await answerOf("shop.test")).toBe("shop.test 10.96.0.7");
   expect(await answerOf("web.default.svc.cluster.local")).toBe("web.default.svc.cluster.local 10.96.0.7");
   expect(await answerOf("x.private.test")).toBe("SERVFAIL");
-  expect(data(await sendQuery(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual(["printer.test", "scanner.test"]);
+  expect(answerData(await sendQuery(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual(["printer.test", "scanner.test"]);
   expect([corp.queries, rest.queries]).toEqual([["udp git.corp.test A"], ["udp www.test A"]]);
 });
 
@@ -88,12 +88,12 @@ test("serve_stale returns an expired response at once while refreshing it, for t
   const [up] = upstreams as [FakeUpstream];
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.1", 1)] });
   const port = await start(`. {\n forward . 127.0.0.1:${up.port}\n cache {\n success 1000 60 0\n serve_stale 1h immediate\n }\n}`);
-  expect(data(await sendQuery(port, "old.test", "A"))).toEqual(["192.0.2.1"]);
+  expect(answerData(await sendQuery(port, "old.test", "A"))).toEqual(["192.0.2.1"]);
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.2")] });
   await Bun.sleep(1100);
   const stale = await sendQuery(port, "old.test", "A");
-  expect([data(stale), stale.answers![0]]).toMatchObject([["192.0.2.1"], { ttl: 0 }]);
-  await until("the new answer", async () => data(await sendQuery(port, "old.test", "A"))[0] === "192.0.2.2");
+  expect([answerData(stale), stale.answers![0]]).toMatchObject([["192.0.2.1"], { ttl: 0 }]);
+  await until("the new answer", async () => answerData(await sendQuery(port, "old.test", "A"))[0] === "192.0.2.2");
 });
 
 test("DNS over TLS reuses one connection, and verifies the server name", async () => {
@@ -105,7 +105,7 @@ test("DNS over TLS reuses one connection, and verifies the server name", async (
   const by = (zone: string, name: string) =>
     `${zone} {\n forward . tls://127.0.0.1:${secure.port} {\n tls ca.pem\n tls_servername ${name}\n }\n}\n`;
   const port = await start(by(".", "localhost") + by("other.test", "other.test"));
-  for (const name of ["one.test", "two.test"]) expect(data(await sendQuery(port, name, "A"))).toEqual(["192.0.2.5"]);
+  for (const name of ["one.test", "two.test"]) expect(answerData(await sendQuery(port, name, "A"))).toEqual(["192.0.2.5"]);
   expect((await sendQuery(port, "x.other.test", "A")).rcode).toBe("SERVFAIL");
   expect(secure.queries).toEqual(["tls one.test A", "tls two.test A"]);
 });
@@ -113,7 +113,7 @@ test("DNS over TLS reuses one connection, and verifies the server name", async (
 test("a changed Corefile is reloaded, unless it is invalid", async () => {
   const hosts = (ip: string) => `. {\n hosts {\n ${ip} x.test\n }\n}`;
   const port = await start(hosts("192.0.2.1"));
-  const resolvesTo = (ip: string) => async () => data(await sendQuery(port, "x.test", "A"))[0] === ip;
+  const resolvesTo = (ip: string) => async () => answerData(await sendQuery(port, "x.test", "A"))[0] === ip;
   expect(await resolvesTo("192.0.2.1")()).toBe(true);
   writeFileSync(join(directory, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
   await until("the new address", resolvesTo("192.0.2.2"));

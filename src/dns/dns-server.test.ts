@@ -5,7 +5,7 @@ import { endpointSlices, namespaces, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
 import { DnsServer } from "./mod.ts";
-import { data, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
+import { answerData, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
 
 const dig = Bun.which("dig");
 
@@ -87,48 +87,48 @@ describe("DnsServer", () => {
     } finally {
       upstream.silent = false;
     }
-    expect(data(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
+    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
   });
 
   test("answers for services by address, port and reverse name", async () => {
-    expect(data(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
-    expect(data(await sendQuery(port, "_http._tcp.web.default.svc.cluster.local", "SRV"))).toEqual([
+    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
+    expect(answerData(await sendQuery(port, "_http._tcp.web.default.svc.cluster.local", "SRV"))).toEqual([
       "0 100 80 web.default.svc.cluster.local",
     ]);
     const srv = await sendQuery(port, "web.default.svc.cluster.local", "SRV");
-    expect(data(srv).length).toBe(2);
+    expect(answerData(srv).length).toBe(2);
     expect(srv.additionals?.map((r) => `${r.name} ${(r as { data?: unknown }).data}`)).toEqual([
       "web.default.svc.cluster.local 10.96.0.10",
     ]);
-    expect(data(await sendQuery(port, "10.0.96.10.in-addr.arpa", "PTR"))).toEqual(["web.default.svc.cluster.local"]);
+    expect(answerData(await sendQuery(port, "10.0.96.10.in-addr.arpa", "PTR"))).toEqual(["web.default.svc.cluster.local"]);
   });
 
   test("answers for NAME.localhost with the gateway's Service", async () => {
-    expect(data(await sendQuery(port, "a.b.localhost", "A"))).toEqual(["10.96.0.80"]);
+    expect(answerData(await sendQuery(port, "a.b.localhost", "A"))).toEqual(["10.96.0.80"]);
     expect(await sendQuery(port, "a.localhost", "AAAA")).toMatchObject({ rcode: "NOERROR", answers: [] });
-    expect(data(await sendQuery(port, "localhost", "A"))).not.toContain("10.96.0.80");
+    expect(answerData(await sendQuery(port, "localhost", "A"))).not.toContain("10.96.0.80");
   });
 
   test("answers for headless services by endpoint, and only for those that are ready", async () => {
-    expect(data(await sendQuery(port, "db.default.svc.cluster.local", "A")).sort()).toEqual(["10.244.0.7", "10.244.0.8"]);
-    expect(data(await sendQuery(port, "db-0.db.default.svc.cluster.local", "A"))).toEqual(["10.244.0.7"]);
-    expect(data(await sendQuery(port, "10-244-0-8.db.default.svc.cluster.local", "A"))).toEqual(["10.244.0.8"]);
-    expect(data(await sendQuery(port, "_sql._tcp.db.default.svc.cluster.local", "SRV"))).toEqual([
+    expect(answerData(await sendQuery(port, "db.default.svc.cluster.local", "A")).sort()).toEqual(["10.244.0.7", "10.244.0.8"]);
+    expect(answerData(await sendQuery(port, "db-0.db.default.svc.cluster.local", "A"))).toEqual(["10.244.0.7"]);
+    expect(answerData(await sendQuery(port, "10-244-0-8.db.default.svc.cluster.local", "A"))).toEqual(["10.244.0.8"]);
+    expect(answerData(await sendQuery(port, "_sql._tcp.db.default.svc.cluster.local", "SRV"))).toEqual([
       "0 50 5432 db-0.db.default.svc.cluster.local",
       "0 50 5432 10-244-0-8.db.default.svc.cluster.local",
     ]);
-    expect(data(await sendQuery(port, "7.0.244.10.in-addr.arpa", "PTR"))).toEqual(["db-0.db.default.svc.cluster.local"]);
+    expect(answerData(await sendQuery(port, "7.0.244.10.in-addr.arpa", "PTR"))).toEqual(["db-0.db.default.svc.cluster.local"]);
     expect((await sendQuery(port, "idle.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
   });
 
   test("rotates several addresses round-robin", async () => {
     const firsts = new Set<string>();
-    for (let i = 0; i < 4; i++) firsts.add(data(await sendQuery(port, "db.default.svc.cluster.local", "A"))[0]!);
+    for (let i = 0; i < 4; i++) firsts.add(answerData(await sendQuery(port, "db.default.svc.cluster.local", "A"))[0]!);
     expect(firsts.size).toBe(2);
   });
 
   test("answers for pods by address, in existing namespaces", async () => {
-    expect(data(await sendQuery(port, "10-244-0-5.default.pod.cluster.local", "A"))).toEqual(["10.244.0.5"]);
+    expect(answerData(await sendQuery(port, "10-244-0-5.default.pod.cluster.local", "A"))).toEqual(["10.244.0.5"]);
     expect((await sendQuery(port, "10-244-0-5.nowhere.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
     expect((await sendQuery(port, "nonsense.default.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
   });
@@ -136,7 +136,7 @@ describe("DnsServer", () => {
   test("distinguishes NXDOMAIN from NODATA, both with the SOA", async () => {
     const no = async (name: string, type: "A" | "AAAA" | "TXT") => {
       const m = await sendQuery(port, name, type);
-      return [m.rcode, data(m).length, m.authorities?.[0]?.type, m.flag_aa];
+      return [m.rcode, answerData(m).length, m.authorities?.[0]?.type, m.flag_aa];
     };
     expect(await no("nope.default.svc.cluster.local", "A")).toEqual(["NXDOMAIN", 0, "SOA", true]);
     expect(await no("web.default.svc.cluster.local", "AAAA")).toEqual(["NOERROR", 0, "SOA", true]);
@@ -147,15 +147,15 @@ describe("DnsServer", () => {
   });
 
   test("serves the dns-version, NS and SOA records", async () => {
-    expect(data(await sendQuery(port, "dns-version.cluster.local", "TXT"))).toEqual(["1.1.0"]);
-    expect(data(await sendQuery(port, "cluster.local", "NS"))).toEqual(["ns.dns.cluster.local"]);
-    expect(data(await sendQuery(port, "ns.dns.cluster.local", "A"))).toEqual(["10.96.0.2"]);
+    expect(answerData(await sendQuery(port, "dns-version.cluster.local", "TXT"))).toEqual(["1.1.0"]);
+    expect(answerData(await sendQuery(port, "cluster.local", "NS"))).toEqual(["ns.dns.cluster.local"]);
+    expect(answerData(await sendQuery(port, "ns.dns.cluster.local", "A"))).toEqual(["10.96.0.2"]);
     expect((await sendQuery(port, "cluster.local", "SOA")).answers?.[0]?.type).toBe("SOA");
   });
 
   test("keeps the case of the question, the id and the flags", async () => {
     const m = await sendQuery(port, "WeB.dEfAult.SVC.cluster.LOCAL", "A");
-    expect([m.id, m.questions?.[0]?.name, m.answers?.[0]?.name, data(m)[0]]).toEqual([
+    expect([m.id, m.questions?.[0]?.name, m.answers?.[0]?.name, answerData(m)[0]]).toEqual([
       4711,
       "WeB.dEfAult.SVC.cluster.LOCAL",
       "WeB.dEfAult.SVC.cluster.LOCAL",
@@ -167,15 +167,18 @@ describe("DnsServer", () => {
     upstream.answers.set("www.test A", {
       answers: [{ type: "CNAME", name: "www.test", ttl: 60, data: "host.test" }, a("host.test", "192.0.2.7")],
     });
-    expect(data(await sendQuery(port, "far.default.svc.cluster.local", "A"))).toEqual(["www.test", "host.test", "192.0.2.7"]);
-    expect(data(await sendQuery(port, "far.default.svc.cluster.local", "CNAME"))).toEqual(["www.test"]);
-    expect(data(await sendQuery(port, "near.default.svc.cluster.local", "A"))).toEqual(["web.default.svc.cluster.local", "10.96.0.10"]);
+    expect(answerData(await sendQuery(port, "far.default.svc.cluster.local", "A"))).toEqual(["www.test", "host.test", "192.0.2.7"]);
+    expect(answerData(await sendQuery(port, "far.default.svc.cluster.local", "CNAME"))).toEqual(["www.test"]);
+    expect(answerData(await sendQuery(port, "near.default.svc.cluster.local", "A"))).toEqual([
+      "web.default.svc.cluster.local",
+      "10.96.0.10",
+    ]);
   });
 
   test("follows the creation and deletion of Services and endpoints", async () => {
     expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
     await api.create({ ...services, ...inDefault }, service("new", { clusterIP: "10.96.0.99", ports: [http] }));
-    await eventually(async () => data(await sendQuery(port, "new.default.svc.cluster.local", "A")), ["10.96.0.99"]);
+    await eventually(async () => answerData(await sendQuery(port, "new.default.svc.cluster.local", "A")), ["10.96.0.99"]);
     await api.delete({ ...services, ...inDefault, name: "new" });
     await eventually(async () => (await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode, "NXDOMAIN");
     expect((await sendQuery(port, "99.0.96.10.in-addr.arpa", "PTR")).rcode).toBe("NXDOMAIN");
@@ -183,17 +186,17 @@ describe("DnsServer", () => {
 
   test("truncates long responses to the client's UDP size, and sends them whole over TCP", async () => {
     const plain = await sendQuery(port, "big.default.svc.cluster.local", "A");
-    expect([plain.flag_tc, data(plain).length]).toEqual([true, 29]);
+    expect([plain.flag_tc, answerData(plain).length]).toEqual([true, 29]);
     const edns = await sendQuery(port, "big.default.svc.cluster.local", "A", { edns: 4096 });
-    expect([edns.flag_tc, data(edns).length]).toEqual([false, 60]);
+    expect([edns.flag_tc, answerData(edns).length]).toEqual([false, 60]);
   });
 
   test("forwards other names, merges concurrent queries, and caches the response", async () => {
     upstream.answers.set("once.test A", { answers: [a("once.test", "192.0.2.1")] });
     const before = upstream.queries.length;
     const all = await Promise.all(Array.from({ length: 5 }, () => sendQuery(port, "once.test", "A")));
-    expect(all.map((m) => data(m)[0])).toEqual(Array(5).fill("192.0.2.1"));
-    expect(data(await sendQuery(port, "ONCE.test", "A", { edns: 1232 }))).toEqual(["192.0.2.1"]);
+    expect(all.map((m) => answerData(m)[0])).toEqual(Array(5).fill("192.0.2.1"));
+    expect(answerData(await sendQuery(port, "ONCE.test", "A", { edns: 1232 }))).toEqual(["192.0.2.1"]);
     expect(upstream.queries.slice(before)).toEqual(["udp once.test A"]);
   });
 
@@ -213,30 +216,30 @@ describe("DnsServer", () => {
     const many = Array.from({ length: 100 }, (_, i) => a("long.test", `192.0.2.${i}`));
     upstream.answers.set("long.test A", { answers: many, truncate: true });
     expect((await sendQuery(port, "long.test", "A", { edns: 1232 })).flag_tc).toBe(true);
-    expect(data(await sendQuery(port, "long.test", "A", { edns: 4096 })).length).toBe(100);
+    expect(answerData(await sendQuery(port, "long.test", "A", { edns: 4096 })).length).toBe(100);
     expect(upstream.queries).toContain("tcp long.test A");
   });
 
   test("serves stale responses while the upstream is down, and SERVFAIL for uncached names", async () => {
     upstream.answers.set("kept.test A", { answers: [a("kept.test", "192.0.2.9", 1)] });
-    expect(data(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
+    expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
     upstream.silent = true;
     try {
       const expiresAt = Date.now() + 1001;
       while (Date.now() < expiresAt) await Bun.sleep(20);
       const stale = await sendQuery(port, "kept.test", "A");
-      expect(data(stale)).toEqual(["192.0.2.9"]);
+      expect(answerData(stale)).toEqual(["192.0.2.9"]);
       expect((stale.answers![0] as { ttl: number }).ttl).toBe(30);
       expect((await sendQuery(port, "never.test", "A")).rcode).toBe("SERVFAIL");
       // The upstream is known to be down now, so a stale response comes without the wait of 1600 ms.
       const startedAt = performance.now();
-      expect(data(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
+      expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
       expect(performance.now() - startedAt).toBeLessThan(1500);
     } finally {
       upstream.silent = false;
     }
     upstream.answers.set("kept.test A", { answers: [a("kept.test", "192.0.2.10", 1)] });
-    await eventually(async () => data(await sendQuery(port, "kept.test", "A")), ["192.0.2.10"]);
+    await eventually(async () => answerData(await sendQuery(port, "kept.test", "A")), ["192.0.2.10"]);
   }, 30_000);
 
   test("refuses what it does not serve and survives any bytes", async () => {
@@ -250,7 +253,7 @@ describe("DnsServer", () => {
       }),
       { numRuns: 200 },
     );
-    expect(data(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
+    expect(answerData(await sendQuery(port, "web.default.svc.cluster.local", "A"))).toEqual(["10.96.0.10"]);
     const chaos = Uint8Array.of(
       0x12,
       0x67,

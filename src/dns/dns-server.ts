@@ -9,9 +9,9 @@ import { configMaps, endpointSlices, keyOf, namespaces, pods, services } from ".
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { type Configuration, configurationOfConfigMap, configurationOfFile, defaultConfiguration } from "./configuration.ts";
+import { type Configuration, defaultConfiguration, loadCorefile, loadFromConfigMap } from "./configuration.ts";
 import { Handler } from "./handler.ts";
-import { type Listen, Listener } from "./listener.ts";
+import { type ListenAddress, Listener } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { RELOAD_INTERVAL, ReloadingFile } from "./reloading-file.ts";
@@ -25,7 +25,7 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
   informers?: InformerFactory;
   /** The cluster domain, such as "cluster.local". */
   domain: string;
-  listen: readonly Listen[];
+  listen: readonly ListenAddress[];
   /** The upstream servers for names outside the cluster. Without them, `resolvConf` is read, and reloaded when it changes. */
   upstreams?: readonly UpstreamAddress[];
   resolvConf?: string;
@@ -123,12 +123,12 @@ export class DnsServer implements Component {
     if ("path" in corefile) {
       const file = new ReloadingFile(corefile.path);
       let lastText = file.text(Date.now());
-      await this.#apply(configurationOfFile(corefile.path, domain));
+      await this.#apply(loadCorefile(corefile.path, domain));
       this.#reloadTimer = setInterval(() => {
         const text = file.text(Date.now());
         if (text === lastText) return;
         lastText = text;
-        void this.#reload(() => configurationOfFile(corefile.path, domain));
+        void this.#reload(() => loadCorefile(corefile.path, domain));
       }, RELOAD_INTERVAL);
       this.#reloadTimer.unref?.();
       return;
@@ -137,7 +137,7 @@ export class DnsServer implements Component {
     const informer = this.#informers.for(configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
     await Promise.all([this.#apply(this.#defaultConfiguration), informer.synced]);
     const reloadFrom = (map: coreV1.ConfigMap) =>
-      this.#reload(() => configurationOfConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"), map);
+      this.#reload(() => loadFromConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"), map);
     this.#removeHandlers.push(
       informer.on({
         add: (map) => void reloadFrom(map),
@@ -165,9 +165,9 @@ export class DnsServer implements Component {
     }
   }
 
-  async #apply({ servers, files, notes }: Configuration): Promise<void> {
+  async #apply({ servers, files, warnings }: Configuration): Promise<void> {
     this.hasLocalMetrics = servers.some((server) => server.hasLocalMetrics);
-    for (const note of notes) this.#log.warn("Ignoring Corefile directive", { what: note });
+    for (const warning of warnings) this.#log.warn("Ignoring Corefile directive", { what: warning });
     const kubernetes = servers.find((s) => s.kubernetes)?.kubernetes;
     if (kubernetes?.pods === "verified") await this.#watchPods();
     if (kubernetes) this.#zone.configure(kubernetes);
@@ -188,7 +188,7 @@ export class DnsServer implements Component {
     if (this.#podsSynced) return this.#podsSynced;
     const informer = this.#informers.for(pods);
     const count = (pod: coreV1.Pod, by: 1 | -1) => {
-      for (const { ip } of pod.status?.podIPs ?? []) if (ip) this.#zone.countPod(pod.metadata.namespace!, ip, by);
+      for (const { ip } of pod.status?.podIPs ?? []) if (ip) this.#zone.adjustPodIpCount(pod.metadata.namespace!, ip, by);
     };
     this.#removeHandlers.push(
       informer.on({

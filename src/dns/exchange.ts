@@ -2,7 +2,7 @@
 import { connectUdp } from "../platform/sockets.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { Stream, StreamClosed } from "./stream.ts";
-import { encodeQuery, Rcode, scan } from "./wire.ts";
+import { encodeQuery, Rcode, scanResponse } from "./wire.ts";
 
 export interface Question {
   /** The question section. */
@@ -10,7 +10,7 @@ export interface Question {
   dnssecOk: boolean;
   checkingDisabled: boolean;
   /** Whether to send the query without EDNS. */
-  plain?: boolean;
+  disableEdns?: boolean;
 }
 
 const randomId = () => crypto.getRandomValues(new Uint16Array(1))[0]!;
@@ -28,7 +28,7 @@ function timeout(ms: number, upstream: UpstreamAddress, reject: (e: Error) => vo
   return setTimeout(() => reject(new Error(`no response from ${upstream.host}:${upstream.port} in ${ms} ms`)), ms);
 }
 
-async function overUdp(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
+async function exchangeUdp(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const id = randomId();
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
   // Avoid an unhandled rejection: the promise is never awaited if opening the socket or sending fails.
@@ -56,7 +56,7 @@ async function overUdp(to: UpstreamAddress, question: Question, ms: number): Pro
 const streams = new WeakMap<UpstreamAddress, Stream>();
 
 /** Reuses the open connection, and retries on a new one if the server has just closed it. */
-async function overStream(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
+async function exchangeStream(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const send = async (stream: Stream) => {
     const response = await stream.query((id) => encodeQuery(id, question.section, question), ms);
     if (!matchesQuery(response, (response[0]! << 8) | response[1]!, question.section))
@@ -82,9 +82,9 @@ const noEdnsRcodes: readonly number[] = [Rcode.FORMERR, Rcode.NOTIMP];
 /** Returns the server's response. Throws if none arrives within `ms` milliseconds. */
 export async function exchange(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const isStream = to.tcp || to.tls !== undefined;
-  const send = (request: Question) => (isStream ? overStream(to, request, ms) : overUdp(to, request, ms));
+  const send = (request: Question) => (isStream ? exchangeStream(to, request, ms) : exchangeUdp(to, request, ms));
   let response = await send(question);
-  if (noEdnsRcodes.includes(response[3]! & 15)) response = await send({ ...question, plain: true });
+  if (noEdnsRcodes.includes(response[3]! & 15)) response = await send({ ...question, disableEdns: true });
   if (response.length === 12) throw new Error(`${to.host}:${to.port} rejected the query as malformed`);
-  return scan(response).truncated && !isStream ? overStream(to, question, ms) : response;
+  return scanResponse(response).truncated && !isStream ? exchangeStream(to, question, ms) : response;
 }

@@ -13,12 +13,12 @@ export interface Files {
   /** Throws an Error with a user-facing message if the file does not exist. */
   read(path: string): string;
   /** Throws if the Corefile cannot refer to this path. */
-  check(path: string): void;
+  validatePath(path: string): void;
   /** The contents of the files that match an `import` pattern, such as "conf.d/*.conf", by path. */
-  matching(pattern: string): ReadonlyMap<string, string>;
+  readGlob(pattern: string): ReadonlyMap<string, string>;
 }
 
-const patternOf = (glob: string) =>
+const globToRegExp = (glob: string) =>
   new RegExp(
     `^${glob
       .replace(/[.+^${}()|\\]/g, "\\$&")
@@ -27,7 +27,7 @@ const patternOf = (glob: string) =>
   );
 
 /** Keeps one reloading reader per path. */
-function reloading(text: (path: string) => (now: number) => string): Pick<Files, "text" | "servers"> {
+function reloadingReaders(text: (path: string) => (now: number) => string): Pick<Files, "text" | "servers"> {
   const texts = new Map<string, (now: number) => string>();
   const lists = new Map<string, (now: number) => readonly UpstreamAddress[]>();
   const textOf = (path: string) => {
@@ -46,17 +46,17 @@ function reloading(text: (path: string) => (now: number) => string): Pick<Files,
 }
 
 /** Resolves relative paths against `directory`. */
-export function filesOfDisk(directory: string): Files {
-  const at = (path: string) => resolve(directory, path);
+export function diskFiles(directory: string): Files {
+  const resolvePath = (path: string) => resolve(directory, path);
   return {
-    ...reloading((path) => {
-      const file = new ReloadingFile(at(path));
+    ...reloadingReaders((path) => {
+      const file = new ReloadingFile(resolvePath(path));
       return (now) => file.text(now);
     }),
-    read: (path) => readFileSync(at(path), "utf8"),
-    check: () => {},
-    matching(pattern) {
-      const [dir, matches] = [dirname(at(pattern)), patternOf(basename(pattern))];
+    read: (path) => readFileSync(resolvePath(path), "utf8"),
+    validatePath: () => {},
+    readGlob(pattern) {
+      const [dir, matches] = [dirname(resolvePath(pattern)), globToRegExp(basename(pattern))];
       let names: string[] = [];
       try {
         names = readdirSync(dir).filter((name) => matches.test(name));
@@ -72,11 +72,11 @@ const CONFIG_DIRECTORY = "/etc/coredns/";
 const RESOLV_CONF = "/etc/resolv.conf";
 
 /** @param resolvConf The host's resolv.conf, which a CoreDNS pod would inherit. */
-export function filesOfConfigMap(data: Readonly<Record<string, string>>, resolvConf: string): Files {
+export function configMapFiles(data: Readonly<Record<string, string>>, resolvConf: string): Files {
   const keyOf = (path: string) =>
     path.startsWith("/") ? (path.startsWith(CONFIG_DIRECTORY) ? path.slice(CONFIG_DIRECTORY.length) : undefined) : path;
   const hostResolvConf = new ReloadingFile(resolvConf);
-  const check = (path: string) => {
+  const validatePath = (path: string) => {
     // /etc/hosts is allowed but treated as empty, because the /etc/hosts of a CoreDNS pod has no useful entries.
     if (path !== RESOLV_CONF && path !== "/etc/hosts" && keyOf(path) === undefined)
       throw new Error(
@@ -84,16 +84,16 @@ export function filesOfConfigMap(data: Readonly<Record<string, string>>, resolvC
       );
   };
   return {
-    ...reloading((path) => (now) => (path === RESOLV_CONF ? hostResolvConf.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
-    check,
+    ...reloadingReaders((path) => (now) => (path === RESOLV_CONF ? hostResolvConf.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
+    validatePath,
     read(path) {
-      check(path);
+      validatePath(path);
       const text = data[keyOf(path) ?? ""];
       if (text === undefined) throw new Error(`the ConfigMap has no key ${keyOf(path) ?? path}`);
       return text;
     },
-    matching(pattern) {
-      const matches = patternOf(keyOf(pattern) ?? pattern);
+    readGlob(pattern) {
+      const matches = globToRegExp(keyOf(pattern) ?? pattern);
       return new Map(Object.entries(data).filter(([key]) => key !== "Corefile" && matches.test(key)));
     },
   };

@@ -26,7 +26,7 @@ export interface ForwarderOptions {
 
 const ROUNDS = 2;
 
-export type Outcome = { cached: CacheEntry; stale: boolean; hit: boolean } | { rcode: number };
+export type ForwardResult = { cached: CacheEntry; stale: boolean; hit: boolean } | { rcode: number };
 
 export class Forwarder {
   readonly #options: ForwarderOptions;
@@ -42,7 +42,7 @@ export class Forwarder {
     this.#upstreams = new Upstreams({
       list: options.upstreams,
       policy: options.policy,
-      changed: () => this.#cache.expire(this.#now()),
+      onChange: () => this.#cache.expireAll(this.#now()),
       now: this.#now,
       log: options.log,
     });
@@ -59,19 +59,19 @@ export class Forwarder {
   }
 
   /** `key` is the query's case-insensitive cache key. */
-  async resolve(key: string, name: string, question: Question): Promise<Outcome> {
+  async resolve(key: string, name: string, question: Question): Promise<ForwardResult> {
     const { metrics, maxConcurrent, cache } = this.#options;
     const fresh = this.cached(key);
     if (fresh) {
-      metrics.hit(fresh.negative);
+      metrics.recordCacheHit(fresh.negative);
       if (this.#cache.shouldPrefetch(fresh, this.#now()) && this.#inFlight.size < maxConcurrent)
         void this.#singleFlight(key, name, question);
       return { cached: fresh, stale: false, hit: true };
     }
-    metrics.missed();
+    metrics.recordCacheMiss();
     const stale = this.#cache.get(key, this.#now(), true);
     if (!this.#inFlight.has(key) && this.#inFlight.size >= maxConcurrent) {
-      metrics.rejected();
+      metrics.recordMaxConcurrentReject();
       return stale ? this.#serveStale(stale) : { rcode: Rcode.REFUSED };
     }
     const pending = this.#singleFlight(key, name, question);
@@ -86,8 +86,8 @@ export class Forwarder {
     return answer && !isFailure(answer) ? { cached: answer, stale: false, hit: false } : this.#serveStale(stale);
   }
 
-  #serveStale(cached: CacheEntry): Outcome {
-    this.#options.metrics.servedStale();
+  #serveStale(cached: CacheEntry): ForwardResult {
+    this.#options.metrics.recordServedStale();
     return { cached, stale: true, hit: true };
   }
 
@@ -108,15 +108,15 @@ export class Forwarder {
         const startedAt = performance.now();
         try {
           const response = await exchange(upstream, question, this.#options.timeout ?? 1500);
-          this.#options.metrics.forwarded(`${upstream.host}:${upstream.port}`, performance.now() - startedAt);
-          this.#upstreams.answered(upstream);
+          this.#options.metrics.observeUpstreamDuration(`${upstream.host}:${upstream.port}`, performance.now() - startedAt);
+          this.#upstreams.recordSuccess(upstream);
           const rcode = response[3]! & 15;
           // Only NOERROR and NXDOMAIN are final. After an error such as SERVFAIL or REFUSED, try the next upstream server.
           if (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN) return this.#cache.put(key, name, response, this.#now());
           failure = response;
         } catch (error) {
-          this.#options.metrics.upstreamFailed(`${upstream.host}:${upstream.port}`);
-          this.#upstreams.failed(upstream, error);
+          this.#options.metrics.recordUpstreamFailure(`${upstream.host}:${upstream.port}`);
+          this.#upstreams.recordFailure(upstream, error);
         }
       }
       if (failure) break;
@@ -125,8 +125,8 @@ export class Forwarder {
   }
 
   /** Whether the name belongs to this server's own loop detection probe, which means that an upstream server forwarded it back. */
-  isLoop(name: string): boolean {
-    return this.#upstreams.isLoop(name);
+  isLoopProbe(name: string): boolean {
+    return this.#upstreams.isLoopProbe(name);
   }
 }
 

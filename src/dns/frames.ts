@@ -2,7 +2,7 @@
 import type { TcpSocket } from "../platform/sockets.ts";
 import { putU16 } from "./wire.ts";
 
-export function framed(message: Uint8Array): Uint8Array {
+export function withLengthPrefix(message: Uint8Array): Uint8Array {
   const out = new Uint8Array(message.length + 2);
   putU16(out, 0, message.length);
   out.set(message, 2);

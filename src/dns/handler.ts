@@ -3,14 +3,15 @@ import { type Logger, logger } from "../platform/log.ts";
 import { ttlsAt } from "./cache.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Answer } from "./model/answer.ts";
-import { type AnswerClass, isWithin } from "./model/config.ts";
+import { type AnswerClass, isInZones } from "./model/config.ts";
 import { typeText } from "./model/types.ts";
-import { type Rewritten, rewrite } from "./rewrite.ts";
+import { type RewrittenQuery, rewrite } from "./rewrite.ts";
 import type { ServerBlock } from "./server-block.ts";
 import { unpack } from "./unpack.ts";
 import {
   CLASS_IN,
   encodeError,
+  encodeForwardedReply,
   encodeQuestion,
   encodeReply,
   parseQuery,
@@ -19,7 +20,6 @@ import {
   RecordType,
   type Reply,
   rcodeName,
-  relay,
   WireError,
 } from "./wire.ts";
 import type { Zone } from "./zone.ts";
@@ -77,7 +77,7 @@ export class Handler {
     const block = this.#blockOf(query.name);
     if (!block) return this.#errorResponse(query, limit, Rcode.REFUSED);
     const answer = this.#resolveWithRewrites(block, query, limit, 0);
-    return block.log && isWithin(query.name, block.log.zones)
+    return block.log && isInZones(query.name, block.log.zones)
       ? andThen(answer, (a) => this.#logQuery(query, a, block.log!.classes, from))
       : answer;
   }
@@ -88,7 +88,7 @@ export class Handler {
     let found: ServerBlock | undefined;
     let longest = -1;
     for (const block of this.#blocks)
-      for (const zone of block.zones) if (zone.length > longest && isWithin(name, [zone])) [found, longest] = [block, zone.length];
+      for (const zone of block.zones) if (zone.length > longest && isInZones(name, [zone])) [found, longest] = [block, zone.length];
     return found;
   }
 
@@ -128,7 +128,7 @@ export class Handler {
   }
 
   /** Converts the response to a rewritten query into a response to the original. */
-  #revertRewrite(query: Query, { restore }: Rewritten, answer: Answer, limit: number): Answer {
+  #revertRewrite(query: Query, { restore }: RewrittenQuery, answer: Answer, limit: number): Answer {
     const reencode = (bytes: Uint8Array) => {
       const { answers, authorities = [], additionals = [], ...rest } = unpack(bytes);
       const reply = {
@@ -149,7 +149,7 @@ export class Handler {
     if (fromHosts) return this.#reply(query, fromHosts, limit);
     const fromCluster = block.kubernetes && this.#kubernetes(block, query, limit, depth);
     if (fromCluster) return fromCluster;
-    if (this.#blocks.some((b) => b.forwarders.some((f) => f.isLoop(name)))) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
+    if (this.#blocks.some((b) => b.forwarders.some((f) => f.isLoopProbe(name)))) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
     const forwarder = block.forwarder(name);
     return forwarder ? this.#forward(forwarder, query, limit) : this.#errorResponse(query, limit, Rcode.SERVFAIL);
   }
@@ -159,19 +159,19 @@ export class Handler {
     const { reverse, fallthrough } = kubernetes!;
     const zone = this.#zone;
     const { name, type } = query;
-    if (zone.owns(name)) {
+    if (zone.isAuthoritativeFor(name)) {
       const reply = zone.lookup(name, type);
-      if (reply.rcode === Rcode.NXDOMAIN && isWithin(name, fallthrough)) return undefined;
+      if (reply.rcode === Rcode.NXDOMAIN && isInZones(name, fallthrough)) return undefined;
       const isAddressQuery = type === RecordType.A || type === RecordType.AAAA;
-      if (reply.external === undefined || !isAddressQuery) return this.#reply(query, reply, limit, zone.generation);
-      return this.#chaseCname(query, reply, reply.external, limit, depth);
+      if (reply.externalName === undefined || !isAddressQuery) return this.#reply(query, reply, limit, zone.generation);
+      return this.#chaseCname(query, reply, reply.externalName, limit, depth);
     }
-    const local = zone.localhost(name, type);
+    const local = zone.lookupLocalhost(name, type);
     if (local) return this.#reply(query, local, limit, zone.generation);
     if (!reverse || !name.endsWith(".arpa")) return undefined;
     const reply = zone.reverse(name, type);
     if (reply) return this.#reply(query, reply, limit, zone.generation);
-    return isWithin(name, fallthrough) ? undefined : this.#errorResponse(query, limit, Rcode.NXDOMAIN);
+    return isInZones(name, fallthrough) ? undefined : this.#errorResponse(query, limit, Rcode.NXDOMAIN);
   }
 
   /** Follows an ExternalName's CNAME, and appends the target's addresses. */
@@ -194,7 +194,7 @@ export class Handler {
       if ("rcode" in outcome) return this.#errorResponse(query, limit, outcome.rcode);
       const { message } = outcome.cached;
       return {
-        bytes: relay(query, message, ttlsAt(outcome.cached, Date.now()), limit),
+        bytes: encodeForwardedReply(query, message, ttlsAt(outcome.cached, Date.now()), limit),
         rcode: message[3]! & 15,
         type: query.type,
       };

@@ -1,6 +1,6 @@
 // The hosts plugin: serves names from a hosts(5) file and from inline entries.
-import { addressBytes, addressOfReverse, reverseKey } from "./addresses.ts";
-import { type HostsConfig, isWithin } from "./model/config.ts";
+import { addressBytes, reverseKey, reverseKeyFromName } from "./addresses.ts";
+import { type HostsConfig, isInZones } from "./model/config.ts";
 import { Rcode, type RecordData, RecordType, type Reply } from "./wire.ts";
 
 interface Names {
@@ -48,10 +48,10 @@ export class Hosts {
       answers: answers.map((data) => ({ name, ttl, data })),
     });
     if (type === RecordType.PTR) {
-      const names = reverse ? this.#names.names.get(addressOfReverse(name) ?? "") : undefined;
+      const names = reverse ? this.#names.names.get(reverseKeyFromName(name) ?? "") : undefined;
       return names && reply(names.map((target) => ({ type: "PTR", target })));
     }
-    if (!isWithin(name, zones)) return undefined;
+    if (!isInZones(name, zones)) return undefined;
     const addresses = this.#names.addresses.get(name);
     if (addresses) {
       const addressLength = type === RecordType.A ? 4 : type === RecordType.AAAA ? 16 : 0;
@@ -60,13 +60,13 @@ export class Hosts {
       );
     }
     // NXDOMAIN would need an SOA, which this plugin lacks.
-    return isWithin(name, fallthrough) ? undefined : { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
+    return isInZones(name, fallthrough) ? undefined : { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
   }
 
   #refresh(): void {
     const text = this.#read();
     if (text === this.#text) return;
     this.#text = text;
-    this.#names = parseHosts([...this.#config.lines, text].join("\n"));
+    this.#names = parseHosts([...this.#config.inlineEntries, text].join("\n"));
   }
 }

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { untilTrue } from "../testing/until.ts";
-import { framed } from "./frames.ts";
+import { withLengthPrefix } from "./frames.ts";
 import type { Handler } from "./handler.ts";
 import { Listener, MAX_PER_SOURCE } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
@@ -40,7 +40,7 @@ afterEach(async () => {
 function served(localAddress: string): Promise<Socket | undefined> {
   const socket = connect({ host: "127.0.0.1", port: listener.port, localAddress });
   sockets.push(socket);
-  socket.write(framed(Buffer.from("a name in the cluster")));
+  socket.write(withLengthPrefix(Buffer.from("a name in the cluster")));
   return new Promise((resolve) => {
     socket.once("data", () => resolve(socket));
     for (const event of ["error", "close"]) socket.on(event, () => resolve(undefined));

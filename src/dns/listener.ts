@@ -3,7 +3,7 @@ import { parseAddress } from "../api/rules/ip.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { listenTcp, type TcpSocket } from "../platform/sockets.ts";
-import { flush, framed } from "./frames.ts";
+import { flush, withLengthPrefix } from "./frames.ts";
 import type { Handler } from "./handler.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Answer } from "./model/answer.ts";
@@ -12,7 +12,7 @@ import { MainThreadUdp, type UdpServer } from "./udp/main-thread.ts";
 import { UdpThread } from "./udp/thread.ts";
 import type { Zone } from "./zone.ts";
 
-export interface Listen {
+export interface ListenAddress {
   /** An address of this machine. */
   host: string;
   /** 0 picks a port that is free for both UDP and TCP. */
@@ -57,7 +57,7 @@ export class Listener {
   }
 
   /** Throws an Error with code EADDRINUSE or EACCES that names the address. */
-  async open({ host, port }: Listen): Promise<void> {
+  async open({ host, port }: ListenAddress): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       this.#udp = await this.#bind(host, port);
       try {
@@ -75,9 +75,9 @@ export class Listener {
     const options = {
       answer: (data: Uint8Array, from: string) => this.#answer(data, false, from),
       isCacheable: (data: Uint8Array) => data.length < MAX_CACHEABLE_QUERY_SIZE,
-      kindOf: (query: Uint8Array, answer: Answer) => this.#metrics.kindOf("udp", query, answer),
+      seriesIndexOf: (query: Uint8Array, answer: Answer) => this.#metrics.seriesIndexOf("udp", query, answer),
       counts: this.#metrics.counts,
-      generation: this.#zone.shared,
+      generation: this.#zone.sharedGeneration,
       log: this.#log,
     };
     const address = parseAddress(host);
@@ -97,10 +97,10 @@ export class Listener {
   }
 
   #answer(data: Uint8Array, tcp: boolean, from: string): Answer | Promise<Answer | undefined> | undefined {
-    if (this.#forwarded.of(from) >= MAX_PER_SOURCE) return undefined;
+    if (this.#forwarded.get(from) >= MAX_PER_SOURCE) return undefined;
     const startedAt = performance.now();
     const recordMetrics = (answer: Answer) => {
-      this.#metrics.answered(tcp ? "tcp" : "udp", data, answer, from);
+      this.#metrics.recordResponse(tcp ? "tcp" : "udp", data, answer, from);
       this.#metrics.observeDuration(performance.now() - startedAt);
       return answer;
     };
@@ -123,7 +123,7 @@ export class Listener {
           const source = socket.remoteAddress;
           socket.data = { received: Buffer.alloc(0), unsent: [], pending: 0, source, isClosed: false };
           this.#connections.add(source, 1);
-          if (this.#connections.total > MAX_CONNECTIONS || this.#connections.of(source) > MAX_PER_SOURCE) socket.terminate();
+          if (this.#connections.total > MAX_CONNECTIONS || this.#connections.get(source) > MAX_PER_SOURCE) socket.terminate();
           else socket.timeout(IDLE_TIMEOUT);
         },
         data: (socket, data) => {
@@ -174,12 +174,12 @@ class SourceCounter {
   readonly #counts = new Map<string, number>();
   total = 0;
 
-  of(source: string): number {
+  get(source: string): number {
     return this.#counts.get(source) ?? 0;
   }
 
   add(source: string, change: 1 | -1): void {
-    const count = this.of(source) + change;
+    const count = this.get(source) + change;
     this.total += change;
     if (count === 0) this.#counts.delete(source);
     else this.#counts.set(source, count);
@@ -202,6 +202,6 @@ interface Connection {
 }
 
 function write(socket: TcpSocket<Connection>, message: Uint8Array): void {
-  socket.data.unsent.push(framed(message));
+  socket.data.unsent.push(withLengthPrefix(message));
   flush(socket, socket.data.unsent);
 }

@@ -2,19 +2,19 @@
 import { bucketOf, exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 import { processMetrics } from "../platform/process-metrics.ts";
 import type { Answer } from "./model/answer.ts";
-import { countAnswer, isIPv6Client, newCounts, takeCounts } from "./model/counts.ts";
+import { countAnswer, drainCounts, isIPv6Client, newCounts } from "./model/counts.ts";
 import { RecordType, rcodeName, typeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
 
-/** The maximum number of distinct `Kind` values, which is not reached in practice. Any excess shares the last counter slot. */
-const MAX_KINDS = 4096;
+/** The maximum number of distinct `Series` values, which is not reached in practice. Any excess shares the last counter slot. */
+const MAX_SERIES = 4096;
 const sizeBounds = [0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000];
 /** Bytes of an OPT record without options. */
-const OPT = 11;
+const OPT_RECORD_SIZE = 11;
 
-/** A combination of metric labels and size buckets. All responses of one Kind share a set of counters. */
-interface Kind {
+/** A combination of metric labels and size buckets. All responses of one series share a set of counters. */
+interface Series {
   index: number;
   proto: "udp" | "tcp";
   type: string;
@@ -29,7 +29,7 @@ function isDnssecOk(query: Uint8Array): boolean {
   let at = 12;
   while (query[at]) at += query[at]! + 1;
   const opt = at + 5;
-  return query.length >= opt + OPT && query[opt + 2] === RecordType.OPT && (query[opt + 7]! & 0x80) !== 0;
+  return query.length >= opt + OPT_RECORD_SIZE && query[opt + 2] === RecordType.OPT && (query[opt + 7]! & 0x80) !== 0;
 }
 
 function addSizes(histogram: Histogram, proto: string, bucket: number, count: number, bytes: number): void {
@@ -67,50 +67,50 @@ export class Metrics {
     "coredns_forward_max_concurrent_rejects_total",
     "Counter of the number of queries rejected because the concurrent queries were at maximum.",
   );
-  /** The responses since the last scrape, by kind. The UDP thread also writes to these. */
-  readonly counts = newCounts(MAX_KINDS);
-  readonly #kinds = new Map<string, Kind>();
+  /** The responses since the last scrape, by series. The UDP thread also writes to these. */
+  readonly counts = newCounts(MAX_SERIES);
+  readonly #series = new Map<string, Series>();
   /** The caches of the current configuration. */
   caches: readonly { readonly sizes: { success: number; denial: number } }[] = [];
 
-  /** The index of the response's kind in `counts`. */
-  kindOf(proto: "udp" | "tcp", query: Uint8Array, { type: code, rcode, bytes }: Answer): number {
+  /** The index of the response's series in `counts`. */
+  seriesIndexOf(proto: "udp" | "tcp", query: Uint8Array, { type: code, rcode, bytes }: Answer): number {
     const [type, dnssecOk] = [typeName(code), isDnssecOk(query)];
     const [queryBucket, responseBucket] = [bucketOf(sizeBounds, query.length), bucketOf(sizeBounds, bytes.length)];
     const key = `${proto} ${type} ${rcode} ${dnssecOk} ${queryBucket} ${responseBucket}`;
-    const index = this.#kinds.get(key)?.index ?? this.#kinds.size;
-    if (index === MAX_KINDS) return MAX_KINDS - 1;
-    if (index === this.#kinds.size) this.#kinds.set(key, { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket });
+    const index = this.#series.get(key)?.index ?? this.#series.size;
+    if (index === MAX_SERIES) return MAX_SERIES - 1;
+    if (index === this.#series.size) this.#series.set(key, { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket });
     return index;
   }
-  answered(proto: "udp" | "tcp", query: Uint8Array, answer: Answer, from: string): void {
-    countAnswer(this.counts, this.kindOf(proto, query, answer), query.length, answer.bytes.length, isIPv6Client(from));
+  recordResponse(proto: "udp" | "tcp", query: Uint8Array, answer: Answer, from: string): void {
+    countAnswer(this.counts, this.seriesIndexOf(proto, query, answer), query.length, answer.bytes.length, isIPv6Client(from));
   }
   observeDuration(ms: number): void {
     this.#duration.observe(ms / 1000, { server: SERVER, zone: "." });
   }
-  hit(negative: boolean): void {
+  recordCacheHit(negative: boolean): void {
     this.#hits.inc(1, { server: SERVER, type: negative ? "denial" : "success" });
   }
-  missed(): void {
+  recordCacheMiss(): void {
     this.#misses.inc(1, { server: SERVER });
   }
-  servedStale(): void {
+  recordServedStale(): void {
     this.#stale.inc(1, { server: SERVER });
   }
-  forwarded(to: string, ms: number): void {
+  observeUpstreamDuration(to: string, ms: number): void {
     this.#upstream.observe(ms / 1000, { proxy_name: "forward", to });
   }
-  upstreamFailed(to: string): void {
+  recordUpstreamFailure(to: string): void {
     this.#upstreamFailures.inc(1, { proxy_name: "forward", to });
   }
-  rejected(): void {
+  recordMaxConcurrentReject(): void {
     this.#rejects.inc();
   }
 
   text(): string {
-    for (const { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket } of this.#kinds.values()) {
-      const { answers, overIPv6, queryBytes, responseBytes } = takeCounts(this.counts, index);
+    for (const { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket } of this.#series.values()) {
+      const { answers, overIPv6, queryBytes, responseBytes } = drainCounts(this.counts, index);
       for (const [family, count] of Object.entries({ 1: answers - overIPv6, 2: overIPv6 }))
         if (count > 0) this.#requests.inc(count, { server: SERVER, zone: ".", proto, family, type });
       this.#responses.inc(answers, { server: SERVER, zone: ".", rcode: rcodeName(rcode) });

@@ -8,9 +8,9 @@ const rulesOf = (...lines: string[]) =>
   readCorefile(`. {\n${lines.map((l) => `rewrite ${l}`).join("\n")}\n}`, {
     domain: "cluster.local",
     env: {},
-    files: () => new Map(),
-    read: () => "",
-    check: () => {},
+    readGlob: () => new Map(),
+    readFile: () => "",
+    validatePath: () => {},
   }).servers[0]!.rewrites;
 const A = 1;
 const a = (name: string, ttl = 60): ResourceRecord => ({ name, ttl, data: { type: "A", address: Uint8Array.of(192, 0, 2, 1) } });

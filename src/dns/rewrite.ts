@@ -2,7 +2,7 @@
 import type { NameMatch, RewriteRule } from "./model/config.ts";
 import type { RecordData, ResourceRecord } from "./wire.ts";
 
-export interface Rewritten {
+export interface RewrittenQuery {
   name: string;
   type: number;
   /** Rewrites a record of the response for the client. */
@@ -14,7 +14,7 @@ type Change = (record: ResourceRecord) => ResourceRecord;
 /** Replaces "{1}", "{2}", … with the capture groups. */
 const expandGroups = (to: string, groups: RegExpExecArray) => to.replace(/\{(\d+)\}/g, (all, n) => groups[Number(n)] ?? all);
 
-function renamed(match: NameMatch, to: string, name: string): string | undefined {
+function replaceName(match: NameMatch, to: string, name: string): string | undefined {
   if (match.kind === "regex") {
     const groups = match.pattern.exec(name);
     return groups ? expandGroups(to, groups) : undefined;
@@ -26,19 +26,19 @@ function renamed(match: NameMatch, to: string, name: string): string | undefined
   return name.includes(text) ? name.replaceAll(text, to) : undefined;
 }
 
-const dotted = (name: string) => `${name}.`;
-const undotted = (name: string) => name.replace(/\.$/, "");
+const toFqdn = (name: string) => `${name}.`;
+const trimTrailingDot = (name: string) => name.replace(/\.$/, "");
 
 /** Changes the name of a record. */
 const rewriteName =
   (change: (name: string) => string): Change =>
-  (record) => ({ ...record, name: undotted(change(dotted(record.name))) });
+  (record) => ({ ...record, name: trimTrailingDot(change(toFqdn(record.name))) });
 
 /** Changes the first name in a record's data. */
 const rewriteValue =
   (change: (name: string) => string): Change =>
   (record) => {
-    const to = (name: string) => undotted(change(dotted(name)));
+    const to = (name: string) => trimTrailingDot(change(toFqdn(name)));
     const { data } = record;
     let next: RecordData = data;
     if ("target" in data) next = { ...data, target: to(data.target) };
@@ -51,8 +51,8 @@ const rewriteValue =
   };
 
 /** Returns the rewritten query, or undefined if no rule matches. */
-export function rewrite(rules: readonly RewriteRule[], name: string, type: number): Rewritten | undefined {
-  let [currentName, currentType] = [dotted(name), type];
+export function rewrite(rules: readonly RewriteRule[], name: string, type: number): RewrittenQuery | undefined {
+  let [currentName, currentType] = [toFqdn(name), type];
   const changes: Change[] = [];
   let matched = false;
   for (const { continues, rewrite: rule } of rules) {
@@ -61,7 +61,7 @@ export function rewrite(rules: readonly RewriteRule[], name: string, type: numbe
       currentType = rule.to;
     } else {
       const to = rule.field === "name" ? rule.to : currentName;
-      const next = renamed(rule.match, to, currentName);
+      const next = replaceName(rule.match, to, currentName);
       if (next === undefined) continue;
       if (rule.field === "ttl") changes.push((r) => ({ ...r, ttl: Math.min(rule.max, Math.max(rule.min, r.ttl)) }));
       else {
@@ -71,17 +71,17 @@ export function rewrite(rules: readonly RewriteRule[], name: string, type: numbe
         if (rule.auto) {
           // Also revert subdomains of the new name or, for a suffix rule, any name with the new suffix.
           const isSuffix = match.kind === "suffix";
-          const [from, back] = isSuffix ? [rule.to, match.text] : [next, before];
+          const [from, original] = isSuffix ? [rule.to, match.text] : [next, before];
           const revert = (text: string) =>
-            text === from || text.endsWith(isSuffix ? from : `.${from}`) ? text.slice(0, text.length - from.length) + back : text;
+            text === from || text.endsWith(isSuffix ? from : `.${from}`) ? text.slice(0, text.length - from.length) + original : text;
           changes.push(rewriteName(revert), rewriteValue(revert));
         }
-        for (const { of, pattern, to } of rule.answers) {
+        for (const { field, pattern, to } of rule.answers) {
           const change = (text: string) => {
             const groups = pattern.exec(text);
             return groups ? expandGroups(to, groups) : text;
           };
-          changes.push(of === "name" ? rewriteName(change) : rewriteValue(change));
+          changes.push(field === "name" ? rewriteName(change) : rewriteValue(change));
         }
       }
     }
@@ -89,5 +89,9 @@ export function rewrite(rules: readonly RewriteRule[], name: string, type: numbe
     if (!continues) break;
   }
   if (!matched) return undefined;
-  return { name: undotted(currentName), type: currentType, restore: (record) => changes.reduceRight((r, change) => change(r), record) };
+  return {
+    name: trimTrailingDot(currentName),
+    type: currentType,
+    restore: (record) => changes.reduceRight((r, change) => change(r), record),
+  };
 }

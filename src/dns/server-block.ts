@@ -3,7 +3,7 @@ import type { Logger } from "../platform/log.ts";
 import { Forwarder } from "./forwarder.ts";
 import { Hosts } from "./hosts.ts";
 import type { Metrics } from "./metrics.ts";
-import { type ForwardConfig, isWithin, type ServerConfig } from "./model/config.ts";
+import { type ForwardConfig, isInZones, type ServerConfig } from "./model/config.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 
 export interface BlockContext {
@@ -57,7 +57,7 @@ export function newServerBlock(config: ServerConfig, context: BlockContext): Ser
     rewrites,
     ...(kubernetes ? { kubernetes } : {}),
     hosts: config.hosts && new Hosts(config.hosts, () => (file === undefined ? "" : context.text(file))),
-    forwarder: (name) => forwards.find((f) => isWithin(name, [f.zone]) && (name === f.zone || !isWithin(name, f.except)))?.forwarder,
+    forwarder: (name) => forwards.find((f) => isInZones(name, [f.zone]) && (name === f.zone || !isInZones(name, f.except)))?.forwarder,
     forwarders: forwards.map((f) => f.forwarder),
   };
 }

@@ -1,6 +1,6 @@
 // A pipelined TCP or TLS connection to an upstream server (RFC 7766, 7858).
 import { connectTcp, connectTls, type TcpHandler, type TcpSocket } from "../platform/sockets.ts";
-import { flush, framed } from "./frames.ts";
+import { flush, withLengthPrefix } from "./frames.ts";
 import { type UpstreamAddress, upstreamName } from "./model/upstream.ts";
 
 /** Seconds after which an idle connection is closed. */
@@ -9,14 +9,14 @@ const IDLE_TIMEOUT = 10;
 /** The server closed the connection. A new one may succeed. */
 export class StreamClosed extends Error {}
 
-interface Waiting {
+interface PendingQuery {
   resolve(message: Uint8Array): void;
   reject(error: Error): void;
 }
 
 export class Stream {
   readonly #name: string;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #pending = new Map<number, PendingQuery>();
   readonly #ready: Promise<TcpSocket<undefined>>;
   #received = Buffer.alloc(0);
   readonly #unsent: Uint8Array[] = [];
@@ -31,8 +31,8 @@ export class Stream {
     const end = (error: Error) => {
       this.#isOpen = false;
       reject(error);
-      for (const { reject } of this.#waiting.values()) reject(error);
-      this.#waiting.clear();
+      for (const { reject } of this.#pending.values()) reject(error);
+      this.#pending.clear();
     };
     const handler: TcpHandler<undefined> = {
       open: (socket) => {
@@ -63,19 +63,19 @@ export class Stream {
   async query(encode: (id: number) => Uint8Array, ms: number): Promise<Uint8Array> {
     let id: number;
     do id = crypto.getRandomValues(new Uint16Array(1))[0]!;
-    while (this.#waiting.has(id));
+    while (this.#pending.has(id));
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-    this.#waiting.set(id, { resolve, reject });
+    this.#pending.set(id, { resolve, reject });
     const timer = setTimeout(() => reject(new Error(`no response from ${this.#name} in ${ms} ms`)), ms);
     this.#ready.then((socket) => {
-      this.#unsent.push(framed(encode(id)));
+      this.#unsent.push(withLengthPrefix(encode(id)));
       flush(socket, this.#unsent);
     }, reject);
     try {
       return await promise;
     } finally {
       clearTimeout(timer);
-      this.#waiting.delete(id);
+      this.#pending.delete(id);
     }
   }
 
@@ -86,7 +86,7 @@ export class Stream {
       if (this.#received.length < end) return;
       const message = new Uint8Array(this.#received.subarray(2, end));
       this.#received = this.#received.subarray(end);
-      if (message.length >= 12) this.#waiting.get((message[0]! << 8) | message[1]!)?.resolve(message);
+      if (message.length >= 12) this.#pending.get((message[0]! << 8) | message[1]!)?.resolve(message);
     }
   }
 }

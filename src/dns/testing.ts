@@ -4,7 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { freePort } from "../testing/ports.ts";
-import { framed } from "./frames.ts";
+import { withLengthPrefix } from "./frames.ts";
 
 export function service(name: string, spec: Partial<coreV1.ServiceSpec>, namespace = "default"): coreV1.Service {
   return { apiVersion: "v1", kind: "Service", metadata: { name, namespace }, spec: { type: "ClusterIP", ...spec } } as coreV1.Service;
@@ -78,7 +78,7 @@ export class FakeUpstream {
           // Parse whole messages, of which several may arrive at once.
           for (let rest = data; rest.length > 2; rest = rest.subarray(2 + rest.readUInt16BE(0))) {
             const answer = this.#answer(rest.subarray(2, 2 + rest.readUInt16BE(0)), this.tls ? "tls" : "tcp");
-            if (answer) socket.write(framed(answer));
+            if (answer) socket.write(withLengthPrefix(answer));
           }
         },
       },
@@ -128,7 +128,7 @@ export class Relay {
     relay.#udp = await Bun.udpSocket({
       hostname: "127.0.0.1",
       socket: {
-        data: (socket, message, port, address) => void relay.#pass(message, (answer) => socket.send(answer, port, address)),
+        data: (socket, message, port, address) => void relay.#forward(message, (answer) => socket.send(answer, port, address)),
         // The client may have closed its socket.
         error: () => {},
       },
@@ -140,7 +140,7 @@ export class Relay {
     return this.#udp.port;
   }
 
-  async #pass(message: Buffer, answer: (message: Buffer) => void): Promise<void> {
+  async #forward(message: Buffer, answer: (message: Buffer) => void): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, 3000);
     const upstreamSocket = await Bun.udpSocket({
@@ -164,7 +164,7 @@ export class Relay {
   }
 }
 
-export type Decoded = Packet & { rcode: string; flag_tc: boolean; flag_aa: boolean };
+export type DecodedResponse = Packet & { rcode: string; flag_tc: boolean; flag_aa: boolean };
 
 /** Sends one UDP query. Rejects after 20 seconds. */
 export async function sendQuery(
@@ -172,13 +172,13 @@ export async function sendQuery(
   name: string,
   type: RecordType,
   options: { edns?: number; raw?: Uint8Array } = {},
-): Promise<Decoded> {
-  const { promise, resolve, reject } = Promise.withResolvers<Decoded>();
+): Promise<DecodedResponse> {
+  const { promise, resolve, reject } = Promise.withResolvers<DecodedResponse>();
   const timer = setTimeout(() => reject(new Error(`no answer for ${name} ${type}`)), 20_000);
   const socket = await Bun.udpSocket({
     connect: { hostname: "127.0.0.1", port },
     socket: {
-      data: (_socket, data) => resolve(packet.decode(data) as unknown as Decoded),
+      data: (_socket, data) => resolve(packet.decode(data) as unknown as DecodedResponse),
       error: (...args: unknown[]) => reject(args.at(-1)),
     },
   });
@@ -198,7 +198,7 @@ export async function sendQuery(
 }
 
 /** The data of the answers, as text. */
-export function data(message: Decoded): string[] {
+export function answerData(message: DecodedResponse): string[] {
   return (message.answers ?? []).map((a) => {
     const d = (a as { data: unknown }).data;
     if (a.type === "SRV") {

@@ -6,7 +6,7 @@ import {
   type ResourceRecord,
   readName,
   type ScannedRecord,
-  scan,
+  scanResponse,
   skipName,
   u32,
   WireError,
@@ -25,16 +25,16 @@ const rdataNameLayouts: Readonly<Record<number, readonly [before: number, names:
 const NAPTR = 35;
 
 /** Splits RDATA into names and the bytes around them. */
-function partsOf(b: Uint8Array, { type, dataAt, end }: ScannedRecord): (Uint8Array | string)[] {
-  let [before, names] = rdataNameLayouts[type] ?? [end - dataAt, 0];
+function partsOf(b: Uint8Array, { type, rdataOffset, end }: ScannedRecord): (Uint8Array | string)[] {
+  let [before, names] = rdataNameLayouts[type] ?? [end - rdataOffset, 0];
   if (type === NAPTR) {
     // Skip the order, the preference and three character-strings.
-    let at = dataAt + 4;
+    let at = rdataOffset + 4;
     for (let i = 0; i < 3; i++) at += 1 + (b[at] ?? 0);
-    [before, names] = [at - dataAt, 1];
+    [before, names] = [at - rdataOffset, 1];
   }
-  const parts: (Uint8Array | string)[] = [b.slice(dataAt, dataAt + before)];
-  let at = dataAt + before;
+  const parts: (Uint8Array | string)[] = [b.slice(rdataOffset, rdataOffset + before)];
+  let at = rdataOffset + before;
   for (; names > 0; names--) {
     parts.push(readName(b, at));
     at = skipName(b, at);
@@ -44,18 +44,24 @@ function partsOf(b: Uint8Array, { type, dataAt, end }: ScannedRecord): (Uint8Arr
 }
 
 function dataOf(b: Uint8Array, record: ScannedRecord): RecordData {
-  const { type, dataAt, end } = record;
-  if (type === RecordType.A) return { type: "A", address: b.slice(dataAt, end) };
-  if (type === RecordType.AAAA) return { type: "AAAA", address: b.slice(dataAt, end) };
+  const { type, rdataOffset, end } = record;
+  if (type === RecordType.A) return { type: "A", address: b.slice(rdataOffset, end) };
+  if (type === RecordType.AAAA) return { type: "AAAA", address: b.slice(rdataOffset, end) };
   return { type: "OTHER", code: type, parts: partsOf(b, record) };
 }
 
 /** Throws a WireError when it is malformed. */
 export function unpack(b: Uint8Array): Reply {
-  const { records, rcode } = scan(b);
-  const of = (section: ScannedRecord["section"]): ResourceRecord[] =>
+  const { records, rcode } = scanResponse(b);
+  const recordsIn = (section: ScannedRecord["section"]): ResourceRecord[] =>
     records
       .filter((r) => r.section === section && r.type !== RecordType.OPT)
-      .map((r) => ({ name: readName(b, r.start), ttl: u32(b, r.ttlAt), data: dataOf(b, r) }));
-  return { rcode, authoritative: (b[2]! & 4) !== 0, answers: of("answer"), authorities: of("authority"), additionals: of("additional") };
+      .map((r) => ({ name: readName(b, r.start), ttl: u32(b, r.ttlOffset), data: dataOf(b, r) }));
+  return {
+    rcode,
+    authoritative: (b[2]! & 4) !== 0,
+    answers: recordsIn("answer"),
+    authorities: recordsIn("authority"),
+    additionals: recordsIn("additional"),
+  };
 }

@@ -9,7 +9,7 @@ import { untilTrue } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { parseResolvConf } from "./resolv-conf.ts";
-import { data, FakeUpstream, Relay, sendQuery } from "./testing.ts";
+import { answerData, FakeUpstream, Relay, sendQuery } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
@@ -33,7 +33,7 @@ describe("upstream servers", () => {
       failing.answers.set("x.test A", { rcode: "SERVFAIL" });
       good.answers.set("x.test A", { answers: [a("x.test", "192.0.2.1")] });
       await using s = await serve({ upstreams: [silent, failing, good].map((u) => ({ host: "127.0.0.1", port: u.port })) });
-      expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+      expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
     } finally {
       for (const u of [silent, failing, good]) u.stop();
     }
@@ -69,15 +69,15 @@ describe("upstream servers", () => {
     using six = await resolver("192.0.2.6", { host: "::1" });
     six.answers.set("long.test A", { answers: [a("long.test", "192.0.2.7")], truncate: true });
     await using s = await serve({ upstreams: [{ host: "::1", port: six.port }] });
-    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.6"]);
-    expect(data(await sendQuery(s.port, "long.test", "A"))).toEqual(["192.0.2.7"]);
+    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.6"]);
+    expect(answerData(await sendQuery(s.port, "long.test", "A"))).toEqual(["192.0.2.7"]);
   });
 
   test("without EDNS support are queried without it", async () => {
     using old = await resolver("192.0.2.1");
     old.rejectsEdns = true;
     await using s = await serve({ upstreams: [{ host: "127.0.0.1", port: old.port }] });
-    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
   });
 
   test("are replaced as soon as resolv.conf changes, also for cached names", async () => {
@@ -88,16 +88,16 @@ describe("upstream servers", () => {
       using office = await resolver("198.51.100.1");
       writeFileSync(file, `nameserver 127.0.0.1:${home.port}\n`);
       await using s = await serve({ resolvConf: file });
-      expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+      expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
       // As NetworkManager does it.
       writeFileSync(`${file}.new`, `nameserver 127.0.0.1:${office.port}\noptions use-vc\n`);
       renameSync(`${file}.new`, file);
-      await untilTrue(async () => data(await sendQuery(s.port, "x.test", "A"))[0] === "198.51.100.1");
+      await untilTrue(async () => answerData(await sendQuery(s.port, "x.test", "A"))[0] === "198.51.100.1");
       expect(office.queries).toEqual(["tcp x.test A"]);
       // Cached names are still served while the host is offline.
       rmSync(file);
       await untilTrue(async () => (await sendQuery(s.port, "new.test", "A")).rcode === "SERVFAIL");
-      expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["198.51.100.1"]);
+      expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["198.51.100.1"]);
     } finally {
       rmSync(directory, { recursive: true });
     }
@@ -108,16 +108,16 @@ describe("upstream servers", () => {
     using second = await resolver("192.0.2.2");
     first.silent = true;
     await using s = await serve({ upstreams: [first, second].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
-    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
+    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
     await untilTrue(async () => {
       const startedAt = performance.now();
-      expect(data(await sendQuery(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
+      expect(answerData(await sendQuery(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
       expect(performance.now() - startedAt).toBeLessThan(700);
       // Continue past the first backoff.
       return second.queries.length > 30;
     });
     first.silent = false;
-    await untilTrue(async () => data(await sendQuery(s.port, "x.test", "A"))[0] === "192.0.2.1");
+    await untilTrue(async () => answerData(await sendQuery(s.port, "x.test", "A"))[0] === "192.0.2.1");
   });
 
   test("that later start to forward to this server are detected and skipped", async () => {
@@ -125,9 +125,9 @@ describe("upstream servers", () => {
     using other = await resolver("192.0.2.2");
     using between = await Relay.start(other.port);
     await using s = await serve({ upstreams: [between, good].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
-    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
+    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
     between.to = s.port;
-    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
     await untilTrue(async () => {
       const startedAt = performance.now();
       await sendQuery(s.port, "y.test", "A");

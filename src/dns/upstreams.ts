@@ -13,7 +13,7 @@ export interface UpstreamsOptions {
   /** Default: sequential. */
   policy?: ForwardConfig["policy"] | undefined;
   /** Called when the list changes. The host may be on another network, where names resolve differently. */
-  changed(): void;
+  onChange(): void;
   now: () => number;
   log?: Logger;
 }
@@ -26,9 +26,9 @@ const PROBE_TIMEOUT = 2000;
 interface Health {
   failures: number;
   /** When the next health check is due. */
-  until: number;
+  nextCheckAt: number;
   /** Whether the server forwards back to this one. */
-  loops: boolean;
+  hasLoop: boolean;
 }
 
 export class Upstreams {
@@ -36,7 +36,7 @@ export class Upstreams {
   readonly #log: Logger;
   readonly #health = new Map<string, Health>();
   /** Loop detection probes in flight, by query name. */
-  readonly #probes = new Map<string, { health: Health; resolver: string; returned: boolean }>();
+  readonly #probes = new Map<string, { health: Health; resolver: string; loopedBack: boolean }>();
   #list: readonly UpstreamAddress[] | undefined;
   #roundRobin = 0;
 
@@ -54,7 +54,7 @@ export class Upstreams {
     if (before === undefined || before === list.map(upstreamName).join()) return list;
     this.#log.info("Upstream DNS servers changed", { resolvers: list.map(upstreamName).join() || "none" });
     this.#health.clear();
-    this.#options.changed();
+    this.#options.onChange();
     return list;
   }
 
@@ -63,10 +63,10 @@ export class Upstreams {
     const now = this.#options.now();
     const ranked = this.#applyPolicy(this.refresh()).map((upstream) => ({ upstream, health: this.#healthOf(upstream) }));
     for (const { upstream, health } of ranked)
-      if ((health.failures > 0 || health.loops) && health.until <= now) this.#healthCheck(upstream, health);
-    const rank = ({ failures, until }: Health) => (failures === 0 ? 0 : until);
+      if ((health.failures > 0 || health.hasLoop) && health.nextCheckAt <= now) this.#healthCheck(upstream, health);
+    const rank = ({ failures, nextCheckAt }: Health) => (failures === 0 ? 0 : nextCheckAt);
     return ranked
-      .filter(({ health }) => !health.loops)
+      .filter(({ health }) => !health.hasLoop)
       .sort((a, b) => rank(a.health) - rank(b.health))
       .map(({ upstream }) => upstream);
   }
@@ -80,18 +80,18 @@ export class Upstreams {
 
   allDown(): boolean {
     return this.refresh().every((upstream) => {
-      const { failures, loops } = this.#healthOf(upstream);
-      return failures > 0 || loops;
+      const { failures, hasLoop } = this.#healthOf(upstream);
+      return failures > 0 || hasLoop;
     });
   }
 
-  answered(upstream: UpstreamAddress): void {
+  recordSuccess(upstream: UpstreamAddress): void {
     const health = this.#healthOf(upstream);
     if (health.failures > 1) this.#log.info("Upstream DNS server is responding again", { resolver: upstreamName(upstream) });
     health.failures = 0;
   }
 
-  failed(upstream: UpstreamAddress, error: unknown): void {
+  recordFailure(upstream: UpstreamAddress, error: unknown): void {
     const health = this.#healthOf(upstream);
     health.failures++;
     this.#backOff(health);
@@ -105,11 +105,11 @@ export class Upstreams {
   }
 
   /** Whether the name belongs to one of this server's loop detection probes. If so, the probed upstream is marked as looping. */
-  isLoop(name: string): boolean {
+  isLoopProbe(name: string): boolean {
     const probe = this.#probes.get(name);
     if (!probe) return false;
     const { health, resolver } = probe;
-    if (!health.loops)
+    if (!health.hasLoop)
       this.#log.error(
         "Forwarding loop detected; ignoring this upstream DNS server. Set --upstream or a different --resolv-conf",
         undefined,
@@ -117,22 +117,22 @@ export class Upstreams {
           resolver,
         },
       );
-    probe.returned = true;
-    health.loops = true;
+    probe.loopedBack = true;
+    health.hasLoop = true;
     this.#backOff(health);
     return true;
   }
 
   #backOff(health: Health): void {
-    const delay = health.loops ? failureBackoff.max : backoffDelay(failureBackoff, health.failures - 1);
-    health.until = this.#options.now() + delay;
+    const delay = health.hasLoop ? failureBackoff.max : backoffDelay(failureBackoff, health.failures - 1);
+    health.nextCheckAt = this.#options.now() + delay;
   }
 
   #healthOf(upstream: UpstreamAddress): Health {
     const name = upstreamName(upstream);
     let health = this.#health.get(name);
     if (!health) {
-      health = { failures: 0, until: 0, loops: false };
+      health = { failures: 0, nextCheckAt: 0, hasLoop: false };
       this.#health.set(name, health);
       void this.#detectLoop(upstream, health);
     }
@@ -142,26 +142,26 @@ export class Upstreams {
   /** Probes a failing server in the background, so that no client waits for it. */
   #healthCheck(upstream: UpstreamAddress, health: Health): void {
     this.#backOff(health);
-    if (health.loops) return void this.#detectLoop(upstream, health);
+    if (health.hasLoop) return void this.#detectLoop(upstream, health);
     exchange(upstream, question("", RecordType.NS), PROBE_TIMEOUT).then(
-      () => this.answered(upstream),
-      (error: unknown) => this.failed(upstream, error),
+      () => this.recordSuccess(upstream),
+      (error: unknown) => this.recordFailure(upstream, error),
     );
   }
 
   /** Queries a random name. If that query arrives at this server, the upstream forwards in a loop. */
   async #detectLoop(upstream: UpstreamAddress, health: Health): Promise<void> {
     const name = `${crypto.randomUUID()}.loop-probe.kubun`;
-    const probe = { health, resolver: upstreamName(upstream), returned: false };
+    const probe = { health, resolver: upstreamName(upstream), loopedBack: false };
     this.#probes.set(name, probe);
     try {
       await exchange(upstream, question(name, RecordType.HINFO), PROBE_TIMEOUT);
-      if (!probe.returned) this.answered(upstream);
+      if (!probe.loopedBack) this.recordSuccess(upstream);
     } catch (error) {
       this.#log.info("No response to the loop detection probe", { err: String(error) }, 4);
     }
     this.#probes.delete(name);
-    if (!probe.returned) health.loops = false;
+    if (!probe.loopedBack) health.hasLoop = false;
   }
 }
 

@@ -153,7 +153,7 @@ export type RecordData =
       numbers: readonly [serial: number, refresh: number, retry: number, expire: number, minimum: number];
     };
 
-export const codeOf = (data: RecordData): number => (data.type === "OTHER" ? data.code : RecordType[data.type]);
+export const recordTypeOf = (data: RecordData): number => (data.type === "OTHER" ? data.code : RecordType[data.type]);
 
 export interface ResourceRecord {
   name: string;
@@ -204,11 +204,11 @@ class Writer {
   }
 
   /** Writes a record. Returns false, and writes nothing, if it does not fit. */
-  record({ name, ttl, data }: ResourceRecord): boolean {
+  writeRecord({ name, ttl, data }: ResourceRecord): boolean {
     const start = this.at;
     if (start + name.length + 12 + sizeOf(data) > scratch.length) return false;
     this.#name(name);
-    this.#u16(codeOf(data));
+    this.#u16(recordTypeOf(data));
     this.#u16(CLASS_IN);
     this.#u32(ttl);
     const length = this.at;
@@ -318,7 +318,7 @@ export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Arr
   [reply.answers, reply.authorities ?? [], reply.additionals ?? []].forEach((section, i) => {
     for (const record of section) {
       if (truncated) return;
-      if (w.record(record)) counts[i]!++;
+      if (w.writeRecord(record)) counts[i]!++;
       else if (i < 2) truncated = true;
       else return;
     }
@@ -346,18 +346,18 @@ export function encodeError(b: Uint8Array, rcode: number): Uint8Array {
   return out;
 }
 
-/** Encodes a query to an upstream server, with EDNS unless `plain` is set. */
+/** Encodes a query to an upstream server, with EDNS unless `disableEdns` is set. */
 export function encodeQuery(
   id: number,
   question: Uint8Array,
-  options: { dnssecOk: boolean; checkingDisabled: boolean; plain?: boolean },
+  options: { dnssecOk: boolean; checkingDisabled: boolean; disableEdns?: boolean },
 ): Uint8Array {
-  const out = new Uint8Array(12 + question.length + (options.plain ? 0 : OPT_BYTES));
+  const out = new Uint8Array(12 + question.length + (options.disableEdns ? 0 : OPT_BYTES));
   putU16(out, 0, id);
   putU16(out, 2, RD | (options.checkingDisabled ? CD : 0));
   putU16(out, 4, 1);
   out.set(question, 12);
-  if (options.plain) return out;
+  if (options.disableEdns) return out;
   putU16(out, 10, 1);
   writeOpt(out, 12 + question.length, 0, options.dnssecOk);
   return out;
@@ -381,12 +381,12 @@ export interface ScannedRecord {
   section: "answer" | "authority" | "additional";
   start: number;
   type: number;
-  ttlAt: number;
-  dataAt: number;
+  ttlOffset: number;
+  rdataOffset: number;
   end: number;
 }
 
-export interface Scanned {
+export interface ScannedResponse {
   id: number;
   rcode: number;
   truncated: boolean;
@@ -397,7 +397,7 @@ export interface Scanned {
 const sections = ["answer", "authority", "additional"] as const;
 
 /** Locates a response's records. Throws WireError unless it is a well-formed response with one question. */
-export function scan(b: Uint8Array): Scanned {
+export function scanResponse(b: Uint8Array): ScannedResponse {
   if (b.length < 12) throw new WireError("shorter than a header");
   const flags = u16(b, 2);
   if (!(flags & QR) || u16(b, 4) !== 1) throw new WireError("not a response to one question");
@@ -409,10 +409,10 @@ export function scan(b: Uint8Array): Scanned {
       const start = at;
       at = skipName(b, at);
       if (at + 10 > b.length) throw new WireError("record runs past the end");
-      const dataAt = at + 10;
-      const end = dataAt + u16(b, at + 8);
+      const rdataOffset = at + 10;
+      const end = rdataOffset + u16(b, at + 8);
       if (end > b.length) throw new WireError("record runs past the end");
-      records.push({ section, start, type: u16(b, at), ttlAt: at + 4, dataAt, end });
+      records.push({ section, start, type: u16(b, at), ttlOffset: at + 4, rdataOffset, end });
       at = end;
     }
   });
@@ -420,7 +420,7 @@ export function scan(b: Uint8Array): Scanned {
 }
 
 /** Removes the OPT record, which is hop-by-hop. */
-export function withoutOpt(b: Uint8Array, scanned: Scanned): Uint8Array {
+export function withoutOpt(b: Uint8Array, scanned: ScannedResponse): Uint8Array {
   const opt = scanned.records.find((r) => r.type === RecordType.OPT);
   if (!opt) return b;
   const out = new Uint8Array(b.length - (opt.end - opt.start));
@@ -435,7 +435,12 @@ export function withoutOpt(b: Uint8Array, scanned: Scanned): Uint8Array {
  * Adapts an upstream response without OPT to this query's ID, flags and case, and sets the given TTLs. Sets TC if it
  * exceeds `limit` bytes.
  */
-export function relay(query: Query, b: Uint8Array, ttls: readonly (readonly [at: number, ttl: number])[], limit: number): Uint8Array {
+export function encodeForwardedReply(
+  query: Query,
+  b: Uint8Array,
+  ttls: readonly (readonly [at: number, ttl: number])[],
+  limit: number,
+): Uint8Array {
   const rcode = u16(b, 2) & 15;
   const fits = b.length + (query.edns ? OPT_BYTES : 0) <= limit;
   const body = fits ? b.length : 12 + query.question.length;

@@ -4,9 +4,9 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { localhostService } from "../api/rules/localhost-service.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
-import { addressBytes, addressOfReverse, reverseKey } from "./addresses.ts";
+import { addressBytes, reverseKey, reverseKeyFromName } from "./addresses.ts";
 import type { KubernetesConfig } from "./model/config.ts";
-import { codeOf, Rcode, type RecordData, RecordType, type Reply, type ResourceRecord } from "./wire.ts";
+import { Rcode, type RecordData, RecordType, type Reply, type ResourceRecord, recordTypeOf } from "./wire.ts";
 
 export interface ZoneOptions extends Pick<KubernetesConfig, "ttl" | "pods"> {
   /** The cluster domain, such as "cluster.local". */
@@ -56,7 +56,7 @@ export class Zone {
   readonly #reverse = new Map<string, Map<string, string>>();
   readonly #podAddresses = new Map<string, number>();
   /** Holds the generation in memory that the UDP thread shares. */
-  readonly shared = new Uint32Array(new SharedArrayBuffer(4)).fill(1);
+  readonly sharedGeneration = new Uint32Array(new SharedArrayBuffer(4)).fill(1);
 
   constructor(options: ZoneOptions) {
     this.domain = options.domain.toLowerCase().replace(/\.$/, "");
@@ -66,10 +66,10 @@ export class Zone {
 
   /** The generation increases with each change, and is also the SOA serial. */
   get generation(): number {
-    return this.shared[0]!;
+    return this.sharedGeneration[0]!;
   }
   set generation(next: number) {
-    Atomics.store(this.shared, 0, next);
+    Atomics.store(this.sharedGeneration, 0, next);
   }
 
   configure({ ttl, pods }: Pick<KubernetesConfig, "ttl" | "pods">): void {
@@ -96,7 +96,7 @@ export class Zone {
     this.#services.delete(key);
     this.generation++;
     if (!service) return;
-    const record = this.#compile(service, slices);
+    const record = this.#buildServiceRecord(service, slices);
     this.#services.set(key, record);
     const ptrNames = new Map<string, string>();
     for (const e of record.endpoints) ptrNames.set(reverseKey(e.address), `${e.hostname}.${record.name}`);
@@ -106,17 +106,17 @@ export class Zone {
   }
 
   /** Adds (1) or removes (-1) a pod's address, for "pods verified". */
-  countPod(namespace: string, ip: string, by: 1 | -1): void {
+  adjustPodIpCount(namespace: string, ip: string, delta: 1 | -1): void {
     const bytes = addressBytes(ip);
     if (!bytes) return;
     const key = `${namespace}/${reverseKey(bytes)}`;
-    const n = (this.#podAddresses.get(key) ?? 0) + by;
+    const n = (this.#podAddresses.get(key) ?? 0) + delta;
     if (n > 0) this.#podAddresses.set(key, n);
     else this.#podAddresses.delete(key);
     this.generation++;
   }
 
-  #compile(service: coreV1.Service, slices: readonly discoveryV1.EndpointSlice[]): ServiceRecord {
+  #buildServiceRecord(service: coreV1.Service, slices: readonly discoveryV1.EndpointSlice[]): ServiceRecord {
     const { spec, metadata } = service;
     const name = `${metadata.name}.${metadata.namespace}.svc.${this.domain}`.toLowerCase();
     const external = spec?.type === "ExternalName";
@@ -135,21 +135,21 @@ export class Zone {
   }
 
   /** Whether the name is in the cluster domain. */
-  owns(name: string): boolean {
+  isAuthoritativeFor(name: string): boolean {
     return name === this.domain || name.endsWith(`.${this.domain}`);
   }
 
-  /** Looks up a name in the zone. `external` is the CNAME target of an ExternalName Service. */
-  lookup(name: string, type: number): Reply & { external?: string } {
+  /** Looks up a name in the zone. `externalName` is the CNAME target of an ExternalName Service. */
+  lookup(name: string, type: number): Reply & { externalName?: string } {
     const labels = name === this.domain ? [] : name.slice(0, -this.domain.length - 1).split(".");
     const service = this.#externalService(labels);
     if (service?.externalName) {
       const cname: ResourceRecord = { name, ttl: this.ttl, data: { type: "CNAME", target: service.externalName } };
-      return { rcode: Rcode.NOERROR, authoritative: true, answers: [cname], external: service.externalName };
+      return { rcode: Rcode.NOERROR, authoritative: true, answers: [cname], externalName: service.externalName };
     }
     const found = this.#find(labels, type);
     if (found === "no such name") return { rcode: Rcode.NXDOMAIN, authoritative: true, answers: [], authorities: [this.#soa()] };
-    const matching = found.records.filter((r) => type === RecordType.ANY || codeOf(r.data) === type);
+    const matching = found.records.filter((r) => type === RecordType.ANY || recordTypeOf(r.data) === type);
     if (matching.length === 0) return { rcode: Rcode.NOERROR, authoritative: true, answers: [], authorities: [this.#soa()] };
     const additionals = new Map(matching.flatMap((r) => r.additionals ?? []).map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]));
     return {
@@ -161,16 +161,16 @@ export class Zone {
   }
 
   /** Resolves NAME.localhost to the gateway Service's cluster IPs. Returns undefined for other names, or if the Service is missing. */
-  localhost(name: string, type: number): Reply | undefined {
+  lookupLocalhost(name: string, type: number): Reply | undefined {
     const service = name.endsWith(".localhost") && this.#services.get(`${localhostService.namespace}/${localhostService.name}`);
     if (!service) return undefined;
-    const records = service.addresses.map(addressRecord).filter((data) => codeOf(data) === type);
+    const records = service.addresses.map(addressRecord).filter((data) => recordTypeOf(data) === type);
     return { rcode: Rcode.NOERROR, authoritative: true, answers: records.map((data) => ({ name, ttl: this.ttl, data })) };
   }
 
   /** Looks up a name below in-addr.arpa or ip6.arpa. Returns undefined for an unknown address. */
   reverse(name: string, type: number): Reply | undefined {
-    const key = addressOfReverse(name);
+    const key = reverseKeyFromName(name);
     const names = key === undefined ? undefined : this.#reverse.get(key);
     if (!names) return undefined;
     const targets = type === RecordType.PTR || type === RecordType.ANY ? [...new Set(names.values())].sort() : [];
@@ -209,8 +209,8 @@ export class Zone {
         if (last === "dns") return labels[0] === "ns" ? this.#nameServer() : "no such name";
         return (last === "svc" || last === "pod") && this.#namespaces.has(labels[0]!) ? { records: [] } : "no such name";
       default:
-        if (last === "pod") return labels.length === 3 ? this.#pod(labels[0]!, labels[1]!) : "no such name";
-        return last === "svc" ? this.#service(labels, type) : "no such name";
+        if (last === "pod") return labels.length === 3 ? this.#lookupPod(labels[0]!, labels[1]!) : "no such name";
+        return last === "svc" ? this.#lookupService(labels, type) : "no such name";
     }
   }
 
@@ -219,21 +219,21 @@ export class Zone {
     return { records: (clusterDns?.addresses ?? []).map((a) => ({ data: addressRecord(a) })) };
   }
 
-  #pod(label: string, namespace: string): LookupResult {
+  #lookupPod(label: string, namespace: string): LookupResult {
     const address = addressBytes(label.replaceAll("-", ".")) ?? addressBytes(label.replaceAll("-", ":"));
     if (!address || !this.#namespaces.has(namespace) || this.#pods === "disabled") return "no such name";
     if (this.#pods === "verified" && !this.#podAddresses.has(`${namespace}/${reverseKey(address)}`)) return "no such name";
     return { records: [{ data: addressRecord(address) }] };
   }
 
-  #service(labels: readonly string[], type: number): LookupResult {
+  #lookupService(labels: readonly string[], type: number): LookupResult {
     const service = this.#services.get(`${labels.at(-2)}/${labels.at(-3)}`);
     if (!service || service.externalName !== undefined) return "no such name";
     if (service.headless && service.endpoints.length === 0) return "no such name";
     if (labels.length === 3) {
       const addresses = service.headless ? service.endpoints.map((e) => e.address) : service.addresses;
       const records: RecordSet[] = unique(addresses).map((a) => ({ data: addressRecord(a) }));
-      return { records: type === RecordType.SRV ? this.#srv(service, () => true) : records };
+      return { records: type === RecordType.SRV ? this.#srvRecords(service, () => true) : records };
     }
     if (labels.length === 4) {
       // A label such as _tcp is an empty non-terminal. Any other label is an endpoint's hostname.
@@ -243,18 +243,18 @@ export class Zone {
       }
       const matching = service.endpoints.filter((e) => e.hostname === labels[0]);
       if (matching.length === 0) return "no such name";
-      if (type === RecordType.SRV) return { records: this.#srv({ ...service, headless: true, endpoints: matching }, () => true) };
+      if (type === RecordType.SRV) return { records: this.#srvRecords({ ...service, headless: true, endpoints: matching }, () => true) };
       return { records: unique(matching.map((e) => e.address)).map((a) => ({ data: addressRecord(a) })) };
     }
     if (labels.length === 5 && labels[0]!.startsWith("_") && labels[1]!.startsWith("_")) {
       const [name, protocol] = [labels[0]!.slice(1), labels[1]!.slice(1)];
-      const records = this.#srv(service, (p) => p.name === name && p.protocol === protocol);
+      const records = this.#srvRecords(service, (p) => p.name === name && p.protocol === protocol);
       return records.length > 0 ? { records } : "no such name";
     }
     return "no such name";
   }
 
-  #srv(service: ServiceRecord, matches: (port: { name: string; protocol: string }) => boolean): RecordSet[] {
+  #srvRecords(service: ServiceRecord, matches: (port: { name: string; protocol: string }) => boolean): RecordSet[] {
     const found: { target: string; port: number; addresses: readonly Uint8Array[] }[] = [];
     if (!service.headless)
       for (const p of service.ports.filter(matches)) found.push({ target: service.name, port: p.port, addresses: service.addresses });

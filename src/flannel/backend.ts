@@ -7,7 +7,7 @@ import { Udp } from "./udp/udp.ts";
 import { Vxlan } from "./vxlan/vxlan.ts";
 
 /** Overrides upstream's device names. The udp backend uses the IPv4 name for both families. */
-export type BackendNames = Partial<Record<Family, string>>;
+export type DeviceNames = Partial<Record<Family, string>>;
 
 export interface BackendOptions {
   config: NetworkConfig;
@@ -16,16 +16,24 @@ export interface BackendOptions {
   /** The network namespace that `ip` works in, if not this process' own. */
   netns?: string;
   /** This host's lease attributes from its previous run. */
-  stored: Partial<LeaseAttributes>;
-  names?: BackendNames;
+  storedAttributes: Partial<LeaseAttributes>;
+  names?: DeviceNames;
   wireguardKeyFile?: string | undefined;
 }
 
-export async function makeBackend({ config, external, ip, netns, stored, names, wireguardKeyFile }: BackendOptions): Promise<Backend> {
+export async function makeBackend({
+  config,
+  external,
+  ip,
+  netns,
+  storedAttributes,
+  names,
+  wireguardKeyFile,
+}: BackendOptions): Promise<Backend> {
   const { backend } = config;
   switch (backend.type) {
     case "vxlan":
-      return Vxlan.make({ config: { ...config, backend }, external, ip, stored, ...(names ? { devices: names } : {}) });
+      return Vxlan.make({ config: { ...config, backend }, external, ip, storedAttributes, ...(names ? { devices: names } : {}) });
     case "wireguard": {
       const { WireGuard } = await import("./wireguard.ts");
       return new WireGuard({ config: { ...config, backend }, external, ip, netns, devices: names, keyFile: wireguardKeyFile });

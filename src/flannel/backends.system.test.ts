@@ -47,7 +47,7 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
           await Promise.all(daemons.map((d) => d.start()));
           const pairs = hosts.flatMap((a) => hosts.filter((b) => a !== b).flatMap((b) => versions.map((v) => [a, b, v] as const)));
           const connected = () =>
-            Promise.all(pairs.map(([a, b, v]) => until(`host ${a.n} reaches ${b.n} over IPv${v}`, () => a.reaches(b, v))));
+            Promise.all(pairs.map(([a, b, v]) => until(`host ${a.n} reaches ${b.n} over IPv${v}`, () => a.canPing(b, v))));
           await connected();
           await hosts[0]!.run(
             "sh",

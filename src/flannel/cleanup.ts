@@ -5,7 +5,7 @@ import { formatNetwork } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
 import { removeDirIfEmpty } from "../platform/remove-tree.ts";
 import { Host } from "./host.ts";
-import { upstreamTables } from "./masquerade.ts";
+import { defaultTableNames } from "./masquerade.ts";
 import { readSubnetFile } from "./subnets/subnet-file.ts";
 
 /** The backends' default device names. */
@@ -19,16 +19,16 @@ export async function cleanup(subnetFile: string): Promise<void> {
   await host.deleteRoutes(networks);
   const [links] = await host.ip.list<{ ifname: string }>("ip", ["link show"]);
   const devices = links!.rows.filter(({ ifname }) => DEFAULT_DEVICE_PATTERN.test(ifname));
-  await host.ip.must(
+  await host.ip.applyOrThrow(
     "ip",
     devices.map(({ ifname }) => `link del ${ifname}`),
   );
   for (const [family, name] of [
-    ["ip", upstreamTables.IPv4],
-    ["ip6", upstreamTables.IPv6],
+    ["ip", defaultTableNames.IPv4],
+    ["ip6", defaultTableNames.IPv6],
   ] as const)
     if ((await host.nft.list({ family, name })) !== undefined) await host.nft.delete({ family, name });
-  if (networks.length > 0) await new Firewall(`flannel-${formatNetwork(networks[0]!)}`).close();
+  if (networks.length > 0) await new Firewall(`flannel-${formatNetwork(networks[0]!)}`).removeRules();
   rmSync(subnetFile, { force: true });
   removeDirIfEmpty(dirname(subnetFile));
 }

@@ -46,7 +46,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     const pairs = hosts.flatMap((a) =>
       hosts.filter((b) => a !== b).flatMap((b) => ([4, 6] as const).map((family) => [a, b, family] as const)),
     );
-    await Promise.all(pairs.map(([a, b, family]) => until(`host ${a.n} reaches ${b.n} over IPv${family}`, () => a.reaches(b, family))));
+    await Promise.all(pairs.map(([a, b, family]) => until(`host ${a.n} reaches ${b.n} over IPv${family}`, () => a.canPing(b, family))));
   }
   async function configured(config: unknown): Promise<MemoryStore> {
     const store = new MemoryStore();
@@ -97,7 +97,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     ]) {
       await a.run("sh", "-ec", fault);
       await until(`this is mended: ${fault}`, async () => deepEqual(await tables(), before));
-      expect(await Promise.all([a.reaches(b), a.reaches(b, 6)])).toEqual([true, true]);
+      expect(await Promise.all([a.canPing(b), a.canPing(b, 6)])).toEqual([true, true]);
     }
   }, 30_000);
 
@@ -111,15 +111,15 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
       "-ec",
       "ip address delete 10.9.0.2/24 dev eth0; ip address add 10.9.0.77/24 dev eth0; ip route add default via 10.9.0.254",
     );
-    await until("it is reached at another address", () => a.reaches(b));
+    await until("it is reached at another address", () => a.canPing(b));
     expect(await a.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("dst 10.9.0.77");
     // Taking the link down removes its IPv6 address.
     await b.run("sh", "-ec", "ip link set eth0 down; ip link set eth0 up; ip route add default via 10.9.0.254");
-    await until("it is reached over IPv4 alone", () => a.reaches(b));
+    await until("it is reached over IPv4 alone", () => a.canPing(b));
     await network.unplug(b);
-    await until("it is away", async () => !(await a.reaches(b)));
+    await until("it is away", async () => !(await a.canPing(b)));
     await network.plug(b);
-    await until("it is back", async () => (await a.reaches(b)) && (await b.reaches(a, 6)));
+    await until("it is back", async () => (await a.canPing(b)) && (await b.canPing(a, 6)));
   }, 30_000);
 
   test("an expired lease removes its routes, but an etcd outage removes none", async () => {
@@ -130,13 +130,13 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await running.get(b)!.stop();
     const { kvs } = await store.range(bytes("/coreos.com/network/subnets/"), { end: bytes("/coreos.com/network/subnets0") });
     const key = kvs.find((kv) => Buffer.from(kv.key).includes("10.244.2.0"))!.key;
-    expect(await a.reaches(b)).toBe(true);
+    expect(await a.canPing(b)).toBe(true);
     await store.txn([], [{ type: "delete", key }]);
     await until("nobody has a route to it", async () => !(await a.run("ip", "route")).includes("10.244.2.0"));
-    expect(await a.reaches(c)).toBe(true);
+    expect(await a.canPing(c)).toBe(true);
     await store.close();
     await a.run("ip", "route", "delete", "10.244.3.0/24");
-    await until("what the store said last is done", () => a.reaches(c));
+    await until("what the store said last is done", () => a.canPing(c));
     expect(running.get(a)!.notReady()).toBeUndefined();
   }, 30_000);
 

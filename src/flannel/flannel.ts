@@ -9,9 +9,9 @@ import { closeLostConnections } from "../platform/linux/lost-connections.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { MetricSet } from "../platform/metrics.ts";
 import { type Clock, realClock, wait } from "../platform/time/clock.ts";
-import { type BackendNames, makeBackend } from "./backend.ts";
+import { type DeviceNames, makeBackend } from "./backend.ts";
 import { Host } from "./host.ts";
-import type { InterfaceChoice } from "./interface.ts";
+import type { InterfaceSelector } from "./interface.ts";
 import { type TableNames, type TrafficOptions, trafficTables } from "./masquerade.ts";
 import type { Backend, ExternalInterface, Lease, NetworkConfig, SubnetManager } from "./model/types.ts";
 import { flannelOptions } from "./settings.ts";
@@ -19,7 +19,7 @@ import { readSubnetFile, writeSubnetFile } from "./subnets/mod.ts";
 
 export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>> {
   subnets: SubnetManager;
-  interface: InterfaceChoice;
+  interface: InterfaceSelector;
   /** Where pods' CNI plugin looks for this host's subnet: "/run/flannel/subnet.env". */
   subnetFile: string;
   /** The private key of the wireguard backend, created if it is missing. Default: "/run/flannel/wgkey". */
@@ -29,7 +29,7 @@ export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>>
   /** Whether to add a blackhole route for the host's own subnet. */
   blackhole?: boolean;
   /** Names of devices and tables, where several networks share a host. */
-  names?: { devices?: BackendNames; tables?: TableNames };
+  names?: { devices?: DeviceNames; tables?: TableNames };
   /** The path of a network namespace to work in, instead of the process's own. */
   netns?: string;
   clock?: Clock;
@@ -132,8 +132,8 @@ export class Flannel implements Component {
   async #registerNetwork(config: NetworkConfig): Promise<Session> {
     const { subnets, subnetFile, names, netns, wireguardKeyFile } = this.#options;
     const { signal } = this.#stopping;
-    const stored = await subnets.storedAttributes(signal);
-    const { publicIP, publicIPv6 } = stored;
+    const storedAttributes = await subnets.storedAttributes(signal);
+    const { publicIP, publicIPv6 } = storedAttributes;
     const ranges = [config.ipv4, config.ipv6].filter((range) => range !== undefined);
     const external = await this.#host.findInterface(
       { ...this.#options.interface, ...(publicIP ? { publicIP } : {}), ...(publicIPv6 ? { publicIPv6 } : {}) },
@@ -141,13 +141,13 @@ export class Flannel implements Component {
     );
     this.#log.info("Using interface", { ...external });
     const backend = await makeBackend({
-      ...{ config, external, ip: this.#host.ip, stored, wireguardKeyFile },
+      ...{ config, external, ip: this.#host.ip, storedAttributes, wireguardKeyFile },
       ...(netns === undefined ? {} : { netns }),
       ...(names?.devices ? { names: names.devices } : {}),
     });
     try {
       const ownLease = await subnets.acquireLease(config, backend.attributes, signal);
-      await backend.join(ownLease);
+      await backend.configure(ownLease);
       const tables = this.#traffic ? trafficTables(config, ownLease, this.#traffic, names?.tables) : [];
       const traffic = new StaticTables(this.#host.nft, this.#host.tablesGeneration, tables);
       await traffic.ensure();
@@ -176,13 +176,13 @@ export class Flannel implements Component {
     const sessionAbort = new AbortController();
     const signal = AbortSignal.any([this.#stopping.signal, sessionAbort.signal]);
     this.#backend = session.backend;
-    let others: readonly Lease[] | undefined;
+    let peerLeases: readonly Lease[] | undefined;
     using events = this.#host.routeEvents();
     const syncRoutes = async () => {
       if (await this.#host.isInterfaceUnchanged(session.external)) {
         const subnets = [session.ownLease.ipv4, session.ownLease.ipv6].filter((subnet) => subnet !== undefined);
         const blackholes = this.#options.blackhole ? await this.#host.addBlackholeRoutes(subnets) : [];
-        return others ? [...blackholes, ...(await session.backend.apply(others))] : blackholes;
+        return peerLeases ? [...blackholes, ...(await session.backend.syncPeers(peerLeases))] : blackholes;
       }
       this.#log.warn("External interface changed; selecting it again", { interface: session.external.name });
       // Connections to etcd or the API server may use the old address, and the new one must be published.
@@ -201,16 +201,16 @@ export class Flannel implements Component {
       },
       signal,
     );
-    const loops = Promise.all([routes.ended, tables.ended]);
+    const loops = Promise.all([routes.stopped, tables.stopped]);
     // If a resync loop fails, changes in the kernel would go unnoticed.
     loops.catch(() => sessionAbort.abort());
     try {
       await this.#options.subnets.watchLeases(
         session.ownLease,
         (leases) => {
-          others = leases;
+          peerLeases = leases;
           this.#hosts.set(leases.length);
-          routes.now();
+          routes.requestSync();
         },
         signal,
       );
@@ -237,7 +237,7 @@ export class Flannel implements Component {
       const changes = await sync();
       this.#changes.inc(changes.length, { part });
       if (changes.length > 0) this.#log.info(`Updated kernel ${part}`, { changes: changes.length });
-      for (const what of changes) this.#log.info(what, {}, 1);
+      for (const change of changes) this.#log.info(change, {}, 1);
     } catch (error) {
       errorMessage = (error as Error).message;
       this.#failures.inc(1, { part });

@@ -26,7 +26,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
   test("pods of three hosts on one link reach each other, and deleted routes are restored", async () => {
     const [a, b, c] = hosts as [TestHost, TestHost, TestHost];
     const { apply } = await join([a, b, c]);
-    const reached = () => Promise.all([a.reaches(b), b.reaches(c, 6), c.reaches(a), a.reaches(c, 6)]);
+    const reached = () => Promise.all([a.canPing(b), b.canPing(c, 6), c.canPing(a), a.canPing(c, 6)]);
     await apply();
     expect(await reached()).toEqual([true, true, true, true]);
     expect(await apply()).toEqual([[], [], []]);
@@ -52,7 +52,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
     await expect(apply()).rejects.toThrow(
       /^no route to 10\.244\.\d\.0\/24: its host 10\.9\.\d\.\d is not on the link of eth0, which host-gw requires; .*; no route to fd44:\d::\/64: its host fd09/,
     );
-    expect(await a.reaches(b)).toBe(true);
-    expect(await a.reaches(far)).toBe(false);
+    expect(await a.canPing(b)).toBe(true);
+    expect(await a.canPing(far)).toBe(false);
   });
 });

@@ -4,7 +4,7 @@ import { linksTo, runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, type Route, routeChanges } from "../network/kernel/routes.ts";
 import { peersOf } from "./model/peers.ts";
-import { PROTOCOL } from "./model/protocol.ts";
+import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type { Backend, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "./model/types.ts";
 
 export interface HostGatewayOptions {
@@ -41,12 +41,12 @@ export class HostGateway implements Backend {
   }
 
   /** This backend needs no device. */
-  async join(): Promise<void> {}
+  async configure(): Promise<void> {}
 
-  async apply(others: readonly Lease[]): Promise<string[]> {
+  async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const { ip, external } = this.#options;
     const errors: string[] = [];
-    const peers = this.#networks.flatMap(({ family }) => peersOf(others, family, "host-gw", errors));
+    const peers = this.#networks.flatMap(({ family }) => peersOf(peerLeases, family, "host-gw", errors));
     const links = await linksTo(
       ip,
       peers.map((p) => p.host),
@@ -62,7 +62,7 @@ export class HostGateway implements Backend {
     const done = await runCommands(
       ip,
       "ip",
-      routeChanges(desired, routes!.rows, { protocol: PROTOCOL, networks: this.#networks, devices: [] }),
+      routeChanges(desired, routes!.rows, { protocol: FLANNEL_ROUTE_PROTOCOL, networks: this.#networks, devices: [] }),
       errors,
     );
     if (errors.length > 0) throw new Error(errors.join("; "));

@@ -3,13 +3,13 @@
 import { type Family, formatNetwork, type Network } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
 import { IpRoute } from "../network/iproute.ts";
-import { blackholeChanges, canonical, type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
+import { blackholeChanges, canonicalAddress, type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { Nft } from "../network/nft.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { RouteEvents } from "../platform/linux/route-events.ts";
-import { chooseInterface, type InterfaceChoice, isUnchanged, type ListedInterface } from "./interface.ts";
-import { PROTOCOL } from "./model/protocol.ts";
+import { chooseInterface, type InterfaceSelector, isUnchanged, type ListedInterface } from "./interface.ts";
+import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
 export class Host {
@@ -28,8 +28,12 @@ export class Host {
   }
 
   /** Throws an Error that names the requested interface and lists the existing ones. */
-  async findInterface(choice: InterfaceChoice, families: readonly Family[]): Promise<ExternalInterface> {
-    const commands = ["address show", "route show table all", ...(choice.canReach ? [`route get ${canonical(choice.canReach)}`] : [])];
+  async findInterface(choice: InterfaceSelector, families: readonly Family[]): Promise<ExternalInterface> {
+    const commands = [
+      "address show",
+      "route show table all",
+      ...(choice.canReach ? [`route get ${canonicalAddress(choice.canReach)}`] : []),
+    ];
     const [interfaces, routes, routeGet] = await this.ip.list("ip", commands);
     const canReachRoute = routeGet?.rows[0] as ListedRoute | undefined;
     return chooseInterface(choice, families, {
@@ -48,13 +52,13 @@ export class Host {
   /** Deletes flannel's routes into these networks. */
   async deleteRoutes(networks: readonly Network[]): Promise<void> {
     if (networks.length > 0)
-      await this.ip.apply("ip", routeChanges([], await this.#routes(), { protocol: PROTOCOL, networks, devices: [] }));
+      await this.ip.apply("ip", routeChanges([], await this.#routes(), { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices: [] }));
   }
 
   /** Drops packets for unassigned addresses of these subnets. Returns the commands that it ran. */
   async addBlackholeRoutes(subnets: readonly Network[]): Promise<string[]> {
     const commands = blackholeChanges(subnets, await this.#routes());
-    await this.ip.must("ip", commands);
+    await this.ip.applyOrThrow("ip", commands);
     return commands;
   }
 
@@ -62,7 +66,7 @@ export class Host {
   async openFirewall(networks: readonly Network[]): Promise<string[]> {
     const names = networks.map(formatNetwork);
     // Each network on the host tags its rules separately.
-    return names.length === 0 ? [] : new Firewall(`flannel-${names[0]}`, this.#prefix).open(names);
+    return names.length === 0 ? [] : new Firewall(`flannel-${names[0]}`, this.#prefix).allow(names);
   }
 
   /** Subscribes to netlink route events. */

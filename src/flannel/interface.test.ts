@@ -4,7 +4,7 @@ import type { ListedRoute } from "../network/kernel/routes.ts";
 import {
   chooseInterface,
   type HostNetworkState,
-  type InterfaceChoice,
+  type InterfaceSelector,
   isUnchanged,
   type ListedAddress,
   type ListedInterface,
@@ -48,7 +48,7 @@ const host: HostNetworkState = {
   ],
 };
 
-const chosen = (choice: InterfaceChoice, families: Family[] = ["IPv4"], machine = host) => {
+const chosen = (choice: InterfaceSelector, families: Family[] = ["IPv4"], machine = host) => {
   try {
     const { name, address, addressV6, publicIP, publicIPv6 } = chooseInterface(choice, families, machine);
     return [name, address, addressV6, publicIP, publicIPv6].filter((part) => part !== undefined).join(" ");

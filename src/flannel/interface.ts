@@ -1,10 +1,10 @@
 // Selects the external interface as upstream does (pkg/ipmatch): by name or address, then by pattern, then by the route
 // to an address, and otherwise by the default route.
 import { contains, type Family, formatAddress, parseAddress, parseNetwork } from "../api/rules/ip.ts";
-import { canonical, type ListedRoute } from "../network/kernel/routes.ts";
+import { canonicalAddress, type ListedRoute } from "../network/kernel/routes.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
-export interface InterfaceChoice {
+export interface InterfaceSelector {
   /** Interface names or IP addresses, which are tried in order. */
   names?: readonly string[];
   /** Regular expressions, each matched first against the interfaces' IP addresses and then against their names. */
@@ -78,7 +78,7 @@ interface Match {
 }
 
 /** Compiles a Go regular expression, which may start with inline flags. */
-function pattern(text: string): RegExp {
+function compileGoRegex(text: string): RegExp {
   const [, flags = "", rest = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
   try {
     return new RegExp(rest, flags);
@@ -101,7 +101,7 @@ class Chooser {
   byNameOrAddress(name: string): Match {
     const address = parseAddress(name);
     const link = this.#state.interfaces.find((i) =>
-      address ? i.addr_info.some((a) => canonical(a.local) === formatAddress(address)) : i.ifname === name,
+      address ? i.addr_info.some((a) => canonicalAddress(a.local) === formatAddress(address)) : i.ifname === name,
     );
     if (!link)
       throw new Error(`error looking up interface ${name}: ${address ? "no interface with given IP found" : "no such network interface"}`);
@@ -110,19 +110,19 @@ class Chooser {
   }
 
   byPattern(text: string): Match {
-    const matching = pattern(text);
+    const regex = compileGoRegex(text);
     for (const link of this.#state.interfaces) {
       const [first, second] = this.#families.map((family) => ({
         family,
-        ip: usableAddresses(link, family).find((ip) => matching.test(ip)),
+        ip: usableAddresses(link, family).find((ip) => regex.test(ip)),
       }));
       const all = [first, second].filter((f) => f !== undefined);
       if (all.some((f) => f.ip === undefined)) continue;
-      const of = (family: Family) => all.find((f) => f.family === family)?.ip;
-      const [address, addressV6] = [of("IPv4"), of("IPv6")];
+      const addressOf = (family: Family) => all.find((f) => f.family === family)?.ip;
+      const [address, addressV6] = [addressOf("IPv4"), addressOf("IPv6")];
       return { link, ...(address ? { address } : {}), ...(addressV6 ? { addressV6 } : {}) };
     }
-    const link = this.#state.interfaces.find((i) => matching.test(i.ifname));
+    const link = this.#state.interfaces.find((i) => regex.test(i.ifname));
     if (link) return { link };
     throw new Error(
       `could not match pattern ${text} to any of the available network interfaces (${describeInterfaces(this.#state.interfaces, this.#families[0]!)})`,
@@ -159,15 +159,15 @@ class Chooser {
  * @param families The network's IP families.
  * @throws Error that lists the criteria and the available interfaces
  */
-export function chooseInterface(choice: InterfaceChoice, families: readonly Family[], state: HostNetworkState): ExternalInterface {
-  const { link, ...matchedAddresses } = find(choice, new Chooser(families, state));
+export function chooseInterface(selector: InterfaceSelector, families: readonly Family[], state: HostNetworkState): ExternalInterface {
+  const { link, ...matchedAddresses } = find(selector, new Chooser(families, state));
   const external: ExternalInterface = { name: link.ifname, index: link.ifindex, mtu: link.mtu };
   for (const family of families) {
     const [local, advertised] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
     const address = matchedAddresses[local] ?? usableAddresses(link, family)[0];
     if (address === undefined) throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
     external[local] = address;
-    external[advertised] = publicAddress(choice[advertised], family) ?? address;
+    external[advertised] = publicAddress(selector[advertised], family) ?? address;
   }
   return external;
 }
@@ -179,8 +179,8 @@ function publicAddress(text: string | undefined, family: Family): string | undef
   return formatAddress(address);
 }
 
-function find(choice: InterfaceChoice, chooser: Chooser): Match {
-  const { names = [], patterns = [], canReach, publicIP, publicIPv6 } = choice;
+function find(selector: InterfaceSelector, chooser: Chooser): Match {
+  const { names = [], patterns = [], canReach, publicIP, publicIPv6 } = selector;
   const attempts = [
     ...names.map((name) => () => chooser.byNameOrAddress(name)),
     ...patterns.map((text) => () => chooser.byPattern(text)),

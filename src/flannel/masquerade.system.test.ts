@@ -40,18 +40,18 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("masquerade", () => {
   test("pods see each other's addresses, and the outside sees their host's", async () => {
     const [a, b] = hosts;
     // The router reaches the first host's pods, and through that host the second's.
-    await network.router("route add 10.244.0.0/16 via 10.9.0.1", "route add fd44::/16 via fd09::1");
+    await network.runIpOnRouter("route add 10.244.0.0/16 via 10.9.0.1", "route add fd44::/16 via fd09::1");
     // The second host reaches a third host's pod through the first, as when hosts are attached to another's bridge.
-    await network.router("address add 10.244.3.10/32 dev lo");
+    await network.runIpOnRouter("address add 10.244.3.10/32 dev lo");
     await b.run("ip", "route", "add", "10.244.3.0/24", "via", "10.244.1.0", "dev", "flannel.1", "onlink");
     const outside = (url: string) => network.run("curl", "-sS", "--max-time", "5", url);
     const curl = (url: string) => ["curl", "-sS", "--max-time", "5", url] as const;
     expect({
-      "pod to pod": await a.pod(...curl("http://10.244.2.10")),
-      "pod to pod, IPv6": await a.pod(...curl("http://[fd44:2::10]")),
-      "pod to pod, via another host": await b.pod(...curl("http://10.244.3.10")),
-      "pod to the world": await a.pod(...curl("http://10.9.0.254")),
-      "pod to the world, IPv6": await a.pod(...curl("http://[fd09::fe]")),
+      "pod to pod": await a.runInPod(...curl("http://10.244.2.10")),
+      "pod to pod, IPv6": await a.runInPod(...curl("http://[fd44:2::10]")),
+      "pod to pod, via another host": await b.runInPod(...curl("http://10.244.3.10")),
+      "pod to the world": await a.runInPod(...curl("http://10.9.0.254")),
+      "pod to the world, IPv6": await a.runInPod(...curl("http://[fd09::fe]")),
       "host to a remote pod": await a.run(...curl("http://10.244.2.10")),
       "host to a remote pod, IPv6": await a.run(...curl("http://[fd44:2::10]")),
       "the world to a local pod": await outside("http://10.244.1.10"),

@@ -15,7 +15,7 @@ export interface TrafficOptions {
 }
 
 export type TableNames = Record<Family, string>;
-export const upstreamTables: TableNames = { IPv4: "flannel-ipv4", IPv6: "flannel-ipv6" };
+export const defaultTableNames: TableNames = { IPv4: "flannel-ipv4", IPv6: "flannel-ipv6" };
 
 const multicast: Record<Family, string> = { IPv4: "224.0.0.0/4", IPv6: "ff00::/8" };
 /** kube-proxy masquerades packets with this mark, and they must not be masqueraded twice. */
@@ -52,7 +52,7 @@ export function trafficTables(
   config: NetworkConfig,
   ownLease: Lease,
   options: TrafficOptions,
-  names = upstreamTables,
+  names = defaultTableNames,
 ): { id: NftTableId; base: NftBase }[] {
   return [config.ipv4, config.ipv6].flatMap((range) => {
     const subnet = range && subnetOf(ownLease, range.network.family);

@@ -4,6 +4,6 @@
 // etcd or in Node objects. The backends are vxlan/, host-gw.ts, wireguard.ts and udp/.
 export { cleanup } from "./cleanup.ts";
 export { Flannel, type FlannelOptions } from "./flannel.ts";
-export type { InterfaceChoice } from "./interface.ts";
+export type { InterfaceSelector } from "./interface.ts";
 export type * from "./model/types.ts";
 export * from "./subnets/mod.ts";

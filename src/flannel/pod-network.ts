@@ -5,14 +5,21 @@ import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { familyOf, parseNetwork } from "../api/rules/ip.ts";
 import { bridge, bridgePlugin, prepareBridge } from "../network/bridge.ts";
-import { tryDevice } from "../network/host.ts";
+import { probeLinkType } from "../network/host.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { Nft } from "../network/nft.ts";
-import { type BetweenMachines, NAT_KEEPALIVE, overUdp, overWireGuard, type PodNetwork, type Uplink } from "../network/pod-network.ts";
+import {
+  NAT_KEEPALIVE,
+  type PodNetwork,
+  type UnderlayRequirements,
+  type Uplink,
+  udpOverlayRequirements,
+  wireGuardRequirements,
+} from "../network/pod-network.ts";
 import { Flannel } from "./flannel.ts";
 import type { TableNames } from "./masquerade.ts";
-import { PROTOCOL } from "./model/protocol.ts";
+import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type { BackendConfig } from "./model/types.ts";
 import { NodeSubnetManager, readSubnetFile } from "./subnets/mod.ts";
 
@@ -31,8 +38,8 @@ const vniOf = (clusterId: string) => 2 + (Number.parseInt(clusterId, 16) % 9_999
 
 /** The kernel feature that each backend needs, and its module. */
 const requirements: Record<BackendType, { what: string; module: string; probe(): Promise<string | undefined> } | undefined> = {
-  vxlan: { what: "vxlan devices", module: "vxlan", probe: () => tryDevice("vxlan id 1 dstport 4789") },
-  wireguard: { what: "WireGuard devices", module: "wireguard", probe: () => tryDevice("wireguard") },
+  vxlan: { what: "vxlan devices", module: "vxlan", probe: () => probeLinkType("vxlan id 1 dstport 4789") },
+  wireguard: { what: "WireGuard devices", module: "wireguard", probe: () => probeLinkType("wireguard") },
   udp: {
     what: "TUN devices",
     module: "tun",
@@ -48,10 +55,10 @@ const requirements: Record<BackendType, { what: string; module: string; probe():
   "host-gw": undefined,
 };
 
-const betweenMachines: Record<BackendType, BetweenMachines> = {
-  vxlan: overUdp(8472),
-  udp: overUdp(8285),
-  wireguard: overWireGuard,
+const requirementsByBackend: Record<BackendType, UnderlayRequirements> = {
+  vxlan: udpOverlayRequirements(8472),
+  udp: udpOverlayRequirements(8285),
+  wireguard: wireGuardRequirements,
   "host-gw": {
     ports: [],
     isRouted: true,
@@ -72,7 +79,7 @@ async function removeWireGuardDevices(clusterId: string): Promise<void> {
 
 export function flannelNetwork(backend: BackendType): PodNetwork {
   return {
-    betweenMachines: betweenMachines[backend],
+    underlayRequirements: requirementsByBackend[backend],
     sysctls: bridge.sysctls,
     links: (clusterId) => (backend === "host-gw" ? [] : Object.values(devicesOf(clusterId))),
     // The daemon adds the routes.
@@ -85,7 +92,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
         : undefined;
     },
     async join(node) {
-      const wiring = await prepareBridge(node);
+      const linkConfig = await prepareBridge(node);
       if (backend !== "wireguard" && existsSync(node.wireguardKeyFile)) await removeWireGuardDevices(node.clusterId);
       const { clusterId, clusterPodCidr, clusterPodCidrV6, name, transport, runDir } = node;
       const subnetFile = join(runDir, "flannel/subnet.env");
@@ -114,7 +121,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
         });
       return {
         daemon,
-        wiring,
+        linkConfig,
         plugins: () => {
           const { mtu } = readSubnetFile(subnetFile);
           return [bridgePlugin({ ...node, ...(mtu ? { mtu } : {}) })];
@@ -125,7 +132,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
       const ip = new IpRoute();
       const devices = Object.values(devicesOf(cluster.clusterId));
       const networks = [cluster.clusterPodCidr, cluster.clusterPodCidrV6].filter((n) => n !== undefined).map(parseNetwork);
-      const scope = { protocol: PROTOCOL, networks, devices };
+      const scope = { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices };
       const [routes] = await ip.list<ListedRoute>("ip", ["route show table all"]);
       await ip.apply("ip", [...routeChanges([], routes!.rows, scope), ...devices.map((device) => `link del ${device}`)]);
       const tables = tablesOf(cluster.clusterId);

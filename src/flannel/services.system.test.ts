@@ -114,7 +114,9 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
             const seen = new Set<string>();
             const end = performance.now() + 20_000;
             while (seen.size < expected.length && performance.now() < end) {
-              const answer = await host.pod("curl", "-sS", "--max-time", "2", `http://${isV6 ? `[${ip}]` : ip}`).catch(() => undefined);
+              const answer = await host
+                .runInPod("curl", "-sS", "--max-time", "2", `http://${isV6 ? `[${ip}]` : ip}`)
+                .catch(() => undefined);
               if (answer) seen.add(answer);
             }
             expect([...seen].sort()).toEqual(expected);

@@ -39,11 +39,11 @@ export class TestHost {
   run(...command: string[]): Promise<string> {
     return mustRun([...this.prefix, ...command]);
   }
-  pod(...command: string[]): Promise<string> {
+  runInPod(...command: string[]): Promise<string> {
     return mustRun(["nsenter", `--net=${this.podNetns}`, ...command]);
   }
   /** Whether this host's pod can ping the other host's pod. */
-  async reaches(other: TestHost, family: 4 | 6 = 4): Promise<boolean> {
+  async canPing(other: TestHost, family: 4 | 6 = 4): Promise<boolean> {
     const to = family === 4 ? `10.244.${other.n}.10` : `fd44:${other.n}::10`;
     const ping = ["busybox", family === 4 ? "ping" : "ping6", "-c", "1", "-W", "1", to];
     return (await run(["nsenter", `--net=${this.podNetns}`, ...ping])).code === 0;
@@ -71,11 +71,11 @@ export const dualStack = <B extends BackendConfig>(backend: B) => ({
 export async function connect(hosts: readonly TestHost[], make: (host: TestHost) => Backend | Promise<Backend>) {
   const backends = await Promise.all(hosts.map(make));
   const leases = hosts.map((h, i): Lease => ({ ...h.subnets, attributes: backends[i]!.attributes }));
-  await Promise.all(backends.map((b, i) => b.join(leases[i]!)));
+  await Promise.all(backends.map((b, i) => b.configure(leases[i]!)));
   return {
     leases,
     /** Returns each host's changes. */
-    apply: () => Promise.all(backends.map((b, i) => b.apply(leases.filter((_, j) => i !== j)))),
+    apply: () => Promise.all(backends.map((b, i) => b.syncPeers(leases.filter((_, j) => i !== j)))),
   };
 }
 
@@ -122,19 +122,19 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /** Runs commands of `ip` on the router. */
-  async router(...commands: string[]): Promise<void> {
+  async runIpOnRouter(...commands: string[]): Promise<void> {
     await batch(this.#name, commands);
   }
 
   /** Removes a host's interface. */
   async unplug(host: TestHost): Promise<void> {
-    await this.router(`link delete h${host.n}`);
+    await this.runIpOnRouter(`link delete h${host.n}`);
   }
 
   /** Creates a host's interface, always with the same addresses. */
   async plug({ n, link, address, addressV6 }: TestHost): Promise<void> {
     const host = `${this.#name}-${n}`;
-    await this.router(
+    await this.runIpOnRouter(
       `link add h${n} type veth peer name eth0 address 02:00:00:00:01:0${n} netns ${host}`,
       `link set h${n} master br${link} up`,
     );

@@ -4,10 +4,10 @@ import { runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { WireGuardDevice } from "../network/wireguard/device.ts";
-import { KEY, loadPrivateKey, publicKeyOf } from "../network/wireguard/keys.ts";
+import { loadPrivateKey, publicKeyOf, WIREGUARD_KEY_PATTERN } from "../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../network/wireguard/messages.ts";
-import { dataOf, subnetOf } from "./model/peers.ts";
-import { PROTOCOL } from "./model/protocol.ts";
+import { backendDataOf, subnetOf } from "./model/peers.ts";
+import { FLANNEL_ROUTE_PROTOCOL } from "./model/protocol.ts";
 import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "./model/types.ts";
 
 /** Bytes of the IPv6, UDP and WireGuard headers; flanneld subtracts them over IPv4 too. */
@@ -70,19 +70,19 @@ export class WireGuard implements Backend {
     };
   }
 
-  async join(ownLease: Lease): Promise<void> {
+  async configure(ownLease: Lease): Promise<void> {
     this.#ownLease = ownLease;
     await this.#sync(undefined);
   }
 
-  apply(others: readonly Lease[]): Promise<string[]> {
-    return this.#sync(others);
+  syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
+    return this.#sync(peerLeases);
   }
 
   async stop(): Promise<void> {}
 
-  /** @param others the other hosts' leases. If undefined, the existing peers are kept, so that sessions survive a restart. */
-  async #sync(others: readonly Lease[] | undefined): Promise<string[]> {
+  /** @param peerLeases the other hosts' leases. If undefined, the existing peers are kept, so that sessions survive a restart. */
+  async #sync(peerLeases: readonly Lease[] | undefined): Promise<string[]> {
     const { ip } = this.#options;
     const errors: string[] = [];
     const networks = this.#tunnels.flatMap((tunnel) => tunnel.networks);
@@ -91,11 +91,11 @@ export class WireGuard implements Backend {
     const unreachableRoutes = networks
       .map(formatNetwork)
       .filter((cidr) => !listed!.rows.some(({ dst, metric }) => dst === cidr && metric === LAST_METRIC))
-      .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${PROTOCOL}`);
+      .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${FLANNEL_ROUTE_PROTOCOL}`);
     const changes = await runCommands(ip, "ip", unreachableRoutes, errors);
     for (const tunnel of this.#tunnels) {
       const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#ownLease!, family) ?? []);
-      const peers = others && this.#peers(tunnel, others, errors);
+      const peers = peerLeases && this.#peers(tunnel, peerLeases, errors);
       try {
         changes.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
       } catch (error) {
@@ -111,7 +111,14 @@ export class WireGuard implements Backend {
       ...desired.map(({ dev }) => dev),
       ...routes!.rows.flatMap(({ dev = "" }) => (CLEAR_TEXT_DEVICE.test(dev) ? [dev] : [])),
     ];
-    changes.push(...(await runCommands(ip, "ip", routeChanges(desired, routes!.rows, { protocol: PROTOCOL, networks, devices }), errors)));
+    changes.push(
+      ...(await runCommands(
+        ip,
+        "ip",
+        routeChanges(desired, routes!.rows, { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices }),
+        errors,
+      )),
+    );
     if (errors.length > 0) throw new Error(errors.join("; "));
     return changes;
   }
@@ -125,7 +132,7 @@ export class WireGuard implements Backend {
       const allowedIPs = subnets.map(formatNetwork);
       const { backendType, publicIP, publicIPv6 } = lease.attributes;
       // When one device carries both IP families, it listens only on ListenPort, so the port in the IPv6 backend data is ignored.
-      const { PublicKey: publicKey, Port } = (dataOf(lease.attributes, subnets[0]!.family) ?? {}) as {
+      const { PublicKey: publicKey, Port } = (backendDataOf(lease.attributes, subnets[0]!.family) ?? {}) as {
         PublicKey?: unknown;
         Port?: unknown;
       };
@@ -134,7 +141,7 @@ export class WireGuard implements Backend {
       const host = this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
       const skip = (reason: string) => errors.push(`no route to ${allowedIPs.join(" and ")}: ${reason}`);
       if (backendType !== "wireguard") skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
-      else if (typeof publicKey !== "string" || !KEY.test(publicKey)) skip("its lease has no valid PublicKey");
+      else if (typeof publicKey !== "string" || !WIREGUARD_KEY_PATTERN.test(publicKey)) skip("its lease has no valid PublicKey");
       else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey)) skip("another host has the same WireGuard key");
       else if (host === undefined) skip(`its lease has no public address for Mode ${mode}`);
       else peers.set(publicKey, { publicKey, presharedKey: psk || undefined, keepalive, allowedIPs, endpoint: { host, port } });

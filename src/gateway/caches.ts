@@ -17,8 +17,8 @@ import { passwordCheck } from "./model/passwords.ts";
 
 export interface CacheEvents {
   /** Something that the plan depends on has changed. */
-  changed(): void;
-  endpointsChanged(service: string): void;
+  onChange(): void;
+  onEndpointsChange(service: string): void;
 }
 
 const BY_SERVICE = "service";
@@ -52,17 +52,17 @@ export class Caches {
   #referenced = new Set<string>();
 
   /** @param nodeName the node whose pods' host ports are watched; "" for none */
-  constructor(transport: ApiTransport, nodeName: string, { changed, endpointsChanged }: CacheEvents) {
+  constructor(transport: ApiTransport, nodeName: string, { onChange, onEndpointsChange }: CacheEvents) {
     const informers = new InformerFactory(transport, { log: logger("gateway") });
-    const watch = <T extends KubeObject>(informer: Informer<T>, onChange: (object: T) => unknown) => {
-      informer.on({ add: onChange, delete: onChange, update: (before, after) => [before, after].forEach(onChange) });
+    const watch = <T extends KubeObject>(informer: Informer<T>, handler: (object: T) => unknown) => {
+      informer.on({ add: handler, delete: handler, update: (before, after) => [before, after].forEach(handler) });
       return informer;
     };
-    const ifReferenced = (of: Collection) => (object: KubeObject) =>
-      (this.#referenced.has(`${of.kind} ${keyOf(object)}`) || object.metadata.labels?.[SERVICE_LABEL]) && changed();
+    const ifReferenced = (collection: Collection) => (object: KubeObject) =>
+      (this.#referenced.has(`${collection.kind} ${keyOf(object)}`) || object.metadata.labels?.[SERVICE_LABEL]) && onChange();
     this.informers = informers;
-    this.#ingressClasses = watch(informers.for(ingressClasses), changed);
-    this.#ingresses = watch(informers.for(ingresses), changed);
+    this.#ingressClasses = watch(informers.for(ingressClasses), onChange);
+    this.#ingresses = watch(informers.for(ingresses), onChange);
     this.services = watch(informers.for(services), ifReferenced(services));
     this.#namespaces = watch(informers.for(namespaces), ifReferenced(namespaces));
     this.#secrets = watch(
@@ -72,21 +72,21 @@ export class Caches {
     this.endpointSlices = watch(
       informers.for(endpointSlices).addIndex(BY_SERVICE, (slice) => [serviceOf(slice)]),
       (slice) => {
-        endpointsChanged(serviceOf(slice));
+        onEndpointsChange(serviceOf(slice));
         ifReferenced(endpointSlices)(slice);
       },
     );
     if (nodeName)
       this.#pods = watch(
         informers.for(pods, { fieldSelector: `spec.nodeName=${nodeName}`, keep: onlyHostPorts }),
-        (pod) => hostPortsOf(pod).length > 0 && changed(),
+        (pod) => hostPortsOf(pod).length > 0 && onChange(),
       );
     this.#gatewayApi = {
-      classes: new OptionalInformer(informers, gatewayClasses, changed),
-      gateways: new OptionalInformer(informers, gateways, changed),
-      httpRoutes: new OptionalInformer(informers, httpRoutes, changed),
-      grpcRoutes: new OptionalInformer(informers, grpcRoutes, changed),
-      grants: new OptionalInformer(informers, referenceGrants, changed),
+      classes: new OptionalInformer(informers, gatewayClasses, onChange),
+      gateways: new OptionalInformer(informers, gateways, onChange),
+      httpRoutes: new OptionalInformer(informers, httpRoutes, onChange),
+      grpcRoutes: new OptionalInformer(informers, grpcRoutes, onChange),
+      grants: new OptionalInformer(informers, referenceGrants, onChange),
     };
   }
 
@@ -112,7 +112,7 @@ export class Caches {
     return this.endpointSlices.lister.byIndex(BY_SERVICE, service);
   }
 
-  snapshot(failures: Snapshot["failures"]): Snapshot {
+  snapshot(serviceErrors: Snapshot["serviceErrors"]): Snapshot {
     const referenced = new Set<string>();
     this.#referenced = referenced;
     const tracked = <T extends KubeObject>({ kind }: Collection, { lister }: Informer<T>) => ({
@@ -135,7 +135,7 @@ export class Caches {
       services: tracked(services, this.services),
       endpointSlices: tracked(endpointSlices, this.endpointSlices),
       secrets: tracked(secrets, this.#secrets),
-      failures,
+      serviceErrors,
     };
   }
 }

@@ -11,7 +11,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import { WorkQueue } from "../client/workqueue.ts";
 import { logger } from "../platform/log.ts";
 import { type GatewayClass, gatewayClasses, gateways } from "./model/api.ts";
-import { verdict, withVerdicts } from "./model/conditions.ts";
+import { mergeConditions, newCondition } from "./model/conditions.ts";
 import { OptionalInformer } from "./model/definitions.ts";
 import { supportedFeatures } from "./model/features.ts";
 import {
@@ -22,7 +22,7 @@ import {
   ingresses,
   ingressFilter,
   SERVICE_LABEL,
-  whyUnserved,
+  unservedReason,
 } from "./model/ownership.ts";
 
 const log = logger("gateway");
@@ -32,13 +32,13 @@ const log = logger("gateway");
  */
 const CONTROLLER_GRACE = 120_000;
 const CLASS_GRACE = 1000;
-const write = { fieldManager: FIELD_MANAGER };
+const writeOptions = { fieldManager: FIELD_MANAGER };
 const isOurs = ({ spec }: GatewayClass) => spec.controllerName === CONTROLLER;
 
 function classStatus(gatewayClass: GatewayClass, now: string): NonNullable<GatewayClass["status"]> {
   const problem = gatewayClass.spec.parametersRef && { reason: "InvalidParameters", message: "parametersRef is not supported" };
   return {
-    conditions: withVerdicts(gatewayClass.status?.conditions, [verdict("Accepted", problem)], gatewayClass, now),
+    conditions: mergeConditions(gatewayClass.status?.conditions, [newCondition("Accepted", problem)], gatewayClass, now),
     supportedFeatures: supportedFeatures.map((name) => ({ name })),
   };
 }
@@ -73,7 +73,7 @@ export class ClassController {
     this.#transport = transport;
     this.#onDemand = onDemand;
     this.#informers = new InformerFactory(transport, { log });
-    const changed = () => {
+    const enqueueAll = () => {
       this.#queue.add("demand");
       this.#queue.add("classes");
       this.#queue.add("unserved");
@@ -82,9 +82,9 @@ export class ClassController {
     this.#ingresses = this.#informers.for(ingresses);
     this.#services = this.#informers.for(services, { labelSelector: SERVICE_LABEL });
     for (const informer of [this.#ingressClasses, this.#ingresses, this.#services])
-      informer.on({ add: changed, update: changed, delete: changed });
-    this.#gatewayClasses = new OptionalInformer(this.#informers, gatewayClasses, changed);
-    this.#gateways = new OptionalInformer(this.#informers, gateways, changed);
+      informer.on({ add: enqueueAll, update: enqueueAll, delete: enqueueAll });
+    this.#gatewayClasses = new OptionalInformer(this.#informers, gatewayClasses, enqueueAll);
+    this.#gateways = new OptionalInformer(this.#informers, gateways, enqueueAll);
   }
 
   /** Whether the full controller must run: there is an Ingress or Gateway to serve, or one of its own Services to clean up. */
@@ -121,13 +121,13 @@ export class ClassController {
     this.#unserved = new Map();
     for (const ingress of this.#ingresses.lister.list()) {
       if (isServed(ingress) || ingress.status?.loadBalancer?.ingress?.length) continue;
-      const { message, isCertain } = whyUnserved(ingress, classes);
+      const { message, isCertain } = unservedReason(ingress, classes);
       const key = `${ingress.metadata.uid} ${message}`;
       const { since, isReported } = before.get(key) ?? { since: performance.now(), isReported: false };
-      const left = since + (isCertain ? CLASS_GRACE : CONTROLLER_GRACE) - performance.now();
-      if (left > 0) this.#queue.addAfter("unserved", left);
+      const remainingMs = since + (isCertain ? CLASS_GRACE : CONTROLLER_GRACE) - performance.now();
+      if (remainingMs > 0) this.#queue.addAfter("unserved", remainingMs);
       else if (!isReported) this.#events.event(referenceTo(ingress, ingresses), "Warning", "NotServed", message);
-      this.#unserved.set(key, { since, isReported: left <= 0 });
+      this.#unserved.set(key, { since, isReported: remainingMs <= 0 });
     }
   }
 
@@ -141,20 +141,25 @@ export class ClassController {
       // Old CRDs prune supportedFeatures. The write is then a no-op, so it does not trigger another reconcile.
       if (deepEqual(status, gatewayClass.status)) continue;
       await resource(this.#transport, gatewayClasses)
-        .updateStatus({ ...gatewayClass, status }, write)
+        .updateStatus({ ...gatewayClass, status }, writeOptions)
         .catch((error: unknown) => {
           if (!isConflict(error) && !isNotFound(error)) throw error;
         });
     }
   }
 
-  async #create(of: Collection, existing: readonly KubeObject[], spec: object): Promise<void> {
-    if (!this.#created.has(of.kind) && !existing.some(({ metadata }) => metadata.name === CLASS_NAME)) {
-      const object = { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name: CLASS_NAME }, spec };
-      await this.#transport.create(of, object, write).catch((error: unknown) => {
+  async #create(collection: Collection, existing: readonly KubeObject[], spec: object): Promise<void> {
+    if (!this.#created.has(collection.kind) && !existing.some(({ metadata }) => metadata.name === CLASS_NAME)) {
+      const object = {
+        apiVersion: `${collection.group}/${collection.version}`,
+        kind: collection.kind,
+        metadata: { name: CLASS_NAME },
+        spec,
+      };
+      await this.#transport.create(collection, object, writeOptions).catch((error: unknown) => {
         if (!isAlreadyExists(error)) throw error;
       });
     }
-    this.#created.add(of.kind);
+    this.#created.add(collection.kind);
   }
 }

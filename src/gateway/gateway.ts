@@ -11,7 +11,7 @@ import { Caches } from "./caches.ts";
 import { portName } from "./core/exposure.ts";
 import { withLocalhostService } from "./core/localhost.ts";
 import type { Plan } from "./core/model.ts";
-import { plan } from "./core/plan.ts";
+import { buildPlan } from "./core/plan.ts";
 import { Balancer } from "./data/balancer.ts";
 import type { DataPath } from "./data/port.ts";
 import { HostPorts, ServicePorts } from "./data/ports.ts";
@@ -45,7 +45,7 @@ export class Gateway implements Component {
   readonly name = "gateway";
   readonly #settings: GatewaySettings;
   readonly #caches: Caches;
-  readonly #path: DataPath;
+  readonly #dataPath: DataPath;
   readonly #servicePorts: ServicePorts;
   readonly #publisher: Publisher;
   readonly #leadership: Leadership;
@@ -64,27 +64,27 @@ export class Gateway implements Component {
     this.#settings = settings;
     const balancer = new Balancer((service) => this.#caches.slicesOf(service));
     this.#caches = new Caches(transport, nodeName, {
-      changed: () => this.#queue.addAfter("serve", BATCH_DELAY),
-      endpointsChanged: (service) => {
+      onChange: () => this.#queue.addAfter("serve", BATCH_DELAY),
+      onEndpointsChange: (service) => {
         balancer.refresh(service);
         if (leaderElect && service === API_SERVICE) this.#leadership.update(this.#caches.slicesOf(service));
       },
     });
     this.#leadership = new Leadership(transport, nodeName, () => this.#queue.add("serve"));
-    this.#path = {
+    this.#dataPath = {
       balancer,
       telemetry: new Telemetry(settings.ingressAccessLog),
       trustedProxies: settings.ingressTrustedProxies.map(parseNetwork),
       maxHeaderBytes: settings.ingressMaxHeaderBytes,
       clientTimeout: settings.ingressClientTimeout * 1000,
     };
-    this.#servicePorts = new ServicePorts(this.#path, advertiseAddress);
+    this.#servicePorts = new ServicePorts(this.#dataPath, advertiseAddress);
     this.#publisher = new Publisher({
       transport,
       services: this.#caches.services.lister,
       endpointSlices: this.#caches.endpointSlices.lister,
       address: advertiseAddress,
-      portOf: (service, port) => this.#servicePorts.numberOf(service, port),
+      targetPortOf: (service, port) => this.#servicePorts.targetPortOf(service, port),
     });
   }
 
@@ -95,7 +95,7 @@ export class Gateway implements Component {
 
   async start(): Promise<void> {
     const { ingressAddress, ingressHttpPort: http, ingressHttpsPort: https } = this.#settings;
-    this.#hostPorts = new HostPorts(this.#path, await usableAddresses(ingressAddress), { http, https });
+    this.#hostPorts = new HostPorts(this.#dataPath, await usableAddresses(ingressAddress), { http, https });
     await this.#caches.start();
     await this.#serve().catch(() => this.#queue.add("serve"));
     this.#queue.start();
@@ -108,14 +108,14 @@ export class Gateway implements Component {
 
   /** In Prometheus' text format. */
   metrics(): string {
-    return this.#path.telemetry.text();
+    return this.#dataPath.telemetry.text();
   }
 
   async stop(): Promise<void> {
     await Promise.all([this.#queue.stop(), this.#caches.informers.stop(), this.#publisher.stop()]);
     await waitAtMost(this.#leadership.stop(), SHUTDOWN_GRACE);
     await Promise.all([this.#servicePorts.close(SHUTDOWN_GRACE), this.#hostPorts?.close(SHUTDOWN_GRACE)]);
-    this.#path.balancer.close();
+    this.#dataPath.balancer.close();
   }
 
   async #serve(): Promise<void> {
@@ -123,7 +123,7 @@ export class Gateway implements Component {
     if (caches.isLoading) return;
     try {
       const { ingressIgnoreRestrictions: ignoreRestrictions, ingressClass: adoptedClasses } = this.#settings;
-      const next = plan({ ...caches.snapshot(this.#publisher.failures), ignoreRestrictions, adoptedClasses });
+      const next = buildPlan({ ...caches.snapshot(this.#publisher.serviceErrors), ignoreRestrictions, adoptedClasses });
       // Open the host ports before publishing: users take an address in a status to mean that their URL works.
       await this.#hostPorts!.update(next.frontends, caches.pods).finally(() => this.#serveServices(next));
       this.#notReadyReason = undefined;
@@ -134,11 +134,11 @@ export class Gateway implements Component {
   }
 
   async #serveServices(planned: Plan): Promise<void> {
-    const { numbers } = this.#hostPorts!;
-    const next = withLocalhostService(planned, numbers);
+    const { boundPorts } = this.#hostPorts!;
+    const next = withLocalhostService(planned, boundPorts);
     await this.#servicePorts.update(
       next.frontends,
-      numbers,
+      boundPorts,
       ({ service, port }) => this.#caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,
     );
     this.#plan = next;
@@ -147,13 +147,13 @@ export class Gateway implements Component {
 
   async #publish(): Promise<void> {
     if (!this.#leadership.isLeader) return;
-    const { failures } = this.#publisher;
-    const before = [...failures];
+    const { serviceErrors } = this.#publisher;
+    const before = [...serviceErrors];
     try {
       const retryIn = await this.#publisher.publish(this.#plan!);
       if (retryIn) this.#queue.addAfter("publish", retryIn);
     } finally {
-      if (!deepEqual(before, [...failures])) this.#queue.add("serve");
+      if (!deepEqual(before, [...serviceErrors])) this.#queue.add("serve");
     }
   }
 }

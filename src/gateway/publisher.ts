@@ -10,8 +10,8 @@ import { type Collection, endpointSlices, keyOf, resource, services } from "../c
 import type { Lister } from "../client/store.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { portName } from "./core/exposure.ts";
-import type { Exposure, Plan } from "./core/model.ts";
-import { FIELD_MANAGER, manages, SERVICE_LABEL } from "./model/ownership.ts";
+import type { FrontendService, Plan } from "./core/model.ts";
+import { FIELD_MANAGER, isManagedByGateway, SERVICE_LABEL } from "./model/ownership.ts";
 
 export interface PublisherOptions {
   readonly transport: ApiTransport;
@@ -20,7 +20,7 @@ export interface PublisherOptions {
   /** The IP address at which the controller listens behind its Services. */
   readonly address: string;
   /** Returns the port on which the controller listens for a Service port. */
-  portOf(service: string, port: number): number | undefined;
+  targetPortOf(service: string, port: number): number | undefined;
 }
 
 const CONCURRENT_WRITES = 16;
@@ -32,11 +32,11 @@ function ignoreStale(error: unknown): void {
   if (!isConflict(error) && !isNotFound(error)) throw error;
 }
 
-const isOwn = (object: KubeObject) => object.metadata.labels?.[SERVICE_LABEL] !== undefined && manages(object);
+const isOwn = (object: KubeObject) => object.metadata.labels?.[SERVICE_LABEL] !== undefined && isManagedByGateway(object);
 
 export class Publisher {
   /** Why a Service could not be set up, by its key. */
-  readonly failures = new Map<string, string>();
+  readonly serviceErrors = new Map<string, string>();
   readonly #options: PublisherOptions;
   readonly #family: "IPv4" | "IPv6";
   readonly #events: EventRecorder;
@@ -55,14 +55,14 @@ export class Publisher {
    * @returns the milliseconds after which to publish again, if that is needed
    */
   async publish(plan: Plan): Promise<number | undefined> {
-    if (plan.exposures.some((exposure) => this.#isContested(keyOf(exposure)))) return RECLAIM_DELAY;
+    if (plan.frontendServices.some((frontendService) => this.#wasRecentlyTakenOver(keyOf(frontendService)))) return RECLAIM_DELAY;
     this.#warn(plan);
-    const desired = new Set(plan.exposures.map(keyOf));
-    for (const key of this.failures.keys()) if (!desired.has(key)) this.failures.delete(key);
+    const desired = new Set(plan.frontendServices.map(keyOf));
+    for (const key of this.serviceErrors.keys()) if (!desired.has(key)) this.serviceErrors.delete(key);
     const stale = this.#options.services.list().filter((service) => isOwn(service) && !desired.has(keyOf(service)));
     const changed = plan.statuses.filter(({ object, status }) => !deepEqual(object.status, status));
     const writes = [
-      ...plan.exposures.map((exposure) => () => this.#expose(exposure)),
+      ...plan.frontendServices.map((frontendService) => () => this.#applyFrontendService(frontendService)),
       ...stale.map((service) => () => this.#remove(service)),
       ...changed.map((change) => () => this.#writeStatus(change)),
     ].values();
@@ -75,7 +75,7 @@ export class Publisher {
     return undefined;
   }
 
-  #isContested(key: string): boolean {
+  #wasRecentlyTakenOver(key: string): boolean {
     const last = this.#applied.get(`${endpointSlices.kind} ${key}`);
     const holder = this.#options.endpointSlices.get(key)?.endpoints?.[0]?.addresses[0] ?? this.#options.address;
     return holder !== this.#options.address && last !== undefined && performance.now() - last.at < RECLAIM_DELAY;
@@ -87,34 +87,34 @@ export class Publisher {
 
   #warn({ warnings }: Plan): void {
     const warned = new Set<string>();
-    for (const { of, object, reason, message } of warnings) {
+    for (const { collection, object, reason, message } of warnings) {
       const id = `${object.metadata.uid} ${message}`;
-      if (!this.#warned.has(id) && !warned.has(id)) this.#events.event(referenceTo(object, of), "Warning", reason, message);
+      if (!this.#warned.has(id) && !warned.has(id)) this.#events.event(referenceTo(object, collection), "Warning", reason, message);
       warned.add(id);
     }
     this.#warned = warned;
   }
 
-  async #writeStatus({ of, object, status }: Plan["statuses"][number]): Promise<void> {
-    const updated = { apiVersion: `${of.group}/${of.version}`, kind: of.kind, ...object, status };
-    await resource(this.#options.transport, of, object.metadata.namespace)
+  async #writeStatus({ collection, object, status }: Plan["statuses"][number]): Promise<void> {
+    const updated = { apiVersion: `${collection.group}/${collection.version}`, kind: collection.kind, ...object, status };
+    await resource(this.#options.transport, collection, object.metadata.namespace)
       .updateStatus(updated, { fieldManager: FIELD_MANAGER })
       .catch(ignoreStale);
   }
 
-  async #expose(exposure: Exposure): Promise<void> {
-    const key = keyOf(exposure);
+  async #applyFrontendService(frontendService: FrontendService): Promise<void> {
+    const key = keyOf(frontendService);
     try {
-      const service = await this.#apply(services, this.#options.services.get(key), this.#service(exposure));
-      await this.#apply(endpointSlices, this.#options.endpointSlices.get(key), this.#slice(exposure, service));
-      this.failures.delete(key);
+      const service = await this.#apply(services, this.#options.services.get(key), this.#service(frontendService));
+      await this.#apply(endpointSlices, this.#options.endpointSlices.get(key), this.#slice(frontendService, service));
+      this.serviceErrors.delete(key);
     } catch (error) {
-      this.failures.set(key, `Failed to set up Service ${key}: ${(error as Error).message}`);
+      this.serviceErrors.set(key, `Failed to set up Service ${key}: ${(error as Error).message}`);
       throw error;
     }
   }
 
-  #service({ metadata, ports, isInternal }: Exposure): KubeObject & { spec: core.ServiceSpec } {
+  #service({ metadata, ports, isInternal }: FrontendService): KubeObject & { spec: core.ServiceSpec } {
     return {
       apiVersion: "v1",
       kind: "Service",
@@ -128,8 +128,8 @@ export class Publisher {
     };
   }
 
-  #slice(exposure: Exposure, { metadata: { namespace, name, uid } }: KubeObject): discovery.EndpointSlice {
-    const { address, portOf } = this.#options;
+  #slice(frontendService: FrontendService, { metadata: { namespace, name, uid } }: KubeObject): discovery.EndpointSlice {
+    const { address, targetPortOf } = this.#options;
     return {
       apiVersion: "discovery.k8s.io/v1",
       kind: "EndpointSlice",
@@ -141,20 +141,20 @@ export class Publisher {
       },
       addressType: this.#family,
       endpoints: [{ addresses: [address], conditions: { ready: true } }],
-      ports: exposure.ports.flatMap((port) => {
-        const target = portOf(keyOf(exposure), port);
+      ports: frontendService.ports.flatMap((port) => {
+        const target = targetPortOf(keyOf(frontendService), port);
         return target === undefined ? [] : [{ name: portName(port), protocol: "TCP", port: target }];
       }),
     };
   }
 
-  async #apply(of: Collection, live: KubeObject | undefined, desired: KubeObject): Promise<KubeObject> {
-    const id = `${of.kind} ${keyOf(desired)}`;
+  async #apply(collection: Collection, live: KubeObject | undefined, desired: KubeObject): Promise<KubeObject> {
+    const id = `${collection.kind} ${keyOf(desired)}`;
     const last = this.#applied.get(id);
     if (live && last?.result.metadata.resourceVersion === live.metadata.resourceVersion && deepEqual(last?.desired, desired)) return live;
-    if (live && !manages(live)) throw new Error(`a ${of.kind} of that name exists, and is not the controller's`);
+    if (live && !isManagedByGateway(live)) throw new Error(`a ${collection.kind} of that name exists, and is not the controller's`);
     const { namespace, name } = desired.metadata;
-    const result = await resource(this.#options.transport, of, namespace).patch(name!, "apply", desired, {
+    const result = await resource(this.#options.transport, collection, namespace).patch(name!, "apply", desired, {
       fieldManager: FIELD_MANAGER,
       force: true,
     });

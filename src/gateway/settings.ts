@@ -4,7 +4,7 @@ import type { Settings } from "../api/options/settings.ts";
 import { parseAddress, parseNetwork } from "../api/rules/ip.ts";
 
 /** A list whose items `check` accepts. */
-function checked(option: Option<readonly string[]>, check: (item: string) => unknown): Option<readonly string[]> {
+function withItemValidation(option: Option<readonly string[]>, check: (item: string) => unknown): Option<readonly string[]> {
   return {
     ...option,
     parse(text) {
@@ -28,11 +28,11 @@ export const METRICS_PORT = 10290;
 
 export const gatewayOptions = {
   gatewayApi: bool(false, "install the Gateway API CRDs, unless the cluster has them already"),
-  ingressClass: checked(
+  ingressClass: withItemValidation(
     list("NAME", [], "other Ingress classes to serve, such as nginx, until a controller installs an IngressClass of that name"),
     checkClassName,
   ),
-  ingressAddress: checked(
+  ingressAddress: withItemValidation(
     list("IP", ["127.0.0.1", "::1"], "addresses of this machine on which to serve Ingresses and Gateways; 0.0.0.0 for all"),
     checkAddress,
   ),
@@ -50,7 +50,10 @@ export const gatewayOptions = {
   ),
   ingressAccessLog: bool(false, "log every request to an Ingress or Gateway"),
   ingressIgnoreRestrictions: bool(false, "serve routes to everyone, even if their annotations ask for authentication or an allow list"),
-  ingressTrustedProxies: checked(list("CIDR", [], "clients whose X-Forwarded-* headers are passed on instead of replaced"), parseNetwork),
+  ingressTrustedProxies: withItemValidation(
+    list("CIDR", [], "clients whose X-Forwarded-* headers are passed on instead of replaced"),
+    parseNetwork,
+  ),
   ingressMaxHeaderBytes: integer("BYTES", 65_536, "maximum size of the header of a request to an Ingress or Gateway", [1024, 1_048_576]),
   ingressClientTimeout: integer(
     "SECONDS",

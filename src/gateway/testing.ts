@@ -77,7 +77,7 @@ export const gateway = (key: string, listeners: readonly Partial<ListenerSpec>[]
 
 export const parent = (name: string, more: Partial<ParentRef> = {}): ParentRef => ({ group: GROUP, kind: "Gateway", name, ...more });
 
-export const to = (name: string, more: object = {}) => ({ group: "", kind: "Service", name, port: 80, weight: 1, ...more });
+export const backendRef = (name: string, more: object = {}) => ({ group: "", kind: "Service", name, port: 80, weight: 1, ...more });
 
 /** Builds a route that is attached to the Gateway "gw", unless `spec` sets `parentRefs`. */
 export const route = <M = HttpMatch & GrpcMatch>(key: string, rules: RouteRule<M>[], spec: Route<M>["spec"] = {}): Route<M> => ({
@@ -100,7 +100,7 @@ export const snapshot = (objects: Objects): Snapshot => ({
   grpcRoutes: [],
   referenceGrants: [],
   namespaces: new Map(),
-  failures: new Map(),
+  serviceErrors: new Map(),
   ...objects,
   services: byKey(objects.services),
   secrets: byKey(objects.secrets),

@@ -2,14 +2,14 @@
 import { formatDuration } from "../api/codec/time.ts";
 import { fromValue } from "../api/quantity.ts";
 import type { HostPort } from "../platform/sockets.ts";
-import { CALL_TIMEOUT } from "./cri/client.ts";
-import type { NodeFacts } from "./pod/config.ts";
+import { RUNTIME_REQUEST_TIMEOUT } from "./cri/client.ts";
+import type { NodeConfig } from "./pod/config.ts";
 import { type KubeletSettings, kubeletOptions } from "./settings.ts";
-import type { Amounts } from "./topology/machine.ts";
+import type { NumaAmounts } from "./topology/machine.ts";
 
 const duration = (ms: number): string => formatDuration(ms * 1e6);
 
-function memoryReservations(amounts: Amounts): { numaNode: number; limits: Record<string, string> }[] {
+function memoryReservations(amounts: NumaAmounts): { numaNode: number; limits: Record<string, string> }[] {
   const limits = new Map<string, Record<string, string>>();
   for (const [resource, byNode] of Object.entries(amounts))
     for (const [node, bytes] of Object.entries(byNode)) limits.set(node, { ...limits.get(node), [resource]: fromValue(bytes, "BinarySI") });
@@ -22,7 +22,7 @@ const isEmpty = (value: unknown): boolean =>
 /** Fields that are empty are left out, as are those that have no counterpart in this kubelet. */
 export function kubeletConfiguration(
   given: KubeletSettings,
-  { cgroupDriver, podLogsDir }: Pick<NodeFacts, "cgroupDriver" | "podLogsDir">,
+  { cgroupDriver, podLogsDir }: Pick<NodeConfig, "cgroupDriver" | "podLogsDir">,
   serving: HostPort,
 ): Record<string, unknown> {
   const settings = Object.fromEntries(Object.entries(given).filter(([name]) => name in kubeletOptions)) as KubeletSettings;
@@ -50,7 +50,7 @@ export function kubeletConfiguration(
     cpuCFSQuotaPeriod: duration(fields.cpuCFSQuotaPeriod),
     authentication: { x509: {}, webhook: { enabled: authenticationTokenWebhook, cacheTTL: "0s" }, anonymous: { enabled: false } },
     authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: duration(allowedTtl), cacheUnauthorizedTTL: duration(deniedTtl) } },
-    runtimeRequestTimeout: duration(CALL_TIMEOUT),
+    runtimeRequestTimeout: duration(RUNTIME_REQUEST_TIMEOUT),
     cpuManagerReconcilePeriod: duration(fields.cpuManagerReconcilePeriod),
     evictionPressureTransitionPeriod: duration(fields.evictionPressureTransitionPeriod),
     imageMinimumGCAge: duration(fields.imageMinimumGCAge),

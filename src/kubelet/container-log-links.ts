@@ -29,7 +29,7 @@ export async function removeDeadLinks({ containerLogsDir, podLogsDir }: LogDirec
   for (const name of await readdirOrEmpty(containerLogsDir)) {
     const link = join(containerLogsDir, name);
     const target = await readlink(link).then(
-      (linkTarget) => paths.actual(linkTarget),
+      (linkTarget) => paths.toPerNodePath(linkTarget),
       () => undefined,
     );
     if (target !== undefined && isWithin(target, podLogsDir) && !existsSync(target)) await rm(link, { force: true });
@@ -54,7 +54,7 @@ export class ContainerLogLinks {
     const before = this.#links.get(pod.uid) ?? new Map<string, string>();
     // Process the oldest first, so that the newest container gets the link if truncation removes the container ID from its name.
     const started = pod.containers.filter((c) => c.logPath !== "" && c.state !== "created").reverse();
-    const desired = new Map(started.map((c) => [linkName(pod, c), this.#paths.usual(c.logPath)]));
+    const desired = new Map(started.map((c) => [linkName(pod, c), this.#paths.toWellKnownPath(c.logPath)]));
     try {
       for (const name of before.keys()) if (!desired.has(name)) rmSync(join(this.#dir, name), { force: true });
       for (const [name, target] of desired) if (before.get(name) !== target) this.#link(name, target);

@@ -33,7 +33,7 @@ test.each([DRAResourceHealth, OlderHealth].map((s) => [s.typeName, s] as const))
     const endpoint = join(dir, "dra.sock");
     cleanUp.adopt(await createRpcServer({ services: [health] }).listen({ unix: endpoint }), (listener) => listener.close());
     let changes = 0;
-    const drivers = new DeviceDrivers({ transport: new MemoryApi(), nodeName: "n1", log: logger("test"), healthChanged: () => changes++ });
+    const drivers = new DeviceDrivers({ transport: new MemoryApi(), nodeName: "n1", log: logger("test"), onHealthChange: () => changes++ });
     cleanUp.defer(() => drivers.stop());
     await drivers.register({ name: "gpu.example.com", endpoint, versions: ["v1.DRAPlugin", name] });
     await until("the report", () => changes === 1);
@@ -49,9 +49,9 @@ test("a report that is not repeated times out, and its message is cut to the API
   const health = new DriverHealth(() => {}, clock);
   health.report([create(DeviceHealthSchema, { ...overheated, message: "ü".repeat(600), healthCheckTimeoutSeconds: 60n })]);
   await clock.advance(59_000);
-  expect(health.of("pool", "gpu0")?.message).toBe(`${"ü".repeat(510)}...`);
+  expect(health.get("pool", "gpu0")?.message).toBe(`${"ü".repeat(510)}...`);
   await clock.advance(1000);
-  expect(health.of("pool", "gpu0")).toBeUndefined();
+  expect(health.get("pool", "gpu0")).toBeUndefined();
 });
 
 test("a container's status lists the devices of its plugins and of its requests, from 1.36 on", () => {
@@ -64,7 +64,7 @@ test("a container's status lists the devices of its plugins and of its requests,
   });
   const DriverState = { "gpu.example.com": { Devices: [device("gpu0", "big/first"), device("gpu1", "small")] } };
   const sources: Omit<HealthSources, "gates"> = {
-    devices: { heldBy: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }], isHealthy: () => false },
+    devices: { allocatedTo: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }], isHealthy: () => false },
     claims: { preparedFor: () => [{ ClaimUID: "c", ClaimName: "c", Namespace: "ns", PodUIDs: {}, DriverState }] },
     drivers: { healthOf: () => ({ health: "Healthy", message: "fine" }) },
   };

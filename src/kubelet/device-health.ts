@@ -4,11 +4,11 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isNativeResource } from "../api/rules/resources.ts";
 import type { DeviceDrivers } from "./claims/drivers.ts";
 import type { ClaimManager } from "./claims/manager.ts";
-import type { Devices } from "./plugins/devices.ts";
+import type { DeviceManager } from "./plugins/devices.ts";
 
 export interface HealthSources {
   gates: FeatureGates;
-  devices: Pick<Devices, "heldBy" | "isHealthy">;
+  devices: Pick<DeviceManager, "allocatedTo" | "isHealthy">;
   claims: Pick<ClaimManager, "preparedFor">;
   drivers: Pick<DeviceDrivers, "healthOf">;
 }
@@ -19,7 +19,7 @@ export const usesDevices = ({ spec }: coreV1.Pod): boolean => Boolean(spec.resou
 
 function pluginDeviceHealth(pod: coreV1.Pod, container: coreV1.Container, { devices }: HealthSources): coreV1.ResourceStatus[] {
   if (!usesPlugins(container)) return [];
-  const byResource = Map.groupBy(devices.heldBy(pod.metadata.uid!, container.name), ({ resource }) => resource);
+  const byResource = Map.groupBy(devices.allocatedTo(pod.metadata.uid!, container.name), ({ resource }) => resource);
   return Array.from(byResource, ([name, allocated]) => ({
     name,
     resources: allocated.map(({ id }) => ({ resourceID: id, health: devices.isHealthy(name, id) ? "Healthy" : "Unhealthy" })),

@@ -26,9 +26,9 @@ import type { RpcListener } from "../rpc/server.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
 import { ObjectCache } from "./config/objects.ts";
 import { ContainerLogLinks, logDirectories, removeDeadLinks } from "./container-log-links.ts";
-import { type Cri, dial, rpcMessage } from "./cri/client.ts";
+import { type Cri, dial, formatRpcError } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
-import { cgroupDriverOf, labelsContainers } from "./cri/runtime-settings.ts";
+import { cgroupDriverOf, runtimeSupportsSELinux } from "./cri/runtime-settings.ts";
 import { usesDevices } from "./device-health.ts";
 import { EvictionManager } from "./eviction/manager.ts";
 import { ImageCollector } from "./images/collector.ts";
@@ -38,12 +38,12 @@ import { histograms } from "./model/metrics.ts";
 import { NodePaths } from "./model/node-paths.ts";
 import { type Threshold, thresholdsOf, withAllocatable } from "./model/thresholds.ts";
 import { NodeAgent } from "./node/agent.ts";
-import { defaultIP, fileSystem, type Machine, machine } from "./node/machine.ts";
+import { defaultIP, fileSystemCapacity, type Machine, readMachineInfo } from "./node/machine.ts";
 import { allocatable, reservations, unreservedCapacity } from "./node/reserved.ts";
 import { capacity } from "./node/status.ts";
 import type { KubeletOptions } from "./options.ts";
 import { CsiDrivers } from "./plugins/csi-drivers.ts";
-import { Devices } from "./plugins/devices.ts";
+import { DeviceManager } from "./plugins/devices.ts";
 import { PluginRegistry } from "./plugins/registry.ts";
 import type { PodContext } from "./pod/context.ts";
 import { PodManager } from "./pod/manager.ts";
@@ -55,9 +55,9 @@ import { type KubeletSettings, kubeletOptions } from "./settings.ts";
 import { type ShutdownGroup, shutdownGroups } from "./shutdown/groups.ts";
 import { NodeShutdown } from "./shutdown/manager.ts";
 import type { TopologyManager } from "./topology/manager.ts";
-import { isManaged } from "./topology/settings.ts";
-import { staged } from "./volumes/csi-data.ts";
-import { uniqueName } from "./volumes/csi-names.ts";
+import { needsTopologyManager } from "./topology/settings.ts";
+import { listStagedVolumes } from "./volumes/csi-data.ts";
+import { uniqueVolumeName } from "./volumes/csi-names.ts";
 import { VolumeReconciler } from "./volumes/reconciler.ts";
 
 /** Milliseconds between attempts to connect to a runtime that is starting. */
@@ -73,7 +73,7 @@ export class Kubelet implements Component {
   readonly #machine: Machine;
   readonly #thresholds: readonly Threshold[];
   readonly #drivers: CsiDrivers;
-  readonly #devices: Devices;
+  readonly #devices: DeviceManager;
   readonly #deviceDrivers: DeviceDrivers;
   #cri: Cri | undefined;
   #pleg: Pleg | undefined;
@@ -99,7 +99,7 @@ export class Kubelet implements Component {
     const transport = this.#requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
     this.#nativeHistograms = enableNativeHistograms(gatesOf(this.#options), { histograms }, this.#requests);
-    this.#machine = machine(options.kubernetesVersion);
+    this.#machine = readMachineInfo(options.kubernetesVersion);
     if (this.#options.failSwapOn && this.#machine.info.swap)
       throw new UsageError("running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false");
     if (this.#options.memorySwapBehavior === "LimitedSwap" && cgroups().version === 1)
@@ -116,14 +116,14 @@ export class Kubelet implements Component {
     this.#deviceDrivers = new DeviceDrivers({
       transport,
       nodeName: options.nodeName,
-      healthChanged: gatesOf(this.#options).enabled("ResourceHealthStatus") ? () => this.#deviceHealthChanged() : undefined,
+      onHealthChange: gatesOf(this.#options).enabled("ResourceHealthStatus") ? () => this.#deviceHealthChanged() : undefined,
       log: this.#log,
     });
-    this.#devices = new Devices({
+    this.#devices = new DeviceManager({
       rootDir: this.#options.rootDir,
       // Until the pods are synced, any pod may be active.
       isActive: (uid) => !this.#pods?.isSynced || this.#isActive(uid),
-      changed: () => {
+      onDevicesChanged: () => {
         void this.#node?.update();
         this.#deviceHealthChanged();
       },
@@ -137,7 +137,7 @@ export class Kubelet implements Component {
 
   notReady(): string | undefined {
     if (!this.#node) return this.#runtimeError ?? "starting";
-    return this.#node.problems[0];
+    return this.#node.notReadyReasons[0];
   }
 
   async start(): Promise<void> {
@@ -165,14 +165,14 @@ export class Kubelet implements Component {
     const pleg = new Pleg({
       cri,
       log: this.#log,
-      changed: (uid) => this.#pods?.runtimeChanged(uid),
+      onPodChanged: (uid) => this.#pods?.runtimeChanged(uid),
       // An external runtime may have pods of other kubelets.
-      observed: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
+      onPodObserved: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
       onRuntimeError: (text) => this.#setRuntimeError(text),
     });
     this.#pleg = pleg;
     const reserved = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
-    const nodeCapacity = capacity({ machine: this.#machine, storage: fileSystem(o.rootDir).total, maxPods: o.maxPods });
+    const nodeCapacity = capacity({ machine: this.#machine, storage: fileSystemCapacity(o.rootDir).total, maxPods: o.maxPods });
     const memoryForPods = toBytes(unreservedCapacity(nodeCapacity, reserved).memory!);
     const isEnforced = o.enforceNodeAllocatable.length > 0;
     const memoryLimit = isEnforced && memoryForPods < toBytes(nodeCapacity.memory!) ? memoryForPods : undefined;
@@ -183,7 +183,7 @@ export class Kubelet implements Component {
       csiDrivers: this.#drivers,
       deviceDrivers: this.#deviceDrivers,
       devices: this.#devices,
-      probed: (uid) => this.#pods?.runtimeChanged(uid),
+      onProbeResultChanged: (uid) => this.#pods?.runtimeChanged(uid),
       volumesChanged: () => void this.#node?.update(),
       cri,
       runtimeName: version.runtimeName,
@@ -197,8 +197,8 @@ export class Kubelet implements Component {
       memoryLimit,
       cpuForPods: toMilli((isEnforced ? unreservedCapacity(nodeCapacity, reserved) : nodeCapacity).cpu!),
       cgroupDriver: await cgroupDriverOf(cri, o.cgroupDriver),
-      selinux: !this.#machine.selinux ? "absent" : (await labelsContainers(cri, version.runtimeName)) ? "used" : "unused",
-      topology: isManaged(o) ? await this.#topology(cri, pleg, nodeAllocatable) : undefined,
+      selinux: !this.#machine.selinux ? "absent" : (await runtimeSupportsSELinux(cri, version.runtimeName)) ? "used" : "unused",
+      topology: needsTopologyManager(o) ? await this.#topology(cri, pleg, nodeAllocatable) : undefined,
     });
     this.#statuses = context.statuses;
     this.#probes = context.probes;
@@ -224,10 +224,13 @@ export class Kubelet implements Component {
       runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
       declaredFeatures: declaredFeatures(gates, version.runtimeName === "kubun"),
       allocatable: nodeAllocatable,
-      pressure: () => this.#eviction?.conditions ?? [],
+      pressureConditions: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),
-      volumesInUse: async () => (await staged(o.rootDir)).map((v) => uniqueName(v.driverName, v.volumeHandle)).sort(),
-      problems: () => [...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []), ...(this.#shutdown?.problems ?? [])],
+      volumesInUse: async () => (await listStagedVolumes(o.rootDir)).map((v) => uniqueVolumeName(v.driverName, v.volumeHandle)).sort(),
+      notReadyReasons: () => [
+        ...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []),
+        ...(this.#shutdown?.notReadyReasons ?? []),
+      ],
     });
     this.#node = node;
     const manager = new PodManager({
@@ -236,9 +239,9 @@ export class Kubelet implements Component {
       admission: {
         allocatable: { ...nodeAllocatable, ...context.allocatable(), pods: o.maxPods },
         sysctls,
-        hasDevicePlugin: (resource) => this.#devices.manages(resource),
+        hasDevicePlugin: (resource) => this.#devices.isDevicePluginResource(resource),
         declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
-        staticPolicyName: context.topology?.pinnedBy,
+        staticPolicyName: context.topology?.staticPolicyName,
         volumeResizeUnsupportedReason: !context.memoryVolumes
           ? "is disabled"
           : cgroups().version === 1
@@ -247,7 +250,7 @@ export class Kubelet implements Component {
         usesSwap: (pod, container) => swapLimit(pod, container, context.node) > 0,
         apparmor: this.#machine.apparmor,
         pressureConditions: () => this.#eviction?.conditions ?? [],
-        rejectAllReason: () => this.#shutdown?.refusal,
+        rejectAllReason: () => this.#shutdown?.admissionFailure,
       },
       node,
       log: this.#log,
@@ -256,7 +259,7 @@ export class Kubelet implements Component {
 
     serviceInformer.start();
     await Promise.all([pleg.start(), this.#serve(context, manager)]);
-    this.#devices.restore([...pleg.all.values()].filter(({ owner }) => owner === o.rootDir));
+    this.#devices.restore([...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir));
     const mirrors = await this.#staticPods(manager, context, node);
     informer.on({
       add: (pod) => (isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(pod)),
@@ -268,8 +271,8 @@ export class Kubelet implements Component {
     // Admission needs the registered Node.
     void Promise.all([informer.synced, registered]).then(() => {
       if (this.#stopped) return;
-      mirrors?.synced();
-      manager.synced();
+      mirrors?.markSynced();
+      manager.markSynced();
     });
     const rotation = new LogRotation({
       cri,
@@ -282,14 +285,14 @@ export class Kubelet implements Component {
     const eviction = new EvictionManager({
       context,
       thresholds: isEnforced ? withAllocatable(this.#thresholds) : this.#thresholds,
-      transition: o.evictionPressureTransitionPeriod,
-      maxGrace: o.evictionMaxPodGracePeriod,
-      storageLimits: o.localStorageCapacityIsolation,
+      pressureTransitionPeriod: o.evictionPressureTransitionPeriod,
+      maxPodGracePeriodSeconds: o.evictionMaxPodGracePeriod,
+      enforceStorageLimits: o.localStorageCapacityIsolation,
       memoryForPods,
-      active: () => manager.active,
+      activePods: () => manager.activePods,
       killPod: (pod, why) => manager.terminate(pod, why),
       reclaimDisk: () => collector.removeUnused(),
-      changed: () => void node.update(),
+      onConditionsChanged: () => void node.update(),
       warn: (reason, message) => node.warn(reason, message),
       log: this.#log,
     });
@@ -313,14 +316,14 @@ export class Kubelet implements Component {
     this.#drivers.ensureCsiNode().catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
     this.#deviceDrivers.start();
     const { claims, topology } = context;
-    const resourceManagers = { devices: this.#devices, claims, topology, active: () => manager.active };
+    const resourceManagers = { devices: this.#devices, claims, topology, activePods: () => manager.activePods };
     this.#podResources = servePodResources({ ...resourceManagers, rootDir: o.rootDir, gates: context.node.gates, log: this.#log });
     if (gates.enabled("PodsAPI")) this.#podsApi = import("./pods-api.ts").then(({ servePods }) => servePods(o.rootDir, manager, this.#log));
     await Promise.all([plugins.start(), this.#devices.start(), this.#podResources, this.#podsApi]);
   }
 
   #deviceHealthChanged(): void {
-    for (const pod of this.#pods?.active ?? []) if (usesDevices(pod)) this.#pods?.runtimeChanged(pod.metadata.uid!);
+    for (const pod of this.#pods?.activePods ?? []) if (usesDevices(pod)) this.#pods?.runtimeChanged(pod.metadata.uid!);
   }
 
   #isActive(uid: string): boolean {
@@ -332,8 +335,8 @@ export class Kubelet implements Component {
     const { memory, hugePages } = this.#machine;
     return new TopologyManager({
       ...{ ...this.#options, cri, pleg, log: this.#log },
-      keptMemory: Object.values(hugePages).reduce((left, bytes) => left - bytes, memory - toBytes(nodeAllocatable.memory!)),
-      devices: () => this.#devices.byNodes(),
+      totalReservedMemory: Object.values(hugePages).reduce((left, bytes) => left - bytes, memory - toBytes(nodeAllocatable.memory!)),
+      devices: () => this.#devices.countsByNumaNode(),
       isActive: (uid) => this.#isActive(uid),
     });
   }
@@ -342,12 +345,12 @@ export class Kubelet implements Component {
     const shutdown = new NodeShutdown({
       groups: this.#shutdownGroups,
       rootDir: this.#options.rootDir,
-      active: () => manager.active,
+      activePods: () => manager.activePods,
       killPod: (pod, why) => {
         manager.terminate(pod, why);
-        return manager.cleaned(pod);
+        return manager.waitForCleanup(pod);
       },
-      changed: () => void node.update(),
+      onReadinessChanged: () => void node.update(),
       recordEvent: (reason, message) => node.recordEvent(reason, message),
       log: this.#log,
     });
@@ -399,8 +402,8 @@ export class Kubelet implements Component {
     const cri = await dial(this.#options.containerRuntimeEndpoint, { streamsLists });
     const version = () =>
       cri.runtime.version({ version: "0.1.0" }, { timeout: 2000 }).catch((cause: unknown) => {
-        this.#runtimeError = rpcMessage(cause);
-        throw new Error(`the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${rpcMessage(cause)}`, {
+        this.#runtimeError = formatRpcError(cause);
+        throw new Error(`the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${formatRpcError(cause)}`, {
           cause,
         });
       });
@@ -425,11 +428,11 @@ export class Kubelet implements Component {
       pods: manager,
       nodeName,
       configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
-      described: componentInfo("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
-      requests: this.#requests,
+      componentInfo: componentInfo("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
+      restClientMetrics: this.#requests,
       nativeHistograms: this.#nativeHistograms,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
-      imageCalls: this.#options.imageCalls,
+      handleImageRequest: this.#options.handleImageRequest,
       componentLogs: this.#options.componentLogs,
       listFlows: this.#options.listFlows,
       nodeMetrics: () => ({

@@ -6,7 +6,7 @@ import { logger } from "../platform/log.ts";
 import { container, exited, runtimePod } from "../pod/testing.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
-import { LogRotation, plan } from "./log-rotation.ts";
+import { LogRotation, planRotation } from "./log-rotation.ts";
 
 let dir: string;
 beforeEach(() => {
@@ -16,8 +16,8 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 test("keeps as many files as asked, the older ones compressed", () => {
   const files = ["0.log.20260101-000001.gz", "0.log.20260101-000002.gz", "0.log.20260101-000003"];
-  expect(plan(files, 5)).toEqual({ remove: [], compress: ["0.log.20260101-000003"] });
-  expect(plan(files, 3)).toEqual({ remove: files.slice(0, 2), compress: ["0.log.20260101-000003"] });
+  expect(planRotation(files, 5)).toEqual({ remove: [], compress: ["0.log.20260101-000003"] });
+  expect(planRotation(files, 3)).toEqual({ remove: files.slice(0, 2), compress: ["0.log.20260101-000003"] });
 });
 
 test("a full log is rotated, and a log is reopened after an interrupted rotation", async () => {
@@ -36,7 +36,7 @@ test("a full log is rotated, and a log is reopened after an interrupted rotation
   };
   const rotation = new LogRotation({
     cri: { runtime } as unknown as Cri,
-    pleg: { all: new Map([["u1", runtimePod([], containers)]]) } as unknown as Pleg,
+    pleg: { pods: new Map([["u1", runtimePod([], containers)]]) } as unknown as Pleg,
     log: logger("rotation-test"),
     maxSize: 10,
     maxFiles: 3,

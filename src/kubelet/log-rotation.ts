@@ -23,7 +23,7 @@ export interface LogRotationOptions {
 const stamp = (now: Date) => now.toISOString().replace(/[-:]/g, "").replace("T", "-").replace(/\..*$/, "");
 
 /** Chooses which rotated files to remove and which to compress. `rotated` is sorted oldest first. */
-export function plan(rotated: readonly string[], maxFiles: number): { remove: string[]; compress: string[] } {
+export function planRotation(rotated: readonly string[], maxFiles: number): { remove: string[]; compress: string[] } {
   // `maxFiles` also includes two files that are not in `rotated`: the log that is about to be rotated, and its replacement.
   const keep = Math.max(0, maxFiles - 2);
   const remove = rotated.slice(0, Math.max(0, rotated.length - keep));
@@ -57,7 +57,7 @@ export class LogRotation {
   }
 
   async rotateAll(): Promise<void> {
-    for (const rt of this.#o.pleg.all.values()) {
+    for (const rt of this.#o.pleg.pods.values()) {
       for (const c of rt.containers) {
         if (c.state !== "running" || !c.logPath) continue;
         try {
@@ -83,7 +83,7 @@ export class LogRotation {
     const prefix = `${basename(path)}.`;
     const all = (await readdir(dir)).filter((f) => f.startsWith(prefix)).sort();
     await Promise.all(all.filter((f) => f.endsWith(".tmp")).map((f) => rm(join(dir, f), { force: true })));
-    const steps = plan(
+    const steps = planRotation(
       all.filter((f) => !f.endsWith(".tmp")),
       this.#o.maxFiles,
     );

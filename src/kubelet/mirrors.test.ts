@@ -31,14 +31,14 @@ test("a failed create or delete of a mirror pod is retried", async () => {
   const statuses = new StatusManager(api, log);
   const keeper = new MirrorPodReconciler(new MirrorPods(api, () => undefined, log), statuses, "n1");
   const refusals: string[] = [];
-  api.refuse = (verb) => {
+  api.beforeWrite = (verb) => {
     if (refusals.includes(verb)) return;
     refusals.push(verb);
     throw new Error(`no ${verb} yet`);
   };
   try {
     keeper.putStatic(pod);
-    keeper.synced();
+    keeper.markSynced();
     const mirror = await eventually(() => api.get<coreV1.Pod>(target).catch(() => undefined));
     keeper.putMirror(mirror);
     keeper.deleteStatic(pod);

@@ -49,7 +49,7 @@ export class MirrorPodReconciler {
   }
 
   /** Called once the API server's mirror pods have been listed. */
-  synced(): void {
+  markSynced(): void {
     this.#synced = true;
     for (const name of new Set([...this.#static.keys(), ...this.#mirrors.keys()])) this.#reconcile(name);
   }
@@ -60,7 +60,7 @@ export class MirrorPodReconciler {
     const mirror = this.#mirrors.get(name);
     const hashMatches =
       pod && mirror && mirror.metadata.annotations?.[MIRROR_ANNOTATION] === pod.metadata.annotations?.[CONFIG_HASH_ANNOTATION];
-    if (pod) this.#statuses.mirrored(pod, hashMatches && !mirror.metadata.deletionTimestamp ? mirror : undefined);
+    if (pod) this.#statuses.setMirrorPod(pod, hashMatches && !mirror.metadata.deletionTimestamp ? mirror : undefined);
     if (mirror && (!hashMatches || mirror.metadata.deletionTimestamp)) void this.#retryOnFailure(name, this.#api.delete(mirror));
     else if (pod && !mirror) void this.#retryOnFailure(name, this.#api.create(pod, this.#nodeName));
   }

@@ -1,10 +1,10 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { FlagValues } from "../api/options/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { AroundPull, Providers } from "./images/manager.ts";
+import type { NodeCredentialSource, PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
 import type { ComponentLogs } from "./server/logs.ts";
-import type { Serving } from "./server/serving.ts";
+import type { ServingOptions } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
 
 type RequiredSetting = "containerRuntimeEndpoint" | "rootDir";
@@ -14,10 +14,10 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   transport: ApiTransport;
   /** The flag values that /flagz shows. Defaults to the kubelet's settings. */
   flags?: FlagValues;
-  credentialProviders?: Providers;
-  aroundPull?: AroundPull;
+  credentialProviders?: NodeCredentialSource;
+  aroundPull?: PullWrapper;
   /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */
-  imageCalls?: (method: string, args: unknown) => Promise<object>;
+  handleImageRequest?: (method: string, args: unknown) => Promise<object>;
   componentLogs?: ComponentLogs | undefined;
   /** Answers GET /flows, with the messages of proto/kubun/cluster/v1/flows.proto. */
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
@@ -30,9 +30,9 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   paths?: NodePaths;
   /** The current directory of the default StorageClass's volumes. It may differ from the one in which they were created. */
   localVolumesDir?: string;
-  serving?: Serving;
+  serving?: ServingOptions;
   /** Called before a missing Node is created. If it returns false, the Node gets no `podCIDR`, and the controller assigns another. */
   isPodCidrFree?: () => Promise<boolean>;
   /** Called when a pod's sandbox has its IPs. The containers start when it resolves. */
-  connected?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
+  onSandboxNetworkReady?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
 }

@@ -30,13 +30,13 @@ import type { Machine } from "./node/machine.ts";
 import type { KubeletOptions } from "./options.ts";
 import type { CsiDrivers } from "./plugins/csi-drivers.ts";
 import { csiHost } from "./plugins/csi-host.ts";
-import type { Devices } from "./plugins/devices.ts";
+import type { DeviceManager } from "./plugins/devices.ts";
 import { PodCgroups } from "./pod/cgroup.ts";
 import { type PodContext, recorder } from "./pod/context.ts";
 import { hostDns } from "./pod/host-dns.ts";
 import { StatusManager } from "./pod/status-manager.ts";
-import type { Enforcement } from "./pod/unenforced.ts";
-import { PodUsers } from "./pod/user-namespaces.ts";
+import type { EnforcementSupport } from "./pod/unenforced.ts";
+import { UserNamespaceManager } from "./pod/user-namespaces.ts";
 import { runProbe } from "./probes/actions.ts";
 import { ProbeManager } from "./probes/manager.ts";
 import type { KubeletSettings } from "./settings.ts";
@@ -44,14 +44,14 @@ import type { TopologyManager } from "./topology/manager.ts";
 import { VolumeManager } from "./volumes/manager.ts";
 import { MemoryVolumes } from "./volumes/memory-volumes.ts";
 
-export interface Parts {
+export interface PodContextDependencies {
   machine: Machine;
   log: Logger;
   csiDrivers: CsiDrivers;
   deviceDrivers: DeviceDrivers;
-  devices: Devices;
+  devices: DeviceManager;
   /** Called when a probe result changes. */
-  probed(uid: string): void;
+  onProbeResultChanged(uid: string): void;
   /** Called when the volumes in use change. */
   volumesChanged(): void;
   cri: Cri;
@@ -69,13 +69,13 @@ export interface Parts {
   /** Milli-CPUs that are not reserved. */
   cpuForPods: number;
   cgroupDriver: CgroupDriver;
-  selinux: Enforcement["selinux"];
+  selinux: EnforcementSupport["selinux"];
   topology: TopologyManager | undefined;
 }
 
-export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): PodContext {
-  const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = parts;
-  const { serviceInformer, allocatable, memoryLimit, topology, machine, log } = parts;
+export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContextDependencies): PodContext {
+  const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = deps;
+  const { serviceInformer, allocatable, memoryLimit, topology, machine, log } = deps;
   const tokens = new TokenManager(o.transport);
   const statuses = new StatusManager(o.transport, log);
   const resources = { cpu: allocatable.cpu!, memory: allocatable.memory!, "ephemeral-storage": allocatable["ephemeral-storage"]! };
@@ -83,13 +83,13 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const probes = new ProbeManager({
     run: (probe, target) =>
       runProbe(probe, { cri, version: o.kubernetesVersion, allowsH2c: gates.enabled("H2CContainerProbe"), ...target }),
-    changed: parts.probed,
+    onResultChanged: deps.onProbeResultChanged,
     nativeHistograms: gates.enabled("NativeHistograms"),
     warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
   });
-  const inherited = hostDns(o.resolvConf, log);
+  const readHostDns = hostDns(o.resolvConf, log);
   const { memory, hugePages, info } = machine;
-  const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: parts.cgroupDriver };
+  const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: deps.cgroupDriver };
   // The API server serves ClusterTrustBundle and PodCertificateRequest only as v1, so the Kubernetes version must have their v1 API.
   const servesCertificates = gates.has("PodCertificatesV1");
   const certificates = new PodCertificates({
@@ -101,8 +101,8 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const claims = new ClaimManager({
     rootDir: o.rootDir,
     transport: o.transport,
-    drivers: parts.deviceDrivers,
-    skipsNodeOperations: gates.enabled("DRAOptionalNodeOperations"),
+    drivers: deps.deviceDrivers,
+    optionalNodeOperationsEnabled: gates.enabled("DRAOptionalNodeOperations"),
     log,
   });
   const context: PodContext = {
@@ -115,9 +115,9 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     hostIPs,
     runtimeName,
     runtimeVersion,
-    starts: new StartCounts(),
+    startCounts: new StartCounts(),
     transport: o.transport,
-    connected: o.connected ?? (async () => {}),
+    onSandboxNetworkReady: o.onSandboxNetworkReady ?? (async () => {}),
     log,
     images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGE_MANAGER_DIR), o), o.credentialProviders, o.aroundPull),
     volumes: new VolumeManager({
@@ -128,14 +128,14 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       tokens,
       trustBundles: servesCertificates && gates.enabled("ClusterTrustBundleProjection") ? (pod) => objects.trustBundles(pod) : undefined,
       certificates: servesCertificates && gates.enabled("PodCertificateRequest") ? certificates : undefined,
-      labelsMounts: parts.selinux === "used" && gates.enabled("SELinuxMount"),
+      seLinuxMountEnabled: deps.selinux === "used" && gates.enabled("SELinuxMount"),
       csi: csiHost({
         transport: o.transport,
-        drivers: parts.csiDrivers,
+        drivers: deps.csiDrivers,
         tokens,
         rootDir: o.rootDir,
         nodeName: o.nodeName,
-        changed: parts.volumesChanged,
+        onVolumesInUseChanged: deps.volumesChanged,
       }),
       allocatable: () => resources,
       addresses: (uid) => ({ podIPs: pleg.get(uid).sandboxes[0]?.ips ?? [], hostIPs }),
@@ -145,23 +145,23 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     memoryVolumes: gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")
       ? new MemoryVolumes(o.rootDir, resources.memory)
       : undefined,
-    devices: parts.devices,
+    devices: deps.devices,
     topology,
     claims,
-    deviceHealth: (pod, container) => deviceHealth(pod, container, { gates, claims, devices: parts.devices, drivers: parts.deviceDrivers }),
+    deviceHealth: (pod, container) => deviceHealth(pod, container, { gates, claims, devices: deps.devices, drivers: deps.deviceDrivers }),
     cgroups: new PodCgroups(
       layout,
       {
         pids: o.podPidsLimit,
         cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
-        cpu: parts.cpuForPods,
+        cpu: deps.cpuForPods,
         memory: memoryLimit,
         hugePages,
-        hasOwnCpus: (pod) => topology?.hasOwnCpus(pod) ?? false,
+        hasExclusiveCpus: (pod) => topology?.hasExclusiveCpus(pod) ?? false,
       },
       log,
     ),
-    collecting: new Set(),
+    removalsInFlight: new Set(),
     backoff: new Backoff(crashLoopBackoff.initial, crashLoopBackoff.max),
     node: {
       rootDir: o.rootDir,
@@ -169,7 +169,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       paths: o.paths,
       ...layout,
       hasController,
-      selinux: parts.selinux,
+      selinux: deps.selinux,
       hostname: machine.hostname,
       clusterDomain: o.clusterDomain,
       memory,
@@ -185,11 +185,11 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
         gates.enabled("MemoryQoS") && o.memoryThrottlingFactor !== undefined
           ? { factor: o.memoryThrottlingFactor, allocatable: toBytes(resources.memory) }
           : undefined,
-      users: new PodUsers(o.rootDir),
+      userNamespaces: new UserNamespaceManager(o.rootDir),
       volumeGroups: (pod) => context.volumes.groupsOf(pod),
     },
     version: o.kubernetesVersion,
-    dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: inherited() }),
+    dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: readHostDns() }),
     allocatable: () => resources,
     services: async (pod) => {
       // A static pod must not wait for the API server, which may depend on that pod.

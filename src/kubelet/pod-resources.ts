@@ -9,23 +9,23 @@ import { PodResourcesLister } from "../rpc/gen/kubelet/podresources_pb.ts";
 import { Code, RpcError } from "../rpc/model/types.ts";
 import type { RpcListener } from "../rpc/server.ts";
 import type { ClaimManager } from "./claims/manager.ts";
-import type { Devices, PlacedDevice } from "./plugins/devices.ts";
-import { total } from "./topology/amounts.ts";
+import type { DeviceInstance, DeviceManager } from "./plugins/devices.ts";
+import { totalOnNodes } from "./topology/amounts.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 
 export interface PodResourcesOptions {
   rootDir: string;
-  active(): readonly coreV1.Pod[];
-  devices: Pick<Devices, "healthy" | "heldBy">;
+  activePods(): readonly coreV1.Pod[];
+  devices: Pick<DeviceManager, "healthyDevices" | "allocatedTo">;
   claims: Pick<ClaimManager, "preparedFor">;
-  topology: Pick<TopologyManager, "shareOf" | "supply"> | undefined;
+  topology: Pick<TopologyManager, "containerAssignment" | "assignable"> | undefined;
   gates: FeatureGates;
   log: Logger;
 }
 
 const topologyOf = (nodes: readonly number[]) => ({ nodes: nodes.map((id) => ({ ID: BigInt(id) })) });
 
-const device = ({ resource, id, node }: PlacedDevice) => ({
+const device = ({ resource, id, node }: DeviceInstance) => ({
   resourceName: resource,
   deviceIds: [id],
   topology: node === undefined ? undefined : topologyOf([node]),
@@ -36,15 +36,19 @@ const isMemory = (resource: string) => resource === "memory" || resource.startsW
 
 function containerResources(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.Container) {
   const uid = pod.metadata.uid!;
-  const { cpus = [], memoryNodes = [], holds = {} } = o.topology?.shareOf(uid, container.name) ?? {};
+  const { cpus = [], memoryNodes = [], holds: reservedAmounts = {} } = o.topology?.containerAssignment(uid, container.name) ?? {};
   const claims = o.gates.enabled("KubeletPodResourcesDynamicResources") ? o.claims.preparedFor(pod, container) : [];
   return {
     name: container.name,
-    devices: o.devices.heldBy(uid, container.name).map(device),
+    devices: o.devices.allocatedTo(uid, container.name).map(device),
     cpuIds: cpus.map(BigInt),
-    memory: Object.keys(holds)
+    memory: Object.keys(reservedAmounts)
       .filter(isMemory)
-      .map((memoryType) => ({ memoryType, size: BigInt(total(holds, memoryType, memoryNodes)), topology: topologyOf(memoryNodes) })),
+      .map((memoryType) => ({
+        memoryType,
+        size: BigInt(totalOnNodes(reservedAmounts, memoryType, memoryNodes)),
+        topology: topologyOf(memoryNodes),
+      })),
     dynamicResources: claims.map(({ ClaimName, Namespace, DriverState }) => ({
       claimName: ClaimName,
       claimNamespace: Namespace,
@@ -67,9 +71,9 @@ function listPodResources(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
 }
 
 function allocatable({ devices, topology }: PodResourcesOptions) {
-  const { cpus = [], reserved = [], amounts = {} } = topology?.supply ?? {};
+  const { cpus = [], reserved = [], amounts = {} } = topology?.assignable ?? {};
   return {
-    devices: devices.healthy().map(device),
+    devices: devices.healthyDevices().map(device),
     // The static policy always reserves CPUs. Without that policy, no CPU is exclusively allocatable.
     cpuIds: reserved.length === 0 ? [] : cpus.filter(({ id }) => !reserved.includes(id)).map(({ id }) => BigInt(id)),
     memory: Object.entries(amounts).flatMap(([memoryType, byNode]) =>
@@ -84,11 +88,11 @@ function allocatable({ devices, topology }: PodResourcesOptions) {
 export async function servePodResources(o: PodResourcesOptions): Promise<RpcListener | undefined> {
   const { createRpcServer, service } = await import("../rpc/server.ts");
   const lister = service(PodResourcesLister, {
-    list: () => ({ podResources: listPodResources(o, o.active()) }),
+    list: () => ({ podResources: listPodResources(o, o.activePods()) }),
     getAllocatableResources: () => allocatable(o),
     get({ podName, podNamespace }) {
       if (!o.gates.enabled("KubeletPodResourcesGet")) throw new RpcError(Code.Unknown, "PodResources API Get method disabled");
-      const pod = o.active().find(({ metadata }) => metadata.name === podName && metadata.namespace === podNamespace);
+      const pod = o.activePods().find(({ metadata }) => metadata.name === podName && metadata.namespace === podNamespace);
       if (!pod) throw new RpcError(Code.Unknown, `pod ${podName} in namespace ${podNamespace} not found`);
       return { podResources: listPodResources(o, [pod])[0] };
     },

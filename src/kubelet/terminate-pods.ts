@@ -4,7 +4,7 @@ import { type Logger, logger } from "../platform/log.ts";
 import { reactsToSignal } from "../platform/process.ts";
 import { isLive, restoredPod } from "../pod/runtime-pod.ts";
 import { Signal } from "../rpc/gen/cri/runtime_pb.ts";
-import { type Cri, dial, isRpcNotFound, rpcMessage } from "./cri/client.ts";
+import { type Cri, dial, formatRpcError, isRpcNotFound } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
 import { GracePeriod } from "./pod/grace.ts";
 import { gracePeriod, killContainers } from "./pod/killer.ts";
@@ -14,14 +14,14 @@ export interface TerminatePodsOptions {
   rootDir?: string;
   runtimeEndpoint: string;
   /** Caps each pod's grace period, in seconds. */
-  limit?: number;
+  maxGraceSeconds?: number;
   /** Aborting it shortens all grace periods to two seconds. */
   skipWait?: AbortSignal;
   /** Called after a delay with the pods that still run and the longest remaining grace period. */
-  waiting?(pods: string[], seconds: number): void;
+  onWaiting?(pods: string[], seconds: number): void;
 }
 
-/** Milliseconds before `waiting` is called. */
+/** Milliseconds before `onWaiting` is called. */
 const PROGRESS_DELAY = 2000;
 
 /** Common stop signals, for older runtimes that do not report a container's stop signal. */
@@ -37,20 +37,20 @@ async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Pr
     return !pid || numbers.some((signal) => signal === undefined || reactsToSignal(pid, signal));
   } catch (error) {
     if (!isRpcNotFound(error))
-      log.warn("Failed to check whether the container handles its stop signal", { containerId, err: rpcMessage(error) });
+      log.warn("Failed to check whether the container handles its stop signal", { containerId, err: formatRpcError(error) });
     return true;
   }
 }
 
 /** Stops the pods' containers without removing them. */
 export async function terminatePods(options: TerminatePodsOptions): Promise<void> {
-  const { rootDir, limit = Number.POSITIVE_INFINITY, skipWait, waiting } = options;
+  const { rootDir, maxGraceSeconds = Number.POSITIVE_INFINITY, skipWait, onWaiting } = options;
   const log = logger("kubelet");
   const cri = await dial(options.runtimeEndpoint);
   try {
-    const pleg = new Pleg({ cri, log, changed: () => {}, onRuntimeError: () => {} });
+    const pleg = new Pleg({ cri, log, onPodChanged: () => {}, onRuntimeError: () => {} });
     await pleg.relist();
-    const pods = [...pleg.all.values()].filter((rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive));
+    const pods = [...pleg.pods.values()].filter((rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive));
     const context = {
       cri,
       log,
@@ -62,12 +62,12 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
     const terminations = pods.map(async (rt) => {
       const pod = restoredPod(rt);
       const name = `${rt.namespace}/${rt.name}`;
-      const grace = new GracePeriod(Math.min(limit, gracePeriod(pod)));
+      const grace = new GracePeriod(Math.min(maxGraceSeconds, gracePeriod(pod)));
       pending.set(name, grace);
       try {
         await killContainers(context, pod, rt, grace);
       } catch (error) {
-        log.warn("Failed to stop pod", { pod: name, err: rpcMessage(error) });
+        log.warn("Failed to stop pod", { pod: name, err: formatRpcError(error) });
       }
       pending.delete(name);
     });
@@ -78,11 +78,11 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
     skipWait?.addEventListener("abort", shortenGracePeriods, { once: true });
     const reportProgress = () => {
       // Pods whose grace period has expired are already being killed.
-      const withinGrace = [...pending].filter(([, grace]) => grace.left > 0);
+      const withinGrace = [...pending].filter(([, grace]) => grace.remainingSeconds > 0);
       if (withinGrace.length > 0)
-        waiting?.(
+        onWaiting?.(
           withinGrace.map(([name]) => name),
-          Math.ceil(Math.max(...withinGrace.map(([, grace]) => grace.left))),
+          Math.ceil(Math.max(...withinGrace.map(([, grace]) => grace.remainingSeconds))),
         );
     };
     const timer = setTimeout(reportProgress, PROGRESS_DELAY);

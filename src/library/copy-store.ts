@@ -2,7 +2,7 @@
 
 import type { StoreClient } from "../client/etcd.ts";
 import { readPages, stateOfObjects } from "../cluster/backup/pages.ts";
-import { prefixOf } from "../cluster/backup/state.ts";
+import { storePrefixOf } from "../cluster/backup/state.ts";
 import { withoutIdentity } from "../cluster/clone/identity.ts";
 import type { Snapshot } from "../cluster/clone/rewind.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
@@ -13,7 +13,7 @@ export const storeOf = ({ objects, prefix, revision }: Snapshot): MemoryStore =>
   new MemoryStore(undefined, stateOfObjects(withoutIdentity(objects, prefix, new Set()), revision));
 
 export async function copyStore(store: StoreClient, spec: ClusterSpec): Promise<MemoryStore> {
-  const prefix = prefixOf(spec);
+  const prefix = storePrefixOf(spec);
   const pages = await Array.fromAsync(readPages(store, prefix));
   return storeOf({ prefix, revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) });
 }

@@ -6,7 +6,7 @@ import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
 import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
 import { waitFor } from "../client/wait-for.ts";
-import { createClasses, simulationOf } from "../cluster/addons/simulated-cluster.ts";
+import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import type { Simulation } from "../simulation/mod.ts";
@@ -59,7 +59,8 @@ export abstract class PortableBackend implements BaseBackend {
     const admin = (user: string): ApiTransport => this.controlPlane.transport(user, "system:masters");
     const transport = admin("kubun:simulation");
     try {
-      if (simulatedNodes > 0 || hadRealNodes) this.#simulation = simulationOf(spec, { transport, clock, simulatedNodes, stages, strict });
+      if (simulatedNodes > 0 || hadRealNodes)
+        this.#simulation = createSimulation(spec, { transport, clock, simulatedNodes, stages, strict });
       // Pods are not admitted until the default service account exists.
       await Promise.all([
         this.#simulation?.start(),

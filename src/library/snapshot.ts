@@ -4,25 +4,25 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
-import { edited } from "../cluster/backup/separate.ts";
-import { pathOf } from "../cluster/backup/state.ts";
+import { editStoredObject } from "../cluster/backup/separate.ts";
+import { relativeKeyOf } from "../cluster/backup/state.ts";
 import type { Snapshot } from "../cluster/clone/rewind.ts";
 import { readSource } from "../cluster/clone/source.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { ENCRYPTION_ARGUMENT } from "../cluster/model/spec.ts";
-import { namedDir, readableJson, readIndex, stateDirs } from "../cluster/model/state-dir.ts";
+import { namedClusterDir, readIndex, stateDirs, tryReadJson } from "../cluster/model/state-dir.ts";
 import { readJson } from "../platform/files.ts";
 import { storeOf } from "./copy-store.ts";
 import type { InitialState } from "./portable-backend.ts";
 
 function findDataDir(source: string): string {
   const isNamed = (path: string): boolean => {
-    const cluster = readableJson<ClusterFile>(join(path, "cluster.json"));
+    const cluster = tryReadJson<ClusterFile>(join(path, "cluster.json"));
     return cluster?.name === source || cluster?.id === source;
   };
   const named = source.includes("/")
     ? []
-    : [...stateDirs().map((state) => namedDir(source, state)), ...readIndex().map(({ path }) => path)];
+    : [...stateDirs().map((state) => namedClusterDir(source, state)), ...readIndex().map(({ path }) => path)];
   const found = named.find(isNamed) ?? resolve(source);
   if (!existsSync(join(found, "cluster.json")))
     throw new RangeError(`from must be the name or the data directory of a cluster that this user can read: got ${JSON.stringify(source)}`);
@@ -34,7 +34,9 @@ function withSimulatedNodes(snapshot: Snapshot): Snapshot {
     ...node,
     metadata: { ...node.metadata, annotations: { ...node.metadata.annotations, [FAKE_NODE_ANNOTATION]: "fake" } },
   });
-  const objects = snapshot.objects.map((o) => (pathOf(o, snapshot.prefix).startsWith("minions/") ? edited(o, simulated) : o));
+  const objects = snapshot.objects.map((o) =>
+    relativeKeyOf(o, snapshot.prefix).startsWith("minions/") ? editStoredObject(o, simulated) : o,
+  );
   return { ...snapshot, objects };
 }
 

@@ -2,11 +2,11 @@
 
 import { gatesOf } from "../api/features/gates.ts";
 import { DEFAULT_VERSION, parseKubernetesVersion } from "../api/version.ts";
-import { checkPair } from "../cluster/model/cidr.ts";
+import { checkClusterCidrs } from "../cluster/model/cidr.ts";
 import { environmentVersion } from "../cluster/model/default-version.ts";
-import { isIPv6Only, readPair } from "../cluster/model/dual-stack.ts";
+import { isIPv6Only, parseCidrPair } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
-import { specFrom } from "../cluster/model/spec-values.ts";
+import { specFromValues } from "../cluster/model/spec-values.ts";
 
 const addons = ["load-balancers", "console", "provisioner", "runtime-class", "gateway"] as const;
 
@@ -33,13 +33,13 @@ export interface SpecOptions {
 
 /** Throws for a CIDR, a version, a feature gate or an add-on that is not valid. */
 export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16", ...rest }: SpecOptions): ClusterSpec {
-  const [pods, services] = [readPair(podCidr), readPair(serviceCidr)];
+  const [pods, services] = [parseCidrPair(podCidr), parseCidrPair(serviceCidr)];
   if (isIPv6Only({ podCidr: pods.primary }))
     throw new RangeError("podCidr must begin with an IPv4 CIDR: simulated pods have IPv4 addresses");
-  checkPair(pods.primary, services.primary);
+  checkClusterCidrs(pods.primary, services.primary);
   const kubernetesVersion = parseKubernetesVersion(rest.kubernetesVersion ?? environmentVersion() ?? DEFAULT_VERSION);
   gatesOf({ ...rest, kubernetesVersion });
   const unknown = rest.disable?.find((name) => !addons.includes(name));
   if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
-  return specFrom({ ...rest, kubernetesVersion, podCidr, serviceCidr });
+  return specFromValues({ ...rest, kubernetesVersion, podCidr, serviceCidr });
 }

@@ -2,7 +2,7 @@
 import { minorOf } from "../api/version.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
-import { rangesOf } from "../cluster/model/dual-stack.ts";
+import { cidrsOf } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { Committer } from "../store/persistence/committer.ts";
@@ -43,8 +43,8 @@ class StoredClock extends OffsetClock {
 }
 
 const settingsOf = (spec: ClusterSpec): StoredSettings => ({
-  podCidr: rangesOf(spec, "podCidr").join(),
-  serviceCidr: rangesOf(spec, "serviceCidr").join(),
+  podCidr: cidrsOf(spec, "podCidr").join(),
+  serviceCidr: cidrsOf(spec, "serviceCidr").join(),
   kubernetesVersion: spec.kubernetesVersion!,
 });
 

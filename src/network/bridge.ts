@@ -6,9 +6,9 @@ import { dirname } from "node:path";
 import { familyOf } from "../api/rules/ip.ts";
 import type { CniPlugin } from "./cni.ts";
 import { IpRoute } from "./iproute.ts";
-import { routeCommand, type Wiring } from "./kernel/links.ts";
+import { type LinkConfig, routeCommand } from "./kernel/links.ts";
 import { OVERLAY_PORT, overlayLink, overlayOverhead, removeOverlay, syncOverlay } from "./machine-overlay.ts";
-import { type NetworkNode, overUdp, type PodNetwork, type Uplink } from "./pod-network.ts";
+import { type NetworkNode, type PodNetwork, type Uplink, udpOverlayRequirements } from "./pod-network.ts";
 
 /** The name of each node's pod bridge. In the host's namespace, the bridge also has the first node's IP and is created before any pod. */
 export const bridgeName = (clusterId: string) => `kb-${clusterId}`;
@@ -52,30 +52,30 @@ export async function prepareBridge({
   podCidr,
   clusterPodCidr,
   ipamDir,
-}: Pick<NetworkNode, "podCidr" | "clusterPodCidr" | "ipamDir">): Promise<Wiring> {
+}: Pick<NetworkNode, "podCidr" | "clusterPodCidr" | "ipamDir">): Promise<LinkConfig> {
   mkdirSync(dirname(ipamDir), { recursive: true });
   const ip = new IpRoute();
   const route = { type: "unreachable", dst: podCidr, metric: METRIC } as const;
   // Earlier versions also added unreachable routes for absent nodes.
-  await ip.must("ip", [...(await deleteUnreachableRoutes(ip, clusterPodCidr)), routeCommand("replace", route)]);
+  await ip.applyOrThrow("ip", [...(await deleteUnreachableRoutes(ip, clusterPodCidr)), routeCommand("replace", route)]);
   return { routes: [route] };
 }
 
 export const bridge: PodNetwork = {
   // Replies between two pods of one bridge must pass conntrack, which rewrites service addresses.
   sysctls: { "net/bridge/bridge-nf-call-iptables": "1" },
-  betweenMachines: { ...overUdp(OVERLAY_PORT), links: (clusterId) => [overlayLink(clusterId)] },
+  underlayRequirements: { ...udpOverlayRequirements(OVERLAY_PORT), links: (clusterId) => [overlayLink(clusterId)] },
   checkKernel: async () => undefined,
   links: () => [],
   routes: (others) => others.map(({ podCidr, address }) => ({ to: podCidr, via: address })),
   async join(node) {
-    const wiring = await prepareBridge(node);
+    const linkConfig = await prepareBridge(node);
     // Pods on the first machine may predate the overlay, so they keep the full MTU. Their host reports the smaller path MTU.
     const mtu = (uplink?: Uplink): number => Math.min(node.mtu, uplink?.mtu ?? node.mtu) - (node.hasJoined ? overlayOverhead(node) : 0);
     return {
-      wiring,
+      linkConfig,
       plugins: (uplink) => [bridgePlugin({ ...node, mtu: mtu(uplink) })],
-      connect: (uplink, peers) => syncOverlay(node, uplink, peers),
+      syncPeers: (uplink, peers) => syncOverlay(node, uplink, peers),
     };
   },
   async remove({ clusterId, clusterPodCidr }) {

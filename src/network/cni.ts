@@ -44,10 +44,10 @@ export interface CniCall {
 }
 
 /** An in-process plugin. */
-export type CniProgram = (call: CniCall) => Promise<CniResult | undefined>;
+export type InProcessCniPlugin = (call: CniCall) => Promise<CniResult | undefined>;
 
 /** In-process plugins by their `type`. */
-export type CniPrograms = ReadonlyMap<string, CniProgram>;
+export type InProcessCniPlugins = ReadonlyMap<string, InProcessCniPlugin>;
 
 /** The name of the network in the configurations that kubun writes. */
 export const NETWORK_NAME = "kubun";

@@ -44,11 +44,11 @@ export interface SetChange {
 /** A transaction split into stages. Only one stage affects traffic, unless the table is `nonAtomic`. */
 export interface NftStages {
   /** Whether the stages create the table. If it exists, `before` fails, and the caller must use a single transaction. */
-  fresh: boolean;
+  createsTable: boolean;
   /** Creates sets and chains that nothing refers to yet. */
   before: string;
   /** The elements of the sets that `before` creates, which may be added in several batches. */
-  filling: readonly SetChange[];
+  newSetElements: readonly SetChange[];
   /** The element changes that affect traffic, which must be atomic. */
   elements: readonly SetChange[];
   /** Changes rules, and deletes unreferenced sets and chains. */
@@ -165,9 +165,9 @@ export function stagesOf(
   const newSetNames = new Set(newSets.map((c) => c.name));
   if (!nonAtomic && changed.length > 0 && elements.some((c) => !newSetNames.has(c.set))) return undefined;
   return {
-    fresh: false,
+    createsTable: false,
     before: additions(t, newSets, newChains),
-    filling: elements.filter((c) => newSetNames.has(c.set)),
+    newSetElements: elements.filter((c) => newSetNames.has(c.set)),
     elements: elements.filter((c) => !newSetNames.has(c.set)),
     after: additions(t, [], changed) + removals(t, sets.filter(isDeleted), chains.filter(isDeleted)),
   };
@@ -178,10 +178,10 @@ export function creationStages(table: NftTableId, base: NftBase, changes: Change
   const t = nameOf(table);
   const chainsWithHook = (hook: boolean) => base.chains.filter((chain) => (chain.hook !== undefined) === hook);
   return {
-    fresh: true,
+    createsTable: true,
     before:
       textOf([`create table ${t}`, ...baseOf(t, { ...base, chains: chainsWithHook(false) })]) + additions(t, changes.sets, changes.chains),
-    filling: elements,
+    newSetElements: elements,
     elements: [],
     after: textOf(baseOf(t, { chains: chainsWithHook(true) })),
   };

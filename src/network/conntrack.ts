@@ -17,7 +17,7 @@ export interface TrackedFlow {
   backend: string;
   backendPort: number;
   /** Both ends have closed the connection. */
-  ended?: true;
+  closed?: true;
   /** The handshake is complete and neither end has closed. For UDP, the kernel has seen traffic in both directions. */
   established?: true;
 }
@@ -35,7 +35,7 @@ export function parseFlow(line: string): TrackedFlow | undefined {
     destinationPort: Number(destinationPort),
     backend: backend!,
     backendPort: Number(backendPort),
-    ...(/\b(TIME_WAIT|CLOSE|CLOSED|SHUTDOWN_ACK_SENT)\b/.test(line) ? { ended: true } : {}),
+    ...(/\b(TIME_WAIT|CLOSE|CLOSED|SHUTDOWN_ACK_SENT)\b/.test(line) ? { closed: true } : {}),
     ...(/^udp.*\[ASSURED\]|\bESTABLISHED\b/.test(line) ? { established: true } : {}),
   };
 }

@@ -117,9 +117,9 @@ function writeElement(into: Attributes, type: SetType, key: string, value: strin
 export interface ElementMessage extends NftMessage {
   readonly change: SetChange;
   /** The index in `change` of this message's first element. */
-  readonly from: number;
+  readonly firstIndex: number;
   /** The byte offset of each element. */
-  readonly starts: readonly number[];
+  readonly elementOffsets: readonly number[];
 }
 
 /** Returns undefined if any set or element is unsupported, and needs the nft program. */
@@ -129,23 +129,23 @@ export function elementMessages(changes: readonly SetChange[]): ElementMessage[]
     const { verb, table, set, definition, elements } = change;
     const type = setTypeOf(definition);
     if (!type) return undefined;
-    for (let from = 0; from < elements.length; from += ELEMENTS_PER_MESSAGE) {
+    for (let firstIndex = 0; firstIndex < elements.length; firstIndex += ELEMENTS_PER_MESSAGE) {
       const attributes = new Attributes(families[table.family]);
       attributes.text(List.table, table.name);
       attributes.text(List.set, set);
-      const starts: number[] = [];
+      const elementOffsets: number[] = [];
       let isSupported = true;
       attributes.nest(List.elements, () => {
-        for (const [key, value] of elements.slice(from, from + ELEMENTS_PER_MESSAGE)) {
-          starts.push(attributes.length);
+        for (const [key, value] of elements.slice(firstIndex, firstIndex + ELEMENTS_PER_MESSAGE)) {
+          elementOffsets.push(attributes.length);
           isSupported &&= writeElement(attributes, type, key, value);
         }
       });
       if (!isSupported) return undefined;
       messages.push({
         change,
-        from,
-        starts,
+        firstIndex,
+        elementOffsets,
         ...(verb === "add" ? { type: NEW_ELEMENTS, flags: NLM_F_CREATE } : { type: DELETE_ELEMENTS, flags: 0 }),
         body: attributes.bytes,
       });
@@ -167,10 +167,10 @@ export function describeError(messages: readonly ElementMessage[], { errno, mess
   const reason = permanentErrors[errno];
   const failed = messageIndex === undefined ? undefined : messages[messageIndex];
   if (reason === undefined || !failed) return reason;
-  const { change, from, starts } = failed;
+  const { change, firstIndex, elementOffsets } = failed;
   const { verb, table, set, elements } = change;
   // The kernel reports an offset only if an element caused the error.
-  const nth = offset === undefined ? -1 : starts.findLastIndex((start) => start <= offset);
-  const what = nth === -1 ? "" : ` { ${elements[from + nth]![0]} }`;
+  const nth = offset === undefined ? -1 : elementOffsets.findLastIndex((start) => start <= offset);
+  const what = nth === -1 ? "" : ` { ${elements[firstIndex + nth]![0]} }`;
   return `${verb} element ${table.family} ${table.name} ${set}${what}: ${reason}`;
 }

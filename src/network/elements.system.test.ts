@@ -79,7 +79,7 @@ class NoProgram extends Nft {
 }
 const carryOut = (elements: readonly SetChange[]) =>
   new NoProgram(prefix).applyScripts([
-    { text: "", stages: { fresh: false, before: "", filling: [], elements, after: "" }, changes: 1, commit() {} },
+    { text: "", stages: { createsTable: false, before: "", newSetElements: [], elements, after: "" }, changes: 1, commit() {} },
   ]);
 
 describe.skipIf(lacks("root", "ip", "nft"))("set elements over netlink", () => {
@@ -154,7 +154,7 @@ describe.skipIf(lacks("root", "ip", "nft"))("set elements over netlink", () => {
       const table = new NftTable(id, base);
       table.set("a", { elements });
       const script = table.script()!;
-      expect(script.stages?.fresh).toBe(true);
+      expect(script.stages?.createsTable).toBe(true);
       await nft.applyScripts([script]);
       return (await nft.list(id))!.split("\n").sort();
     };

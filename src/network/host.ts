@@ -1,6 +1,6 @@
 // iproute2 helpers that the pod networks share.
 import { IpRoute, type Program } from "./iproute.ts";
-import { canonical, type ListedRoute } from "./kernel/routes.ts";
+import { canonicalAddress, type ListedRoute } from "./kernel/routes.ts";
 
 /** Returns the commands that succeeded, and adds a message to `errors` for each failure. */
 export async function runCommands(ip: IpRoute, program: Program, commands: readonly string[], errors: string[]): Promise<string[]> {
@@ -10,12 +10,12 @@ export async function runCommands(ip: IpRoute, program: Program, commands: reado
 }
 
 /** Tries to create a device of this type in a temporary network namespace. Returns the error message if that fails. */
-export const tryDevice = async (type: string): Promise<string | undefined> =>
+export const probeLinkType = async (type: string): Promise<string | undefined> =>
   (await new IpRoute(["unshare", "--net", "--"]).apply("ip", [`link add name probe type ${type}`]))[0]!.failed;
 
 /** Maps each directly connected address to its outgoing interface. Addresses that are routed through a gateway are omitted. */
 export async function linksTo(ip: IpRoute, addresses: readonly string[]): Promise<Map<string, string>> {
-  const hosts = [...new Set(addresses.map(canonical))];
+  const hosts = [...new Set(addresses.map(canonicalAddress))];
   const answers =
     hosts.length === 0
       ? []

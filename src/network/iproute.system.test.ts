@@ -9,14 +9,14 @@ const namespace = `kubun-test-${randomBytes(3).toString("hex")}`;
 const ip = new IpRoute(["ip", "netns", "exec", namespace]);
 
 describe.skipIf(lacks("root", "ip"))("iproute2", () => {
-  beforeAll(() => new IpRoute().must("ip", [`netns add ${namespace}`]));
-  afterAll(() => new IpRoute().must("ip", [`netns del ${namespace}`]));
+  beforeAll(() => new IpRoute().applyOrThrow("ip", [`netns add ${namespace}`]));
+  afterAll(() => new IpRoute().applyOrThrow("ip", [`netns del ${namespace}`]));
 
   const targets = async () => (await ip.list<{ dst: string }>("ip", ["route show"]))[0]!.rows.map((r) => r.dst);
 
   test("a batch stops at a failed command, and reports it with the kernel's error", async () => {
     const commands = ["link set lo up", "route add 10.1.0.0/24 dev lo", "route add 10.1.0.0/24 dev lo", "route add 10.2.0.0/24 dev lo"];
-    await expect(ip.must("ip", commands)).rejects.toThrow("ip route add 10.1.0.0/24 dev lo: File exists");
+    await expect(ip.applyOrThrow("ip", commands)).rejects.toThrow("ip route add 10.1.0.0/24 dev lo: File exists");
     expect(await targets()).toEqual(["10.1.0.0/24"]);
   });
 

@@ -3,13 +3,13 @@ import { run } from "../platform/process.ts";
 
 export type Program = "ip" | "bridge" | "tc";
 
-export interface Outcome {
+export interface CommandResult {
   command: string;
   /** The error message, if the command failed. */
   failed?: string;
 }
 
-export interface Listing<Row> extends Outcome {
+export interface Listing<Row> extends CommandResult {
   rows: Row[];
 }
 
@@ -44,14 +44,14 @@ export class IpRoute {
   }
 
   /** Runs dependent commands in order. Throws at the first failure, without undoing earlier commands. */
-  async must(program: Program, commands: readonly string[]): Promise<void> {
+  async applyOrThrow(program: Program, commands: readonly string[]): Promise<void> {
     if (commands.length === 0) return;
     const { failed } = await this.#batch(program, [], commands, false);
     for (const [i, reason] of failed) throw new Error(`${program} ${commands[i]}: ${reason}`);
   }
 
   /** Runs every command, even if some fail. */
-  async apply(program: Program, commands: readonly string[]): Promise<Outcome[]> {
+  async apply(program: Program, commands: readonly string[]): Promise<CommandResult[]> {
     if (commands.length === 0) return [];
     const { failed } = await this.#batch(program, [], commands);
     return commands.map((command, i) => ({ command, ...(failed.has(i) ? { failed: failed.get(i)! } : {}) }));

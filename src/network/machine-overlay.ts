@@ -31,7 +31,7 @@ export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vt
   return {
     vteps: peerCidrs.map(({ peer, podCidr }) => ({ gateway: gatewayOf(podCidr), mac: macOf(peer.name), host: peer.address })),
     routes: peerCidrs.flatMap(({ peer, podCidr }) =>
-      [podCidr, ...peer.behind.map(parseNetwork).filter(({ family }) => family === podCidr.family)].map((subnet) => ({
+      [podCidr, ...peer.routedCidrs.map(parseNetwork).filter(({ family }) => family === podCidr.family)].map((subnet) => ({
         subnet,
         via: gatewayOf(podCidr),
         dev,
@@ -56,9 +56,9 @@ async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Upl
     local: address!,
   };
   const [found] = device!.rows;
-  const { commands, replaced } = deviceChanges(desired, parseNetwork(node.podCidr), found);
-  const v6 = node.podCidrV6 ? addressChanges(name, parseNetwork(node.podCidrV6), replaced === undefined ? found : undefined) : [];
-  await ip.must("ip", [...commands, ...v6]);
+  const { commands, recreateReason } = deviceChanges(desired, parseNetwork(node.podCidr), found);
+  const v6 = node.podCidrV6 ? addressChanges(name, parseNetwork(node.podCidrV6), recreateReason === undefined ? found : undefined) : [];
+  await ip.applyOrThrow("ip", [...commands, ...v6]);
 }
 
 export async function removeOverlay(clusterId: string): Promise<void> {

@@ -50,18 +50,18 @@ export class Nft {
   /** Applies the scripts, in stages where they allow it. */
   async applyScripts(scripts: readonly NftScript[]): Promise<void> {
     const stages = scripts.flatMap((s) => s.stages ?? []);
-    const [filling, elements] = [stages.flatMap((p) => p.filling), stages.flatMap((p) => p.elements)];
+    const [newSetElements, elements] = [stages.flatMap((p) => p.newSetElements), stages.flatMap((p) => p.elements)];
     const applyAtomically = () => this.apply(scripts.map((s) => s.text).join(""));
-    const canUseNetlink = [...filling, ...elements].every((c) => setTypeOf(c.definition) !== undefined);
+    const canUseNetlink = [...newSetElements, ...elements].every((c) => setTypeOf(c.definition) !== undefined);
     if (stages.length < scripts.length || this.#namespace === undefined || !canUseNetlink) return await applyAtomically();
     const [before, after] = [stages.map((p) => p.before).join(""), stages.map((p) => p.after).join("")];
     try {
       if (before) await this.apply(before);
     } catch (error) {
-      if (stages.some((p) => p.fresh) && /File exists/.test((error as Error).message)) return await applyAtomically();
+      if (stages.some((p) => p.createsTable) && /File exists/.test((error as Error).message)) return await applyAtomically();
       throw error;
     }
-    for (const batch of batches(filling)) {
+    for (const batch of batches(newSetElements)) {
       await this.#change([batch]);
       await new Promise((resolve) => setImmediate(resolve));
     }

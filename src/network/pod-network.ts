@@ -5,8 +5,8 @@
 
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
-import type { CniPlugin, CniPrograms } from "./cni.ts";
-import type { Wiring } from "./kernel/links.ts";
+import type { CniPlugin, InProcessCniPlugins } from "./cni.ts";
+import type { LinkConfig } from "./kernel/links.ts";
 
 /** The interface that leads to the other hosts. */
 export interface Uplink {
@@ -56,13 +56,13 @@ export interface NodeNetwork {
   /** Creates the network's daemon, such as flanneld. Called again when the uplink changes. */
   daemon?(uplink: Uplink): Component;
   /** Programs the routes to other machines, for a network without a daemon. */
-  connect?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
+  syncPeers?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
   /** The CNI plugin chain. Valid once the daemon has started. Called again when the uplink changes. */
   plugins(uplink?: Uplink): readonly CniPlugin[];
   /** The links and routes that `join` has added. The node restores them if another program removes them. */
-  readonly wiring?: Wiring;
+  readonly linkConfig?: LinkConfig;
   /** The plugins that run in the runtime's process. */
-  readonly programs?: CniPrograms;
+  readonly inProcessPlugins?: InProcessCniPlugins;
   /** Whether the network masquerades pod egress itself, so that kube-proxy does not. */
   readonly masquerades?: boolean;
   /** The interface pattern by which policies recognize local pods. Default: the bridge. */
@@ -89,11 +89,11 @@ export interface PeerMachine {
   address: string;
   podCidrs: readonly string[];
   /** Other CIDRs that are routed through this machine. */
-  behind: readonly string[];
+  routedCidrs: readonly string[];
 }
 
 /** The traffic that a pod network needs between machines. */
-export interface BetweenMachines {
+export interface UnderlayRequirements {
   ports: readonly { protocol: "tcp" | "udp"; port: number }[];
   /** Whether pod traffic arrives on the uplink without encapsulation. */
   isRouted: boolean;
@@ -104,13 +104,13 @@ export interface BetweenMachines {
 }
 
 /** The requirements of a UDP overlay. */
-export const overUdp = (port: number): BetweenMachines => ({
+export const udpOverlayRequirements = (port: number): UnderlayRequirements => ({
   ports: [{ protocol: "udp", port }],
   isRouted: false,
   requirement: `the overlay needs UDP port ${port} between the machines, in both directions and without NAT`,
 });
 
-export const overWireGuard: BetweenMachines = {
+export const wireGuardRequirements: UnderlayRequirements = {
   ports: [51820, 51821].map((port) => ({ protocol: "udp", port })),
   isRouted: false,
   requirement: "WireGuard needs UDP port 51820 (IPv6: 51821) to be reachable on at least one machine of each pair",
@@ -127,7 +127,7 @@ export interface NetworkCluster {
 
 export interface PodNetwork {
   /** The traffic that this network needs between machines. Undefined if a user-installed CNI plugin connects the machines. */
-  readonly betweenMachines?: BetweenMachines;
+  readonly underlayRequirements?: UnderlayRequirements;
   /** Whether pods get their addresses without regard to the pod CIDR of their Node. */
   readonly hasOwnIpam?: true;
   /** Kernel settings that every node needs, by their path below /proc/sys. */
@@ -145,5 +145,5 @@ export interface PodNetwork {
   /** Removes the network from this machine, also after a crash or a partial start. */
   remove(cluster: NetworkCluster): Promise<void>;
   /** Plugins that can tear down pods after the cluster has stopped. */
-  readonly teardownPrograms?: CniPrograms;
+  readonly teardownPlugins?: InProcessCniPlugins;
 }

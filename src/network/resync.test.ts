@@ -31,7 +31,7 @@ async function syncTimes(duration: number, script: (clock: SimulatedClock, at: {
   await script(clock, at, resync);
   stop.abort();
   await pass(clock, duration);
-  await resync.ended;
+  await resync.stopped;
   return found;
 }
 
@@ -40,7 +40,7 @@ test("it syncs at the start, within a second of a change, on request, and after 
     await pass(clock, 10_000);
     at.changed = true;
     await pass(clock, 5000);
-    resync.now();
+    resync.requestSync();
     await pass(clock, 70_000);
   });
   expect(seconds).toEqual([0, 11, 15, 75]);
@@ -51,10 +51,10 @@ test("a slow sync delays the next one for a change by up to three seconds, but n
     await pass(clock, 3000);
     at.changed = true;
     await pass(clock, 10_000);
-    resync.now();
-    resync.now();
+    resync.requestSync();
+    resync.requestSync();
     await pass(clock, 3000);
-    resync.now();
+    resync.requestSync();
     await pass(clock, 2000);
   });
   expect(seconds).toEqual([0, 4, 13, 16]);

@@ -17,14 +17,14 @@ const DELAY_FACTOR = 9;
 /** Caps the DELAY_FACTOR delay, and is the retry delay after a failure, in milliseconds. Drift has to be repaired within five seconds. */
 const MAX_DELAY = 3000;
 
-/** Calls `sync` at the start, after each `now()`, and after possible changes, one call at a time, until the signal aborts. */
+/** Calls `sync` at the start, after each `requestSync()`, and after possible changes, one call at a time, until the signal aborts. */
 export class Resync {
-  readonly ended: Promise<void>;
+  readonly stopped: Promise<void>;
   #requested = true;
   #wake = () => {};
 
   constructor({ clock, changed, failed, period }: ResyncOptions, sync: () => Promise<void>, signal: AbortSignal) {
-    this.ended = (async () => {
+    this.stopped = (async () => {
       while (!signal.aborted) {
         this.#requested = false;
         const began = clock.elapsed();
@@ -43,7 +43,7 @@ export class Resync {
   }
 
   /** Requests a sync that starts after this call. */
-  now(): void {
+  requestSync(): void {
     this.#requested = true;
     this.#wake();
   }

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { withoutDynamic } from "./nft.ts";
-import { type NftBase, type NftPiece, NftTable } from "./table.ts";
+import { type NftBase, type NftFragment, NftTable } from "./table.ts";
 import { FakeNft } from "./testing.ts";
 
 const id = { family: "inet", name: "t" } as const;
@@ -29,7 +29,7 @@ const policy: fc.Arbitrary<Policy> = fc.record({
   pod: fc.integer({ min: 1, max: 3 }),
 });
 
-const pieceOf = ({ gone, selector, members, kind, pod }: Policy): NftPiece | undefined =>
+const pieceOf = ({ gone, selector, members, kind, pod }: Policy): NftFragment | undefined =>
   gone
     ? undefined
     : {
@@ -68,7 +68,7 @@ test("after any changes, owners that share sets, chains and elements get the sam
 });
 
 test("a large table changes in stages, only one of which affects traffic, with the same result as one transaction", () => {
-  const large: NftPiece = { elements: new Map(Array.from({ length: 1000 }, (_, i) => [`pods 10.9.${i >> 8}.${i & 255}`, "drop"])) };
+  const large: NftFragment = { elements: new Map(Array.from({ length: 1000 }, (_, i) => [`pods 10.9.${i >> 8}.${i & 255}`, "drop"])) };
   let steps = 0;
   fc.assert(
     fc.property(fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 6 }), (batches) => {
@@ -95,7 +95,7 @@ test("some elements of an owner change without the others", () => {
   const table = new NftTable(id, base);
   const kernel = new FakeNft();
   const next = (elements: [string, string | undefined][]) => {
-    table.change("a", new Map(elements));
+    table.updateElements("a", new Map(elements));
     const script = table.script();
     if (script) kernel.apply(script.text);
     script?.commit();
@@ -114,7 +114,7 @@ test("some elements of an owner change without the others", () => {
 });
 
 const START = "add table inet t\ndelete table inet t\nadd table inet t\n";
-const piece: NftPiece = { chains: new Map([["pod-1", ["drop"]]]) };
+const piece: NftFragment = { chains: new Map([["pod-1", ["drop"]]]) };
 
 test("the table is recreated after a script that was not committed", () => {
   const table = new NftTable(id, base);

@@ -1,4 +1,4 @@
-// An nftables table to which several owners, such as a proxy's Services, each contribute a piece. Computes the minimal
+// An nftables table to which several owners, such as a proxy's Services, each contribute a fragment. Computes the minimal
 // script from the applied state to the desired one, which nft.ts then applies.
 import {
   baseCommands,
@@ -15,7 +15,7 @@ import {
 export type { NftBase, NftTableId } from "./commands.ts";
 
 /** One owner's part of the table. If two define the same name, the owner that sorts first wins. */
-export interface NftPiece {
+export interface NftFragment {
   /** Rules by name of the chain. */
   chains?: ReadonlyMap<string, readonly string[]>;
   /** Definitions by name of the set: "{ type ipv4_addr; flags interval; }". */
@@ -45,8 +45,8 @@ const perKind = <T>(make: () => T): PerKind<T> => ({ sets: make(), chains: make(
 const STAGING_THRESHOLD = 1000;
 
 /** Returns a set's definition, a chain's rules or an element's value as text, for comparing the desired and applied states. */
-function textOf(piece: NftPiece, kind: Kind, name: string): string {
-  return kind === "chains" ? piece.chains!.get(name)!.join("\n") : piece[kind]!.get(name)!;
+function textOf(fragment: NftFragment, kind: Kind, name: string): string {
+  return kind === "chains" ? fragment.chains!.get(name)!.join("\n") : fragment[kind]!.get(name)!;
 }
 
 export interface NftTableOptions {
@@ -60,8 +60,8 @@ export class NftTable {
   readonly id: NftTableId;
   #base: NftBase;
   readonly #options: NftTableOptions;
-  readonly #pieces = new Map<string, NftPiece>();
-  /** Mutable copies of the elements of owners that use `change`. */
+  readonly #fragments = new Map<string, NftFragment>();
+  /** Mutable copies of the elements of owners that use `updateElements`. */
   readonly #mutableElements = new Map<string, Map<string, string>>();
   /** The sorted owners of each name. The first one's value applies. */
   readonly #owners = perKind(() => new Map<string, string[]>());
@@ -78,45 +78,45 @@ export class NftTable {
     this.#options = options;
   }
 
-  /** Replaces an owner's piece, or removes it. */
-  set(owner: string, piece: NftPiece | undefined): void {
-    const before = this.#pieces.get(owner);
+  /** Replaces an owner's fragment, or removes it. */
+  set(owner: string, fragment: NftFragment | undefined): void {
+    const before = this.#fragments.get(owner);
     for (const kind of kinds) {
       const [owners, touched] = [this.#owners[kind], this.#touched[kind]];
       for (const name of before?.[kind]?.keys() ?? []) {
         touched.add(name);
-        this.#disown(kind, name, owner);
+        this.#removeOwner(kind, name, owner);
       }
-      for (const name of piece?.[kind]?.keys() ?? []) {
+      for (const name of fragment?.[kind]?.keys() ?? []) {
         touched.add(name);
         const others = owners.get(name);
         owners.set(name, others ? [...others, owner].sort() : [owner]);
       }
     }
     this.#mutableElements.delete(owner);
-    if (piece) this.#pieces.set(owner, piece);
-    else this.#pieces.delete(owner);
+    if (fragment) this.#fragments.set(owner, fragment);
+    else this.#fragments.delete(owner);
   }
 
-  /** Updates an owner's elements incrementally, which is cheaper than `set` for a large piece. An undefined value deletes the element. */
-  change(owner: string, elements: ReadonlyMap<string, string | undefined>): void {
-    const before = this.#pieces.get(owner);
+  /** Updates an owner's elements incrementally, which is cheaper than `set` for a large fragment. An undefined value deletes the element. */
+  updateElements(owner: string, elements: ReadonlyMap<string, string | undefined>): void {
+    const before = this.#fragments.get(owner);
     const ownerElements = this.#mutableElements.get(owner) ?? new Map(before?.elements);
     const owners = this.#owners.elements;
     for (const [name, value] of elements) {
       this.#touched.elements.add(name);
       if (value === undefined) {
-        if (ownerElements.delete(name)) this.#disown("elements", name, owner);
+        if (ownerElements.delete(name)) this.#removeOwner("elements", name, owner);
         continue;
       }
       if (!ownerElements.has(name)) owners.set(name, [...(owners.get(name) ?? []), owner].sort());
       ownerElements.set(name, value);
     }
-    this.#pieces.set(owner, { ...before, elements: ownerElements });
+    this.#fragments.set(owner, { ...before, elements: ownerElements });
     this.#mutableElements.set(owner, ownerElements);
   }
 
-  #disown(kind: Kind, name: string, owner: string): void {
+  #removeOwner(kind: Kind, name: string, owner: string): void {
     const remainingOwners = this.#owners[kind].get(name)!.filter((o) => o !== owner);
     if (remainingOwners.length > 0) this.#owners[kind].set(name, remainingOwners);
     else this.#owners[kind].delete(name);
@@ -128,7 +128,7 @@ export class NftTable {
   }
 
   /** Replaces the base. The next script recreates the table. */
-  rebase(base: NftBase): void {
+  setBase(base: NftBase): void {
     this.#base = base;
     this.invalidate();
   }
@@ -184,7 +184,7 @@ export class NftTable {
 
   #definitionOf(set: string): string {
     const owner = this.#owners.sets.get(set)?.[0];
-    return owner === undefined ? (this.#base.sets?.[set] ?? this.#base.maps?.[set] ?? "") : this.#pieces.get(owner)!.sets!.get(set)!;
+    return owner === undefined ? (this.#base.sets?.[set] ?? this.#base.maps?.[set] ?? "") : this.#fragments.get(owner)!.sets!.get(set)!;
   }
 
   #changes(): PerKind<Change[]> {
@@ -194,7 +194,7 @@ export class NftTable {
       return [...names].flatMap((name) => {
         const before = applied?.get(name);
         const owner = this.#owners[kind].get(name)?.[0];
-        const after = owner === undefined ? undefined : textOf(this.#pieces.get(owner)!, kind, name);
+        const after = owner === undefined ? undefined : textOf(this.#fragments.get(owner)!, kind, name);
         return before === after ? [] : [{ name, before, after }];
       });
     };

@@ -25,8 +25,8 @@ export class FakeNft {
   applyScript({ text, stages }: Pick<NftScript, "text" | "stages">): string[] {
     const exists = this.chains.size + this.sets.size > 0;
     const steps =
-      stages && !(stages.fresh && exists)
-        ? [stages.before, elementCommands(stages.filling), elementCommands(stages.elements), stages.after]
+      stages && !(stages.createsTable && exists)
+        ? [stages.before, elementCommands(stages.newSetElements), elementCommands(stages.elements), stages.after]
         : [text];
     return steps.filter((step) => {
       const before = this.reachable;

@@ -3,14 +3,14 @@ import { mustRun } from "../platform/process.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
 import { IpRoute } from "./iproute.ts";
-import { type Wiring, wiringChanges } from "./kernel/links.ts";
+import { type LinkConfig, linkConfigChanges } from "./kernel/links.ts";
 import { Nft } from "./nft.ts";
 import { NftTable } from "./table.ts";
-import { keepWiring, readNetwork } from "./watcher.ts";
+import { enforceLinkConfig, readNetwork } from "./watcher.ts";
 
 const id = crypto.randomUUID().slice(0, 8);
 const [bridge, port, table] = [`br-${id}`, `vp-${id}`, String(100_000 + process.pid)];
-const wiring: Wiring = {
+const wiring: LinkConfig = {
   bridges: [{ name: bridge, mac: "02:00:00:00:00:01", addresses: ["198.18.77.1/24", "2001:db8:77::1/64"] }],
   ports: [{ name: port, bridge }],
   routes: [
@@ -25,10 +25,10 @@ describe.skipIf(lacks("root", "ip", "nft"))("in the kernel", () => {
     const ip = new IpRoute();
     await using undo = new AsyncDisposableStack();
     undo.defer(async () => void (await ip.apply("ip", [`link del ${port}`, `link del ${bridge}`, `rule del lookup ${table}`])));
-    await ip.must("ip", [`link add ${port} type veth peer name vq-${id}`, `link set vq-${id} up`]);
-    undo.defer(keepWiring(() => wiring));
+    await ip.applyOrThrow("ip", [`link add ${port} type veth peer name vq-${id}`, `link set vq-${id} up`]);
+    undo.defer(enforceLinkConfig(() => wiring));
     const restored = async (): Promise<unknown> => {
-      await until("the wiring", async () => wiringChanges(wiring, await readNetwork()).length === 0);
+      await until("the wiring", async () => linkConfigChanges(wiring, await readNetwork()).length === 0);
       const { links, routes } = await readNetwork();
       const own = routes.filter(({ dev, type, dst }) => dev === bridge && type === "unicast" && !dst.startsWith("fe80"));
       return [links.get(port)!.master, own.map(({ flags: _, ...route }) => route)];
@@ -40,7 +40,7 @@ describe.skipIf(lacks("root", "ip", "nft"))("in the kernel", () => {
       [`link set ${bridge} down`],
       [`link del ${bridge}`],
     ]) {
-      await ip.must("ip", commands);
+      await ip.applyOrThrow("ip", commands);
       expect(await restored()).toEqual(before);
     }
   });

@@ -6,7 +6,7 @@ import { logger } from "../platform/log.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { runCommands } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
-import { type ListedLink, type NetworkState, type Wiring, wiringChanges } from "./kernel/links.ts";
+import { type LinkConfig, type ListedLink, linkConfigChanges, type NetworkState } from "./kernel/links.ts";
 import type { ListedRoute } from "./kernel/routes.ts";
 import { Resync } from "./resync.ts";
 
@@ -26,21 +26,21 @@ export async function readNetwork(): Promise<NetworkState> {
 class Watcher {
   /** Maps each listener to the error message of its last call, if that failed. */
   readonly listeners = new Map<Listener, string | undefined>();
-  readonly end = new AbortController();
+  readonly shutdown = new AbortController();
   /** Set when a listener is added. Its first call waits for the next poll, so that it does not slow down startup. */
-  isDue = false;
+  hasNewListener = false;
   notifying: Promise<void> | undefined;
 
   constructor() {
     const events = new RouteEvents();
-    const changed = (): boolean => events.changed() || this.isDue;
+    const changed = (): boolean => events.changed() || this.hasNewListener;
     const failed = (): boolean => this.listeners.values().some((error) => error !== undefined);
     const options = { clock: realClock, changed, failed, period: Number.POSITIVE_INFINITY };
-    void new Resync(options, () => (this.notifying = this.#notify()), this.end.signal).ended.finally(() => events[Symbol.dispose]());
+    void new Resync(options, () => (this.notifying = this.#notify()), this.shutdown.signal).stopped.finally(() => events[Symbol.dispose]());
   }
 
   async #notify(): Promise<void> {
-    this.isDue = false;
+    this.hasNewListener = false;
     let state: Promise<NetworkState> | undefined;
     for (const [listener, lastError] of [...this.listeners]) {
       state ??= readNetwork();
@@ -61,24 +61,24 @@ export function watchNetwork(listener: Listener): () => Promise<void> {
   shared ??= new Watcher();
   const watcher = shared;
   watcher.listeners.set(listener, undefined);
-  watcher.isDue = true;
+  watcher.hasNewListener = true;
   return async () => {
     if (watcher.listeners.delete(listener) && watcher.listeners.size === 0) {
-      watcher.end.abort();
+      watcher.shutdown.abort();
       shared = undefined;
     }
     await watcher.notifying;
   };
 }
 
-/** Restores the links and routes of `wiring` that other programs remove, until the returned function is called. */
-export const keepWiring = (wiring: () => Wiring): (() => Promise<void>) =>
+/** Restores the configured links and routes that other programs remove, until the returned function is called. */
+export const enforceLinkConfig = (getConfig: () => LinkConfig): (() => Promise<void>) =>
   watchNetwork(async (state) => {
-    const desired = wiring();
-    if (wiringChanges(desired, state).length === 0) return;
+    const desired = getConfig();
+    if (linkConfigChanges(desired, state).length === 0) return;
     const errors: string[] = [];
-    // Read the network again, because `state` may predate the current wiring or a repair by an earlier listener.
-    const done = await runCommands(new IpRoute(), "ip", wiringChanges(desired, await readNetwork()), errors);
+    // Read the network again, because `state` may predate the current configuration or a repair by an earlier listener.
+    const done = await runCommands(new IpRoute(), "ip", linkConfigChanges(desired, await readNetwork()), errors);
     if (done.length > 0) log.info("Restored links and routes that another program changed", { commands: done.join("; ") });
     if (errors.length > 0) throw new Error(errors.join("; "));
   });

@@ -152,7 +152,10 @@ describe("a new sizeLimit of a memory-backed volume", () => {
 
   test("still waits after a restart of the kubelet", () => {
     const status = { conditions: [{ type: "PodResizePending", status: "True", reason: "Deferred" }] };
-    const { pod, pending } = new Allocations().add({ ...sized("2Mi"), status }, { due: () => [{ name: "v", from: 4096, to: 2 ** 21 }] });
+    const { pod, pending } = new Allocations().add(
+      { ...sized("2Mi"), status },
+      { pendingResizes: () => [{ name: "v", from: 4096, to: 2 ** 21 }] },
+    );
     expect([limit(pod), pending?.reason]).toEqual(["4096", "Deferred"]);
   });
 

@@ -110,7 +110,7 @@ export class Allocations {
   readonly #sizeLimits = new Map<string, SizeLimits>();
 
   /** Adds a pod. If a resize was pending before a kubelet restart, the allocation is restored from the pod's status and mounts. */
-  add(pod: coreV1.Pod, volumes?: { due(pod: coreV1.Pod): readonly { name: string; from: number }[] }): AllocationResult {
+  add(pod: coreV1.Pod, volumes?: { pendingResizes(pod: coreV1.Pod): readonly { name: string; from: number }[] }): AllocationResult {
     const condition = pod.status?.conditions?.find((c) => c.type === PENDING);
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
     const allocation = new Map(allocationOf(pod));
@@ -118,7 +118,8 @@ export class Allocations {
     if (condition && pod.spec.resources && pod.status?.resources) allocation.set(POD_LEVEL, pod.status.resources);
     this.#allocated.set(pod.metadata.uid!, allocation);
     const limits = new Map(sizeLimitsOf(pod));
-    if (condition) for (const { name, from } of volumes?.due(withAllocation(pod, allocation)) ?? []) limits.set(name, String(from));
+    if (condition)
+      for (const { name, from } of volumes?.pendingResizes(withAllocation(pod, allocation)) ?? []) limits.set(name, String(from));
     this.#sizeLimits.set(pod.metadata.uid!, limits);
     const allocated = this.#withAllocatedResources(pod);
     if (allocated === pod || !condition) return { pod };

@@ -29,7 +29,7 @@ export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parame
 }
 
 /** The project ID for a volume's disk quota. It is large, to avoid collisions with programs that allocate project IDs from 1. */
-export const projectOf = (volume: string): number =>
+export const quotaProjectId = (volume: string): number =>
   (createHash("sha256").update(volume).digest().readUInt32LE(0) & 0x3fff_ffff) | 0x4000_0000;
 
 export function volumeFor(
@@ -55,7 +55,7 @@ export function volumeFor(
  * Whether the PV's path is `root`/NAME. Only such directories are deleted, so that permission to write PVs does not
  * allow deleting other directories.
  */
-export function isBelow(volume: core.PersistentVolume, root: string): boolean {
+export function isProvisionedUnder(volume: core.PersistentVolume, root: string): boolean {
   const { name = "", annotations } = volume.metadata;
   return (
     annotations?.[volumeAnnotations.provisionedBy] === PROVISIONER &&

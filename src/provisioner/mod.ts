@@ -21,7 +21,7 @@ import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { checkMountResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
-import { isBelow, isOnNode, projectOf, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
+import { isOnNode, isProvisionedUnder, quotaProjectId, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
 
 export { PROVISIONER } from "./settings.ts";
 
@@ -100,7 +100,7 @@ export class Provisioner implements Component {
 
   async #isOwn(volume: core.PersistentVolume): Promise<boolean> {
     const { transport, nodeName, root } = this.#options;
-    if (!isBelow(volume, root)) return false;
+    if (!isProvisionedUnder(volume, root)) return false;
     this.#node ??= await transport.get<core.Node>({ ...nodes, name: nodeName });
     return isOnNode(volume, this.#node);
   }
@@ -149,7 +149,7 @@ export class Provisioner implements Component {
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
   #setQuota(volume: string, size: string): string | undefined {
     try {
-      return setDirectoryQuota(this.#pathOf(volume), projectOf(volume), toBytes(size));
+      return setDirectoryQuota(this.#pathOf(volume), quotaProjectId(volume), toBytes(size));
     } catch (error) {
       this.#log.warn("Failed to set the volume's disk quota", { volume, err: error });
       return error instanceof Error ? error.message : String(error);

@@ -9,7 +9,7 @@ import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { projectOf } from "./core.ts";
+import { quotaProjectId } from "./core.ts";
 import { PROVISIONER, Provisioner } from "./mod.ts";
 
 const ends: (() => Promise<void>)[] = [];
@@ -71,7 +71,7 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
 const noQuotas = ((): string | undefined => {
   const dir = mkdtempSync(join(tmpdir(), "provisioner-"));
   try {
-    return setDirectoryQuota(dir, projectOf(dir), 2 ** 30);
+    return setDirectoryQuota(dir, quotaProjectId(dir), 2 ** 30);
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -83,7 +83,7 @@ test.skipIf(lacks(["a disk without project quotas", noQuotas !== undefined]))(
     const { api, claim, bound, root } = await cluster();
     await claim("data", "one");
     const { spec } = await bound("data");
-    const reason = setDirectoryQuota(join(root, spec.volumeName!), projectOf(spec.volumeName!), 2 ** 30);
+    const reason = setDirectoryQuota(join(root, spec.volumeName!), quotaProjectId(spec.volumeName!), 2 ** 30);
     const event = await until("the event", async () =>
       (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "SizeNotEnforced"),
     );

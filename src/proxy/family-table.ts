@@ -6,11 +6,11 @@ import type { Maglev } from "../network/maglev/maglev.ts";
 import type { Nft } from "../network/nft.ts";
 import { NftTable } from "../network/table.ts";
 import { familySyntax, networksOf } from "./family.ts";
-import { servicePiece } from "./rules.ts";
+import { serviceFragment } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { LoadBalancing } from "./settings.ts";
 import type { SharedPorts } from "./shared-ports.ts";
-import { networksPiece, nodePortsPiece, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
+import { networksFragment, nodePortsFragment, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
 import type { LocalNode } from "./topology.ts";
 
 /** Above this many Services, the drift check skips set elements, because nft takes seconds to list 100,000. */
@@ -50,7 +50,7 @@ export class FamilyTable {
       ...options,
       podCidrs: inFamily(options.podCidrs),
       hostCidrs: inFamily(options.hostCidrs ?? []),
-      ...(options.outgoing ? { outgoing: inFamily(options.outgoing) } : {}),
+      ...(options.masqueradeCidrs ? { masqueradeCidrs: inFamily(options.masqueradeCidrs) } : {}),
     };
     this.#needed = family === "IPv4" || this.#options.podCidrs.length > 0;
     const id = { family: familySyntax[family].ip, name: options.name };
@@ -76,19 +76,19 @@ export class FamilyTable {
   /** Adapts the table to an old nft. Call it before the first Service is set. */
   useChainPerService(): void {
     this.#options = { ...this.#options, chainPerService: true };
-    this.#table.rebase(proxyBase({ ...this.#options, family: this.family }));
+    this.#table.setBase(proxyBase({ ...this.#options, family: this.family }));
   }
 
   /** Sets the Service CIDRs, and the parts of them that the host routes elsewhere. */
   setNetworks(networks: ServiceNetworks): void {
-    const piece = networksPiece(this.family, networks);
-    if (piece.elements!.size > 0) this.#needed = true;
-    this.#table.set(NETWORKS, piece);
+    const fragment = networksFragment(this.family, networks);
+    if (fragment.elements!.size > 0) this.#needed = true;
+    this.#table.set(NETWORKS, fragment);
   }
 
   /** Sets the CIDRs whose addresses serve NodePorts. It needs `limitsNodePorts`. */
   setNodePortNetworks(networks: readonly string[]): void {
-    this.#table.set(NODE_PORTS, nodePortsPiece(this.family, networks));
+    this.#table.set(NODE_PORTS, nodePortsFragment(this.family, networks));
   }
 
   /** The ports of all Services. */
@@ -100,7 +100,7 @@ export class FamilyTable {
   set(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[], localNode: LocalNode): void {
     const { podCidrs, hostCidrs, chainPerService, maglev, loadBalancing, sharedPorts } = this.#options;
     const ports = service
-      ? servicePorts(service, slices, localNode, this.family, loadBalancing).map((p) => sharedPorts?.granted(key, p) ?? p)
+      ? servicePorts(service, slices, localNode, this.family, loadBalancing).map((p) => sharedPorts?.withoutConflicts(key, p) ?? p)
       : [];
     const before = this.#ports.get(key) ?? [];
     if (JSON.stringify(before) === JSON.stringify(ports)) return;
@@ -109,11 +109,11 @@ export class FamilyTable {
       this.#ports.set(key, ports);
       this.#needed = true;
     } else this.#ports.delete(key);
-    const context = { family: this.family, hasPods: podCidrs.length > 0, hostCidrs, chainPerService, maglev };
-    const piece = ports.length > 0 ? servicePiece(ports, context) : undefined;
-    if (piece) this.#elements.set(key, piece.elements!.size);
+    const context = { family: this.family, hasPodCidrs: podCidrs.length > 0, hostCidrs, chainPerService, maglev };
+    const fragment = ports.length > 0 ? serviceFragment(ports, context) : undefined;
+    if (fragment) this.#elements.set(key, fragment.elements!.size);
     else this.#elements.delete(key);
-    this.#table.set(key, piece);
+    this.#table.set(key, fragment);
   }
 
   /** Applies pending changes, and returns their number. After a failure, the next call recreates the table. */

@@ -6,7 +6,7 @@ import { service, slice } from "./testing.ts";
 
 let healthy = true;
 const failures: string[] = [];
-const checks = new HealthChecks({ isHealthy: () => healthy, failed: (s, port) => failures.push(`${s.metadata.name} ${port}`) });
+const checks = new HealthChecks({ isHealthy: () => healthy, onListenError: (s, port) => failures.push(`${s.metadata.name} ${port}`) });
 afterEach(() => checks.stop());
 
 const balancer = (port: number): coreV1.Service =>

@@ -39,7 +39,7 @@ interface ServedHealthCheck extends HealthCheck {
 export interface HealthChecksOptions {
   isHealthy(): boolean;
   /** Called once when a port cannot be opened. */
-  failed(service: coreV1.Service, port: number, reason: string): void;
+  onListenError(service: coreV1.Service, port: number, reason: string): void;
 }
 
 /** Listens on all addresses, falling back to IPv4 on a host without IPv6. */
@@ -73,7 +73,7 @@ export class HealthChecks {
     const served: ServedHealthCheck = { ...desired, service, server: undefined };
     this.#served.set(key, served);
     const reason = this.#open(served);
-    if (reason !== undefined) this.#options.failed(service, desired.port, reason);
+    if (reason !== undefined) this.#options.onListenError(service, desired.port, reason);
   }
 
   /** Retries the ports that could not be opened. */

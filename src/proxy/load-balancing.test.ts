@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
-import { annotationProblem, type Hash } from "./load-balancing.ts";
-import { servicePiece } from "./rules.ts";
+import { annotationError, type Hash } from "./load-balancing.ts";
+import { serviceFragment } from "./rules.ts";
 import { servicePorts } from "./service-ports.ts";
 import { LOAD_BALANCING_ANNOTATION, type LoadBalancing } from "./settings.ts";
 import { service, slice } from "./testing.ts";
 
-const context = { family: "IPv4" as const, hasPods: true, maglev: new Maglev() };
+const context = { family: "IPv4" as const, hasPodCidrs: true, maglev: new Maglev() };
 const addresses = (count: number) => Array.from({ length: count }, (_, i) => `10.244.${i % 10}.${2 + Math.floor(i / 10)}`);
 
 function web(annotation?: string, spec: Partial<coreV1.ServiceSpec> = {}): coreV1.Service {
@@ -18,7 +18,7 @@ function web(annotation?: string, spec: Partial<coreV1.ServiceSpec> = {}): coreV
 
 function pieceOf(of: coreV1.Service, ips: readonly string[], fallback?: LoadBalancing) {
   const backends = ips.map((ip) => ({ ip }));
-  return servicePiece(servicePorts(of, [slice("web", backends, [{ port: 8080 }])], { node: "n1" }, "IPv4", fallback), context);
+  return serviceFragment(servicePorts(of, [slice("web", backends, [{ port: 8080 }])], { node: "n1" }, "IPv4", fallback), context);
 }
 
 describe("load balancing", () => {
@@ -51,10 +51,10 @@ describe("load balancing", () => {
   });
 
   test("an invalid annotation is reported with the valid values", () => {
-    expect(annotationProblem(web("maglev"), "auto")).toBe(
+    expect(annotationError(web("maglev"), "auto")).toBe(
       'Annotation kubun.dev/load-balancing is "maglev", but must be one of auto, random, flow-hash, client-hash; using auto',
     );
-    expect([undefined, "random"].map((value) => annotationProblem(web(value), "auto"))).toEqual([undefined, undefined]);
+    expect([undefined, "random"].map((value) => annotationError(web(value), "auto"))).toEqual([undefined, undefined]);
   });
 });
 

@@ -14,7 +14,7 @@ export function loadBalancingOf(service: coreV1.Service, fallback: LoadBalancing
 }
 
 /** The message for an invalid annotation; undefined for a valid or absent one. */
-export function annotationProblem(service: coreV1.Service, fallback: LoadBalancing): string | undefined {
+export function annotationError(service: coreV1.Service, fallback: LoadBalancing): string | undefined {
   const value = annotationOf(service);
   if (value === undefined || value === loadBalancingOf(service, fallback)) return undefined;
   const quoted = JSON.stringify(value.slice(0, 64));

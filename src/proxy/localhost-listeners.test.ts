@@ -18,7 +18,7 @@ async function backend(name: string) {
 test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is free", async () => {
   const [a, b, holder] = await Promise.all([backend("a"), backend("b"), backend("holder")]);
   let failures = 0;
-  const metrics = { listening() {}, listenFailed: () => void failures++ };
+  const metrics = { setListenerCount() {}, listenFailed: () => void failures++ };
   const listeners = new LocalhostListeners("IPv4", { clock: realClock, log: { error() {} } as unknown as Logger, metrics });
   const sync = (overrides: Partial<ServicePort>) =>
     listeners.sync([{ nodePort: holder.port, protocol: "tcp", cluster: [a], local: [b], ...overrides } as ServicePort]);
@@ -29,7 +29,7 @@ test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is
     await holder.close();
     await sync({});
     expect(await probe()).toBe("a");
-    await sync({ externalLocal: true });
+    await sync({ externalPolicyLocal: true });
     expect(await probe()).toBe("b");
     await sync({ cluster: [a, b], affinity: 600 });
     expect(new Set(await Promise.all(Array.from({ length: 12 }, probe))).size).toBe(1);

@@ -15,7 +15,7 @@ const CONNECT_TIMEOUT = 5000;
 export interface ListenerOptions {
   clock: Clock;
   log: Logger;
-  metrics: Pick<Metrics, "listening" | "listenFailed">;
+  metrics: Pick<Metrics, "setListenerCount" | "listenFailed">;
 }
 
 interface Listener {
@@ -26,7 +26,7 @@ interface Listener {
   last?: { endpoint: Endpoint; at: number };
 }
 
-const endpointsOf = (port: ServicePort): Endpoint[] => (port.externalLocal ? port.local : port.cluster);
+const endpointsOf = (port: ServicePort): Endpoint[] => (port.externalPolicyLocal ? port.local : port.cluster);
 
 export class LocalhostListeners {
   readonly #family: Family;
@@ -57,7 +57,7 @@ export class LocalhostListeners {
       else opening.push(this.#listen(port));
     }
     await Promise.all(opening);
-    this.#options.metrics.listening(this.#family, this.#listeners.size);
+    this.#options.metrics.setListenerCount(this.#family, this.#listeners.size);
   }
 
   #listen(port: ServicePort): Promise<void> {

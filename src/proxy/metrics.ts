@@ -59,19 +59,19 @@ export class Metrics {
     this.native = enableNativeHistograms(gates, this.#set, this.requests);
   }
 
-  queued(now: number): void {
+  recordSyncQueued(now: number): void {
     this.#queued.set(now / 1000);
   }
   /** `changed`: when the endpoints of this sync were changed, in milliseconds since the epoch. */
-  synced(ms: number, now: number, changed: readonly number[]): void {
+  recordSync(ms: number, now: number, changed: readonly number[]): void {
     this.#duration.observe(ms / 1000);
     this.#last.set(now / 1000);
     for (const at of changed) this.#programming.observe(Math.max(0, now - at) / 1000);
   }
-  failed(): void {
+  recordSyncFailure(): void {
     this.#failures.inc();
   }
-  repaired(): void {
+  recordDriftRepair(): void {
     this.#drift.inc();
   }
   serviceChanged(): void {
@@ -83,7 +83,7 @@ export class Metrics {
   conntrackDeleted(n: number): void {
     this.#conntrack.inc(n);
   }
-  listening(family: Family, count: number): void {
+  setListenerCount(family: Family, count: number): void {
     this.#listeners.set(count, { ip_family: family });
   }
   listenFailed(family: Family): void {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defaultGates, FeatureGates } from "../api/features/gates.ts";
-import { checkNodePortAddresses, namesLocalhost, nodePortNetworks, parseNodePortAddresses } from "./node-port-addresses.ts";
+import { checkNodePortAddresses, includesLocalhostExplicitly, nodePortNetworks, parseNodePortAddresses } from "./node-port-addresses.ts";
 
 const families = ["IPv4", "IPv6"] as const;
 
@@ -20,7 +20,7 @@ test.each<[string, string[][], boolean[]]>([
 ])("%s", (text, networks, isNamed) => {
   const list = parseNodePortAddresses(text);
   expect(families.map((family) => nodePortNetworks(list, family, ["10.0.0.1", "fd00::1", "10.0.0.2"]))).toEqual(networks);
-  expect(families.map((family) => namesLocalhost(list, family))).toEqual(isNamed);
+  expect(families.map((family) => includesLocalhostExplicitly(list, family))).toEqual(isNamed);
 });
 
 test("no address is the primary one until the node has one", () => expect(nodePortNetworks(["primary"], "IPv4")).toEqual([]));

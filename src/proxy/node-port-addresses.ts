@@ -45,7 +45,7 @@ export function nodePortNetworks(list: readonly string[], family: Family, nodeIP
 }
 
 /** Whether the list names localhost explicitly, rather than through a range of all addresses. */
-export const namesLocalhost = (list: readonly string[], family: Family): boolean =>
+export const includesLocalhostExplicitly = (list: readonly string[], family: Family): boolean =>
   nodePortNetworks(list, family)
     .map(parseNetwork)
     .some((network) => network.prefix > 0 && contains(network, parseAddress(localhost[family])!));

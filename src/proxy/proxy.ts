@@ -29,13 +29,13 @@ import { cleanStaleEntries, udpFrontends } from "./conntrack.ts";
 import { familySyntax } from "./family.ts";
 import { FamilyTable } from "./family-table.ts";
 import { HealthChecks, healthCheckOf } from "./health-checks.ts";
-import { annotationProblem } from "./load-balancing.ts";
+import { annotationError } from "./load-balancing.ts";
 import { LocalhostListeners } from "./localhost-listeners.ts";
 import { Metrics } from "./metrics.ts";
-import { namesLocalhost, nodePortNetworks } from "./node-port-addresses.ts";
+import { includesLocalhostExplicitly, nodePortNetworks } from "./node-port-addresses.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";
-import { isNodeTerminating, type Status, type StatusAddresses, serveStatus } from "./status.ts";
+import { isNodeTerminating, type ProxyStatus, type StatusAddresses, serveStatus } from "./status.ts";
 import { needsChainPerService } from "./table.ts";
 import type { LocalNode } from "./topology.ts";
 
@@ -51,7 +51,7 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   /** Traffic that leaves these CIDRs, or reaches a cluster IP from outside them, is masqueraded. */
   podCidrs: readonly string[];
   /** The pod CIDRs whose egress the proxy masquerades. The pod network handles the others. Default: all. */
-  outgoing?: readonly string[];
+  masqueradeCidrs?: readonly string[];
   /** The entries of `podCidrs` that contain worker nodes routed through this host. Services treat these nodes as external clients. */
   hostCidrs?: readonly string[];
   /** Service CIDRs in addition to the ServiceCIDR objects. Their unallocated addresses are rejected instead of routed. */
@@ -60,7 +60,7 @@ export interface ProxyOptions extends Partial<ProxySettings> {
    * The parts of the Service CIDRs that the host routes elsewhere, such as to a VPN, which are not rejected. Polled
    * often, so it must be cheap.
    */
-  routed?: () => readonly string[];
+  hostRoutedCidrs?: () => readonly string[];
   /**
    * Sets a sysctl ("net/ipv4/conf/all/route_localnet"). The caller is responsible for restoring the
    * old value. If this callback is given, NodePorts are served on 127.0.0.1 as well.
@@ -91,10 +91,10 @@ const CONFLICT_PERIOD = 2_000;
 
 const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
 
-export class KubeProxy implements Component, Status {
+export class KubeProxy implements Component, ProxyStatus {
   readonly name = "kube-proxy";
   readonly metrics: Metrics;
-  readonly described: ComponentInfo;
+  readonly componentInfo: ComponentInfo;
   readonly #options: ProxyOptions & ProxySettings;
   readonly #informers: InformerFactory;
   readonly #clock: Clock;
@@ -121,7 +121,7 @@ export class KubeProxy implements Component, Status {
   #notReadyReason: string | undefined = "waiting for the Service and endpoint caches to sync";
   #failures = 0;
   #baselineTimer: Timer | undefined;
-  #routed: readonly string[] = [];
+  #hostRoutedCidrs: readonly string[] = [];
   #pollTimer: Timer | undefined;
   #networksDirty = false;
   /** The nftables ruleset generation at the last drift check. */
@@ -131,8 +131,8 @@ export class KubeProxy implements Component, Status {
   #stopped = false;
 
   constructor(options: ProxyOptions) {
-    this.described = componentInfo("kube-proxy", proxyOptions, options, [...healthPaths, "/metrics", "/proxyMode"]);
-    this.metrics = new Metrics(this.described.gates);
+    this.componentInfo = componentInfo("kube-proxy", proxyOptions, options, [...healthPaths, "/metrics", "/proxyMode"]);
+    this.metrics = new Metrics(this.componentInfo.gates);
     const transport = this.metrics.requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;
@@ -141,12 +141,12 @@ export class KubeProxy implements Component, Status {
     this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
     this.#nft = new Nft(options.commandPrefix);
     this.#conntrack = new Conntrack(options.commandPrefix ?? [], this.#log, "UDP clients may keep sending to removed endpoints");
-    const { tableName: name, nodeName, podCidrs, hostCidrs, outgoing, setSysctl } = options;
+    const { tableName: name, nodeName, podCidrs, hostCidrs, masqueradeCidrs, setSysctl } = options;
     this.#localNode = { node: nodeName };
     this.#events = new EventRecorder(transport, { component: "kube-proxy", host: nodeName, clock: this.#clock, log: this.#log });
     this.#healthChecks = new HealthChecks({
       isHealthy: () => this.notReady() === undefined,
-      failed: (service, port, reason) => {
+      onListenError: (service, port, reason) => {
         const message = `node ${nodeName} failed to start healthcheck "${keyOf(service)}" on port ${port}: ${reason}`;
         this.#log.warn(message);
         this.#events.event(referenceTo(service, services), "Warning", "FailedToStartServiceHealthcheck", message);
@@ -157,7 +157,7 @@ export class KubeProxy implements Component, Status {
       name,
       podCidrs,
       hostCidrs,
-      ...(outgoing ? { outgoing } : {}),
+      ...(masqueradeCidrs ? { masqueradeCidrs } : {}),
       localhostNodePorts: setSysctl !== undefined,
       limitsNodePorts: this.#options.nodeportAddresses.length > 0,
       maglev: new Maglev(),
@@ -167,7 +167,7 @@ export class KubeProxy implements Component, Status {
     this.#tables = [new FamilyTable("IPv4", common), new FamilyTable("IPv6", common)];
     for (const table of this.#tables) {
       const isInKernel = common.localhostNodePorts && table.family === "IPv4";
-      if (!isInKernel && namesLocalhost(this.#options.nodeportAddresses, table.family))
+      if (!isInKernel && includesLocalhostExplicitly(this.#options.nodeportAddresses, table.family))
         this.#listeners.set(table, new LocalhostListeners(table.family, { clock: this.#clock, log: this.#log, metrics: this.metrics }));
     }
   }
@@ -255,7 +255,7 @@ export class KubeProxy implements Component, Status {
   #networksChanged(): void {
     const cidrObjects = this.#informers.for(serviceCidrs).lister.list();
     const cidrs = [...(this.#options.serviceCidrs ?? []), ...cidrObjects.flatMap((c) => c.spec?.cidrs ?? [])];
-    for (const table of this.#tables) table.setNetworks({ serviceCidrs: cidrs, routed: this.#routed });
+    for (const table of this.#tables) table.setNetworks({ serviceCidrs: cidrs, hostRoutedCidrs: this.#hostRoutedCidrs });
     const { nodeportAddresses: listed } = this.#options;
     if (listed.length > 0)
       for (const table of this.#tables) table.setNodePortNetworks(nodePortNetworks(listed, table.family, this.#localNode.addresses));
@@ -265,7 +265,7 @@ export class KubeProxy implements Component, Status {
 
   #serviceWritten(service: coreV1.Service, before?: coreV1.Service): void {
     this.#serviceChanged(service);
-    const problemOf = (s: coreV1.Service) => annotationProblem(s, this.#options.serviceLoadBalancing);
+    const problemOf = (s: coreV1.Service) => annotationError(s, this.#options.serviceLoadBalancing);
     const problem = problemOf(service);
     if (problem && problem !== (before && problemOf(before)))
       this.#events.event(referenceTo(service, services), "Warning", "InvalidLoadBalancing", problem);
@@ -285,7 +285,7 @@ export class KubeProxy implements Component, Status {
 
   #markDirty(service: string): void {
     this.#dirty.add(service);
-    this.metrics.queued(this.#clock.now());
+    this.metrics.recordSyncQueued(this.#clock.now());
     if (this.#started) this.#schedule();
   }
 
@@ -320,7 +320,7 @@ export class KubeProxy implements Component, Status {
       this.#notReadyReason = undefined;
     } catch (error) {
       this.#failures++;
-      this.metrics.failed();
+      this.metrics.recordSyncFailure();
       this.#notReadyReason = `sync of the nftables table failed: ${error instanceof Error ? error.message : String(error)}`;
       this.#log.error("Failed to sync the nftables table; will recreate it", error, { table: this.#options.tableName });
     }
@@ -336,7 +336,7 @@ export class KubeProxy implements Component, Status {
     await this.#syncListeners();
     if (changes > 0) this.#scheduleBaseline();
     const now = this.#clock.now();
-    this.metrics.synced(now - startedAt, now, triggerTimes);
+    this.metrics.recordSync(now - startedAt, now, triggerTimes);
     if (changes > 0) this.#log.info("Synced nftables rules", { changes, ms: now - startedAt }, 3);
     for (const table of this.#tables) {
       const udp = table.takeUdpChanges();
@@ -366,7 +366,7 @@ export class KubeProxy implements Component, Status {
   /** Returns the Service, without its externalIPs if those are disabled. */
   #service(key: string): coreV1.Service | undefined {
     const service = this.#informers.for(services).lister.get(key);
-    const { gates } = this.described;
+    const { gates } = this.componentInfo;
     const allowsExternalIPs = !gates.has("ExternalIPsDeprecated") || gates.enabled("AllowServiceExternalIPs");
     return !service || allowsExternalIPs ? service : { ...service, spec: { ...service.spec, externalIPs: [] } };
   }
@@ -375,11 +375,11 @@ export class KubeProxy implements Component, Status {
     const shared = this.#sharedPorts;
     if (!shared) return;
     for (const key of this.#dirty) shared.set(key, this.#service(key));
-    for (const key of shared.settle()) this.#dirty.add(key);
+    for (const key of shared.syncClaims()) this.#dirty.add(key);
     this.#conflictTimer?.cancel();
-    if (shared.conflicting.length === 0) return;
+    if (shared.conflictingServices.length === 0) return;
     this.#conflictTimer = this.#clock.after(CONFLICT_PERIOD, () => {
-      for (const key of shared.conflicting) this.#markDirty(key);
+      for (const key of shared.conflictingServices) this.#markDirty(key);
     });
   }
 
@@ -420,13 +420,13 @@ export class KubeProxy implements Component, Status {
 
   /** Polls the host's routes that overlap the Service CIDRs. */
   #pollRoutes(): void {
-    const { routed } = this.#options;
-    if (!routed) return;
+    const { hostRoutedCidrs } = this.#options;
+    if (!hostRoutedCidrs) return;
     try {
-      const found = routed();
-      if (found.join() !== this.#routed.join()) {
+      const found = hostRoutedCidrs();
+      if (found.join() !== this.#hostRoutedCidrs.join()) {
         this.#log.info("Excluding CIDRs that the host routes elsewhere from the service range", { networks: found.join(" ") });
-        this.#routed = found;
+        this.#hostRoutedCidrs = found;
         this.#networksChanged();
       }
     } catch (error) {
@@ -468,7 +468,7 @@ export class KubeProxy implements Component, Status {
 
   async #repair(): Promise<void> {
     this.#log.warn("Another program changed the nftables table; recreating it", { table: this.#options.tableName });
-    this.metrics.repaired();
+    this.metrics.recordDriftRepair();
     await this.#run();
   }
 }
@@ -486,5 +486,5 @@ export async function cleanup(tableName: string, commandPrefix: readonly string[
     // List first, because deleting fails on a kernel without IPv6.
     if ((await nft.list(id)) !== undefined) await nft.delete(id);
   }
-  await new Firewall(tableName, commandPrefix).close();
+  await new Firewall(tableName, commandPrefix).removeRules();
 }

@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import type { Family } from "../api/rules/ip.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
-import type { NftPiece } from "../network/table.ts";
+import type { NftFragment } from "../network/table.ts";
 import { familySyntax, hostPort } from "./family.ts";
 import { type Hash, hashFor, slotCount, slotExpression } from "./load-balancing.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
-interface Piece extends NftPiece {
+interface MutableFragment extends NftFragment {
   chains: Map<string, string[]>;
   sets: Map<string, string>;
   elements: Map<string, string>;
@@ -16,7 +16,7 @@ interface Piece extends NftPiece {
 export interface RuleContext {
   family: Family;
   /** Whether the table has the set of pod CIDRs. */
-  hasPods: boolean;
+  hasPodCidrs: boolean;
   /** The CIDRs in the pod-networks set that contain worker nodes instead of pods. */
   hostCidrs?: readonly string[];
   /** Gives each Service its own chain, for old nft versions. See `TableOptions.chainPerService`. */
@@ -63,15 +63,19 @@ export function intervals<T>(table: ArrayLike<T>, target: (backend: T) => string
 }
 
 /** The rules of one Service. */
-export function servicePiece(ports: readonly ServicePort[], context: RuleContext): NftPiece {
-  const piece: Piece = { chains: new Map(), sets: new Map(), elements: new Map() };
-  for (const port of ports) addPort(piece, port, context);
-  return piece;
+export function serviceFragment(ports: readonly ServicePort[], context: RuleContext): NftFragment {
+  const fragment: MutableFragment = { chains: new Map(), sets: new Map(), elements: new Map() };
+  for (const port of ports) addPort(fragment, port, context);
+  return fragment;
 }
 
-function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = [], chainPerService, maglev }: RuleContext): void {
+function addPort(
+  fragment: MutableFragment,
+  p: ServicePort,
+  { family, hasPodCidrs, hostCidrs = [], chainPerService, maglev }: RuleContext,
+): void {
   const { ip: proto, address } = familySyntax[family];
-  const { chains, elements, sets } = piece;
+  const { chains, elements, sets } = fragment;
   const name = `${p.namespace}/${p.service}/${p.protocol}/${p.portName}`;
   const id = `${hashOf(name)}-${name}`;
   const clusterChain = `service-${id}`;
@@ -118,14 +122,14 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
 
   // If all endpoints are remote, drop instead of rejecting, because the client's retry may reach another node.
   const noEndpointsVerdict = p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
-  const internal = p.internalLocal ? p.local : p.cluster;
+  const internal = p.internalPolicyLocal ? p.local : p.cluster;
   // Most Services use only map elements, because nft rereads all chains and rules whenever one changes.
   const fitsMaps = (endpoints: readonly Endpoint[]) =>
     !chainPerService && p.affinity === undefined && endpoints.length <= MAX_MAP_ENDPOINTS;
   const usesMaps = fitsMaps(internal);
-  const externalMapHash = !p.externalLocal && fitsMaps(p.cluster) ? chainHash : undefined;
-  const usesCluster = (external && !externalMapHash) || !(p.internalLocal || usesMaps);
-  const usesLocal = (p.internalLocal && !usesMaps) || (external && p.externalLocal);
+  const externalMapHash = !p.externalPolicyLocal && fitsMaps(p.cluster) ? chainHash : undefined;
+  const usesCluster = (external && !externalMapHash) || !(p.internalPolicyLocal || usesMaps);
+  const usesLocal = (p.internalPolicyLocal && !usesMaps) || (external && p.externalPolicyLocal);
   if (usesCluster && p.cluster.length > 0) chains.set(clusterChain, balance(p.cluster));
   if (usesLocal && p.local.length > 0) chains.set(localChain, balance(p.local));
   for (const e of new Set([...internal, ...(usesCluster || external ? p.cluster : []), ...(usesLocal ? p.local : [])])) {
@@ -142,7 +146,7 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     elements.set(element("cluster-ips", ip), "");
     const key = [ip, p.protocol, p.port];
     if (internal.length === 0) elements.set(element("no-endpoint-services", ...key), noEndpointsVerdict);
-    else if (!usesMaps) elements.set(element("service-ips", ...key), `goto ${p.internalLocal ? localChain : clusterChain}`);
+    else if (!usesMaps) elements.set(element("service-ips", ...key), `goto ${p.internalPolicyLocal ? localChain : clusterChain}`);
     else {
       const hash = hashFor(p.loadBalancing, false);
       const slots = slotsOf(internal, hash);
@@ -171,14 +175,14 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
       elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${hashChain("nodeport", externalMapHash, slots.length)}`);
       addSlots("nodeport-endpoints", [p.protocol, p.nodePort], slots);
     }
-  } else if (p.cluster.length > 0 || (p.externalLocal && p.local.length > 0)) {
+  } else if (p.cluster.length > 0 || (p.externalPolicyLocal && p.local.length > 0)) {
     const rules: string[] = [];
-    if (!p.externalLocal) rules.push("jump mark-for-masquerade", `goto ${clusterChain}`);
+    if (!p.externalPolicyLocal) rules.push("jump mark-for-masquerade", `goto ${clusterChain}`);
     else {
       if (p.cluster.length > 0) {
         // externalTrafficPolicy Local does not apply to traffic from pods or from this node.
         const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
-        if (hasPods) rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
+        if (hasPodCidrs) rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
         rules.push("fib saddr type local jump mark-for-masquerade", `fib saddr type local goto ${clusterChain}`);
       }
       if (p.local.length > 0) rules.push(`goto ${localChain}`);
@@ -187,7 +191,7 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     for (const ip of allExternalIPs) elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${externalChain}`);
     if (p.nodePort > 0) elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${externalChain}`);
   }
-  if ((p.externalLocal ? p.local : p.cluster).length === 0) {
+  if ((p.externalPolicyLocal ? p.local : p.cluster).length === 0) {
     for (const ip of allExternalIPs) elements.set(element("no-endpoint-services", ip, p.protocol, p.port), noEndpointsVerdict);
     if (p.nodePort > 0) elements.set(element("no-endpoint-nodeports", p.protocol, p.nodePort), noEndpointsVerdict);
   }

@@ -33,8 +33,8 @@ export interface ServicePort {
   /** The ClientIP session affinity timeout in seconds; undefined without affinity. */
   affinity: number | undefined;
   loadBalancing: LoadBalancing;
-  internalLocal: boolean;
-  externalLocal: boolean;
+  internalPolicyLocal: boolean;
+  externalPolicyLocal: boolean;
   /** Endpoints for traffic that may go to any node. */
   cluster: Endpoint[];
   /** Endpoints for traffic that has to stay on this node. */
@@ -54,7 +54,7 @@ export function isProxied(service: coreV1.Service): boolean {
 interface Candidate extends Endpoint {
   ready: boolean;
   /** Terminating but still serving. Used only if no endpoint is ready (KEP-1669). */
-  lastResort: boolean;
+  servingTerminating: boolean;
   hints: discoveryV1.EndpointHints | undefined;
 }
 
@@ -75,7 +75,14 @@ function candidates(
       if (!ip) continue;
       const ready = conditions?.ready ?? true;
       const serving = conditions?.serving ?? ready;
-      const candidate = { ip, port, local: nodeName === node, ready, lastResort: serving && (conditions?.terminating ?? false), hints };
+      const candidate = {
+        ip,
+        port,
+        local: nodeName === node,
+        ready,
+        servingTerminating: serving && (conditions?.terminating ?? false),
+        hints,
+      };
       const before = found.get(`${ip}:${port}`);
       // A pod may be in two slices for a moment, while it moves.
       if (!before || (!before.ready && ready)) found.set(`${ip}:${port}`, candidate);
@@ -86,7 +93,7 @@ function candidates(
 
 function usableEndpoints(all: readonly Candidate[], filterReady = (ready: readonly Candidate[]) => ready): Endpoint[] {
   const ready = all.filter((e) => e.ready);
-  const selected = ready.length > 0 ? filterReady(ready) : all.filter((e) => e.lastResort);
+  const selected = ready.length > 0 ? filterReady(ready) : all.filter((e) => e.servingTerminating);
   return selected.map(({ ip, port, local }) => ({ ip, port, local }));
 }
 
@@ -138,8 +145,8 @@ export function servicePorts(
       loadBalancerSourceRanges: loadBalancerVIPs.length > 0 ? sourceRangesOf(spec, family, loadBalancerVIPs, localNode) : [],
       affinity: sticky ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800) : undefined,
       loadBalancing: loadBalancingOf(service, defaultLoadBalancing),
-      internalLocal: spec.internalTrafficPolicy === "Local",
-      externalLocal: spec.externalTrafficPolicy === "Local",
+      internalPolicyLocal: spec.internalTrafficPolicy === "Local",
+      externalPolicyLocal: spec.externalTrafficPolicy === "Local",
       cluster: usableEndpoints(all, (ready) => filterByHints(ready, localNode)),
       local: usableEndpoints(all.filter((e) => e.local)),
     };

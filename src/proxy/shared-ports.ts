@@ -39,12 +39,12 @@ export class SharedPorts {
   }
 
   /** The keys of the Services that wait for a port. */
-  get conflicting(): string[] {
+  get conflictingServices(): string[] {
     return [...this.#refused.keys()];
   }
 
   /** Claims the Services' ports, and retries rejected claims. Returns the Services whose rules may have to change. */
-  settle(): string[] {
+  syncClaims(): string[] {
     if (!this.#changed && this.#refused.size === 0) return [];
     const owners = this.#claims.claim("services", [...this.#desired.values()].flat());
     const before = this.#refused;
@@ -62,7 +62,7 @@ export class SharedPorts {
   }
 
   /** Removes the node ports and external IPs that other clusters hold from a Service port. */
-  granted(key: string, p: ServicePort): ServicePort {
+  withoutConflicts(key: string, p: ServicePort): ServicePort {
     const refused = this.#refused.get(key);
     if (!refused) return p;
     const isClaimed = (port: number, address?: string) =>

@@ -2,35 +2,35 @@ import { expect, test } from "bun:test";
 import { componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { proxyOptions } from "./settings.ts";
-import { answerHealth, answerStatus, isNodeTerminating } from "./status.ts";
+import { handleHealthRequest, handleStatusRequest, isNodeTerminating } from "./status.ts";
 
 const described = componentInfo("kube-proxy", proxyOptions, { kubernetesVersion: "1.36" }, []);
 const status = {
-  described,
+  componentInfo: described,
   notReady: () => undefined as string | undefined,
   isNodeTerminating: false,
   metrics: { text: () => "kubeproxy_x 1\n" },
 };
-const request = async (answer: typeof answerStatus, path: string, changed: Partial<typeof status> = {}) => {
+const request = async (answer: typeof handleStatusRequest, path: string, changed: Partial<typeof status> = {}) => {
   const response = await answer({ ...status, ...changed }, new Request(`http://node${path}`));
   return [response.status, await response.text()] as const;
 };
 
 test("/healthz reports whether the node is eligible, and /livez only whether the proxy is healthy", async () => {
-  const [code, body] = await request(answerHealth, "/healthz");
+  const [code, body] = await request(handleHealthRequest, "/healthz");
   expect(code).toBe(200);
   expect(JSON.parse(body)).toMatchObject({ healthy: true, nodeEligible: true, lastUpdated: expect.any(String) });
-  expect((await request(answerHealth, "/healthz", { isNodeTerminating: true }))[0]).toBe(503);
-  expect((await request(answerHealth, "/livez", { isNodeTerminating: true }))[0]).toBe(200);
-  expect((await request(answerHealth, "/livez", { notReady: () => "no table" }))[0]).toBe(503);
+  expect((await request(handleHealthRequest, "/healthz", { isNodeTerminating: true }))[0]).toBe(503);
+  expect((await request(handleHealthRequest, "/livez", { isNodeTerminating: true }))[0]).toBe(200);
+  expect((await request(handleHealthRequest, "/livez", { notReady: () => "no table" }))[0]).toBe(503);
 });
 
 test("the proxy mode and metrics are served only on the metrics address", async () => {
-  expect(await request(answerStatus, "/proxyMode")).toEqual([200, "nftables"]);
-  expect(await request(answerStatus, "/metrics")).toEqual([200, "kubeproxy_x 1\n"]);
-  expect((await request(answerStatus, "/flagz"))[1]).toContain("\nkubernetes-version=1.36\n");
-  expect((await request(answerStatus, "/livez"))[0]).toBe(200);
-  for (const path of ["/proxyMode", "/metrics", "/flagz"]) expect((await request(answerHealth, path))[0]).toBe(404);
+  expect(await request(handleStatusRequest, "/proxyMode")).toEqual([200, "nftables"]);
+  expect(await request(handleStatusRequest, "/metrics")).toEqual([200, "kubeproxy_x 1\n"]);
+  expect((await request(handleStatusRequest, "/flagz"))[1]).toContain("\nkubernetes-version=1.36\n");
+  expect((await request(handleStatusRequest, "/livez"))[0]).toBe(200);
+  for (const path of ["/proxyMode", "/metrics", "/flagz"]) expect((await request(handleHealthRequest, path))[0]).toBe(404);
 });
 
 test("a node is ineligible once it is being deleted or has the autoscaler's taint", () => {

@@ -7,12 +7,12 @@ import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import type { HostPort } from "../platform/sockets.ts";
 import { type MetricSource, scrapeResponse } from "../rpc/prometheus/scrape.ts";
 
-export interface Status {
+export interface ProxyStatus {
   notReady(): string | undefined;
   /** Whether the node is about to be deleted, and should get no new connections. */
   readonly isNodeTerminating: boolean;
   readonly metrics: MetricSource;
-  readonly described: ComponentInfo;
+  readonly componentInfo: ComponentInfo;
 }
 
 /** The cluster autoscaler sets this on nodes that it is about to delete. */
@@ -22,7 +22,7 @@ export const isNodeTerminating = ({ metadata, spec }: coreV1.Node): boolean =>
 
 const plain = { "content-type": "text/plain; charset=utf-8" };
 
-function health(status: Status, isForBalancers: boolean): Response {
+function health(status: ProxyStatus, isForBalancers: boolean): Response {
   const now = new Date().toISOString();
   const healthy = status.notReady() === undefined && !(isForBalancers && status.isNodeTerminating);
   const body = { lastUpdated: now, currentTime: now, ...(isForBalancers ? { nodeEligible: !status.isNodeTerminating } : {}), healthy };
@@ -30,19 +30,19 @@ function health(status: Status, isForBalancers: boolean): Response {
 }
 
 /** Handles requests on the healthz address. */
-export function answerHealth(status: Status, { url }: Request): Response {
+export function handleHealthRequest(status: ProxyStatus, { url }: Request): Response {
   const { pathname } = new URL(url);
   if (["/healthz", "/livez", "/readyz"].includes(pathname)) return health(status, pathname === "/healthz");
   return new Response("404 page not found\n", { status: 404, headers: plain });
 }
 
 /** Handles requests on the metrics address, which also serves the health checks. */
-export function answerStatus(status: Status, request: Request): Response | Promise<Response> {
+export function handleStatusRequest(status: ProxyStatus, request: Request): Response | Promise<Response> {
   const { pathname } = new URL(request.url);
-  if (enabledZPagePaths(status.described.gates).includes(pathname))
-    return zPageResponse(status.described, pathname, request.headers.get("accept"));
+  if (enabledZPagePaths(status.componentInfo.gates).includes(pathname))
+    return zPageResponse(status.componentInfo, pathname, request.headers.get("accept"));
   if (pathname === "/proxyMode") return new Response("nftables", { headers: plain });
-  if (pathname !== "/metrics") return answerHealth(status, request);
+  if (pathname !== "/metrics") return handleHealthRequest(status, request);
   return scrapeResponse(status.metrics, request.headers.get("accept"));
 }
 
@@ -52,8 +52,8 @@ export interface StatusAddresses {
 }
 
 /** Skips addresses that are in use, for example by another cluster's proxy. */
-export function serveStatus(proxy: Status, addresses: StatusAddresses, log: Logger): HttpServer[] {
-  const serve = (address: HostPort, answer: typeof answerStatus) => {
+export function serveStatus(proxy: ProxyStatus, addresses: StatusAddresses, log: Logger): HttpServer[] {
+  const serve = (address: HostPort, answer: typeof handleStatusRequest) => {
     try {
       return [serveHttp(address, (request) => answer(proxy, request))];
     } catch (error) {
@@ -61,5 +61,8 @@ export function serveStatus(proxy: Status, addresses: StatusAddresses, log: Logg
       return [];
     }
   };
-  return [...addresses.health.flatMap((a) => serve(a, answerHealth)), ...addresses.status.flatMap((a) => serve(a, answerStatus))];
+  return [
+    ...addresses.health.flatMap((a) => serve(a, handleHealthRequest)),
+    ...addresses.status.flatMap((a) => serve(a, handleStatusRequest)),
+  ];
 }

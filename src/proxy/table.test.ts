@@ -5,10 +5,10 @@ import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
 import { NftTable } from "../network/table.ts";
 import { FakeNft } from "../network/testing.ts";
-import { intervals, servicePiece } from "./rules.ts";
+import { intervals, serviceFragment } from "./rules.ts";
 import { servicePorts } from "./service-ports.ts";
 import { LOAD_BALANCING_ANNOTATION } from "./settings.ts";
-import { needsChainPerService, networksPiece, proxyBase } from "./table.ts";
+import { needsChainPerService, networksFragment, proxyBase } from "./table.ts";
 import { service, slice } from "./testing.ts";
 
 const maglev = new Maglev();
@@ -19,7 +19,7 @@ const makeTable = (few?: number) =>
     nonAtomic: true,
     ...(few === undefined ? {} : { stagingThreshold: few }),
   });
-const context = { family: options.family, hasPods: true, maglev };
+const context = { family: options.family, hasPodCidrs: true, maglev };
 
 const change = fc.record({
   name: fc.constantFrom("a", "b", "c"),
@@ -29,8 +29,8 @@ const change = fc.record({
   balancer: fc.boolean(),
   sources: fc.constantFrom([], ["203.0.113.0/24"], ["192.0.2.0/24", "203.0.113.0/24"]),
   affinity: fc.constantFrom(undefined, 10, 20),
-  externalLocal: fc.boolean(),
-  internalLocal: fc.boolean(),
+  externalPolicyLocal: fc.boolean(),
+  internalPolicyLocal: fc.boolean(),
   endpoints: fc.uniqueArray(fc.integer({ min: 1, max: 6 }), { maxLength: 5 }),
   mode: fc.constantFrom("auto", "flow-hash", "random", "random"),
   remote: fc.integer({ min: 1, max: 6 }),
@@ -47,14 +47,14 @@ function piece(c: Change) {
     ...(c.external ? { externalIPs: ["192.0.2.1"] } : {}),
     ...(c.affinity ? { sessionAffinity: "ClientIP", sessionAffinityConfig: { clientIP: { timeoutSeconds: c.affinity } } } : {}),
     loadBalancerSourceRanges: [...c.sources],
-    externalTrafficPolicy: policy(c.externalLocal),
-    internalTrafficPolicy: policy(c.internalLocal),
+    externalTrafficPolicy: policy(c.externalPolicyLocal),
+    internalTrafficPolicy: policy(c.internalPolicyLocal),
   });
   s.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: c.mode };
   // All Services share one load balancer IP, on different ports.
   if (c.balancer) s.status = { loadBalancer: { ingress: [{ ip: "198.51.100.1" }] } };
   const backends = c.endpoints.map((n) => ({ ip: `10.244.0.${n}`, node: n >= c.remote ? "n2" : "n1" }));
-  return servicePiece(
+  return serviceFragment(
     servicePorts(s, [slice(c.name, backends, [{ name: "p", port: 8080, protocol: "TCP" }])], onThisNode, "IPv4"),
     context,
   );
@@ -98,8 +98,8 @@ describe("the table", () => {
       balancer: false,
       sources: [],
       affinity: undefined,
-      externalLocal: false,
-      internalLocal: false,
+      externalPolicyLocal: false,
+      internalPolicyLocal: false,
       endpoints: [1, 2],
       mode: "auto",
       remote: 9,
@@ -121,7 +121,7 @@ describe("the table", () => {
     });
     const backends = [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }];
     const ports = servicePorts(sticky, [slice("s", backends, [{ port: 8080 }])], onThisNode, "IPv4");
-    const chains = [...servicePiece(ports, context).chains!];
+    const chains = [...serviceFragment(ports, context).chains!];
     const rules = chains.find(([name]) => name.startsWith("service-"))![1];
     expect(rules).toHaveLength(3);
     expect(rules[2]).toMatch(/^numgen random mod 2 vmap \{ 0 : goto endpoint-.*, 1 : goto endpoint-.* \}$/);
@@ -166,8 +166,8 @@ describe("servicePorts", () => {
 test("changes of Service CIDRs and host routes do not touch the Services' rules", () => {
   const kernel = new FakeNft();
   const table = makeTable();
-  const apply = (serviceCidrs: string[], routed: string[]) => {
-    table.set(":networks", networksPiece("IPv4", { serviceCidrs, routed }));
+  const apply = (serviceCidrs: string[], hostRoutedCidrs: string[]) => {
+    table.set(":networks", networksFragment("IPv4", { serviceCidrs, hostRoutedCidrs }));
     const script = table.script();
     if (script) kernel.apply(script.text);
     script?.commit();
@@ -265,7 +265,7 @@ describe("with an old nft", () => {
     const table = new NftTable({ family: "ip", name: "t" }, proxyBase({ ...options, chainPerService: true }));
     const web = service("web", { clusterIP: "10.96.0.7", ports: [{ port: 80, protocol: "TCP" }] });
     const slices = [slice("web", [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }], [{ port: 8080, protocol: "TCP" }])];
-    table.set("web", servicePiece(servicePorts(web, slices, onThisNode, "IPv4"), { ...context, chainPerService: true }));
+    table.set("web", serviceFragment(servicePorts(web, slices, onThisNode, "IPv4"), { ...context, chainPerService: true }));
     const { text } = table.script()!;
     new FakeNft().apply(text);
     expect(text).toContain("10.96.0.7 . tcp . 80 : goto service-");

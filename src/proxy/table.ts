@@ -1,6 +1,6 @@
 // The base of the proxy's nftables table: the sets, maps and chains that do not depend on Services.
 import { type Family, formatNetwork, overlaps, parseNetwork } from "../api/rules/ip.ts";
-import type { NftBase, NftPiece } from "../network/table.ts";
+import type { NftBase, NftFragment } from "../network/table.ts";
 import { familySyntax } from "./family.ts";
 import { hashes, slotCount, slotExpression } from "./load-balancing.ts";
 import { hashChain, MAX_MAP_ENDPOINTS, randomChain } from "./rules.ts";
@@ -10,12 +10,12 @@ export interface TableOptions {
   family: Family;
   podCidrs: readonly string[];
   /** The CIDRs whose egress is masqueraded. Default: `podCidrs`. */
-  outgoing?: readonly string[];
+  masqueradeCidrs?: readonly string[];
   /** The entries of `podCidrs` that hold worker nodes. */
   hostCidrs?: readonly string[];
   /** Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. Ignored for IPv6, which has no such sysctl. */
   localhostNodePorts: boolean;
-  /** Serve NodePorts only on the addresses of a nodePortsPiece. */
+  /** Serve NodePorts only on the addresses passed to `nodePortsFragment`. */
   limitsNodePorts?: boolean;
   /** Gives each Service a chain instead of elements of the shared endpoints map: see needsChainPerService. */
   chainPerService?: boolean;
@@ -39,7 +39,7 @@ export interface ServiceNetworks {
   /** Traffic to unallocated addresses in these CIDRs is rejected, and never leaves the node. */
   serviceCidrs: readonly string[];
   /** CIDRs for which the host has its own route. Their unallocated addresses are routed normally. */
-  routed: readonly string[];
+  hostRoutedCidrs: readonly string[];
 }
 
 /** Returns the family's CIDRs without any that are nested in a larger CIDR, because interval sets reject overlaps. */
@@ -49,15 +49,15 @@ function withoutOverlaps(family: Family, list: readonly string[]): string[] {
 }
 
 /** The set elements for the Service CIDRs and host routes. */
-export function networksPiece(family: Family, { serviceCidrs, routed }: ServiceNetworks): NftPiece {
+export function networksFragment(family: Family, { serviceCidrs, hostRoutedCidrs }: ServiceNetworks): NftFragment {
   const elements = new Map<string, string>();
   for (const network of withoutOverlaps(family, serviceCidrs)) elements.set(`service-networks ${network}`, "");
-  for (const network of withoutOverlaps(family, routed)) elements.set(`routed-networks ${network}`, "");
+  for (const network of withoutOverlaps(family, hostRoutedCidrs)) elements.set(`routed-networks ${network}`, "");
   return { elements };
 }
 
 /** The set elements for the CIDRs whose addresses serve NodePorts. Requires a table with `limitsNodePorts`. */
-export const nodePortsPiece = (family: Family, networks: readonly string[]): NftPiece => ({
+export const nodePortsFragment = (family: Family, networks: readonly string[]): NftFragment => ({
   elements: new Map(withoutOverlaps(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
 });
 
@@ -78,11 +78,11 @@ function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
 }
 
 export function proxyBase(options: TableOptions): NftBase {
-  const { family, podCidrs, outgoing = podCidrs, localhostNodePorts, limitsNodePorts, chainPerService } = options;
+  const { family, podCidrs, masqueradeCidrs = podCidrs, localhostNodePorts, limitsNodePorts, chainPerService } = options;
   const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
   const pods = withoutOverlaps(family, podCidrs);
-  const masqueradedCidrs = `{ ${outgoing.join(", ")} }`;
+  const masqueradeSet = `{ ${masqueradeCidrs.join(", ")} }`;
   const endpointKey = `${ip} daddr . meta l4proto . th dport . numgen random mod`;
   const endpointMaps = {
     endpoints: `{ typeof ${endpointKey} 2 : ${ip} daddr . th dport; }`,
@@ -137,8 +137,8 @@ export function proxyBase(options: TableOptions): NftBase {
           `meta mark & ${MASQUERADE_MARK} == ${MASQUERADE_MARK} meta mark set meta mark xor ${MASQUERADE_MARK} masquerade fully-random`,
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
           // The CNI plugin leaves the masquerading of pod egress to the proxy.
-          ...(outgoing.length > 0
-            ? [`${ip} saddr ${masqueradedCidrs} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`]
+          ...(masqueradeCidrs.length > 0
+            ? [`${ip} saddr ${masqueradeSet} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`]
             : []),
         ],
       },

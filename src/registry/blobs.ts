@@ -8,7 +8,7 @@ import type { RegistryResponse, RepositoryRequest } from "./http.ts";
 import { algorithmOf, checkedDigest, isDigest, isRepository } from "./names.ts";
 import type { Storage } from "./storage.ts";
 
-const unknown = (digest: string) => new RegistryError("BLOB_UNKNOWN", `blob ${digest} is not in this repository`);
+const blobUnknown = (digest: string) => new RegistryError("BLOB_UNKNOWN", `blob ${digest} is not in this repository`);
 
 const created = (repository: string, digest: string): RegistryResponse => ({
   status: 201,
@@ -39,7 +39,7 @@ export class Blobs {
 
   get({ repository, reference, headers }: RepositoryRequest): RegistryResponse {
     const blob = this.#storage.blob(repository, checkedDigest(reference));
-    if (!blob) throw unknown(reference);
+    if (!blob) throw blobUnknown(reference);
     const { path, size } = blob;
     const common = { "content-type": "application/octet-stream", "docker-content-digest": reference, "accept-ranges": "bytes" };
     const requested = rangeOf(String(headers.range), size);
@@ -51,7 +51,7 @@ export class Blobs {
   }
 
   delete({ repository, reference }: RepositoryRequest): RegistryResponse {
-    if (!this.#storage.unlinkBlob(repository, checkedDigest(reference))) throw unknown(reference);
+    if (!this.#storage.unlinkBlob(repository, checkedDigest(reference))) throw blobUnknown(reference);
     return { status: 202 };
   }
 

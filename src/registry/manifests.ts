@@ -10,7 +10,7 @@ import type { Storage, StoredManifest } from "./storage.ts";
 /** The size limit of a manifest, in bytes. The specification asks every registry to accept this size. */
 const MAX_MANIFEST = 4 << 20;
 
-const unknown = ({ repository, reference }: RepositoryRequest) =>
+const manifestUnknown = ({ repository, reference }: RepositoryRequest) =>
   new RegistryError("MANIFEST_UNKNOWN", `repository ${repository} has no manifest ${reference}`);
 
 async function readManifest(body: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -51,7 +51,7 @@ export class Manifests {
     const { repository, reference } = request;
     const digest = isDigest(reference) ? reference : await this.#resolve(repository, reference);
     const found = digest && this.#storage.manifest(repository, digest);
-    if (!found) throw unknown(request);
+    if (!found) throw manifestUnknown(request);
     return { status: 200, headers: { "content-type": found.mediaType, "docker-content-digest": found.digest }, body: found.bytes };
   }
 
@@ -79,7 +79,7 @@ export class Manifests {
     const { repository, reference } = request;
     const storage = this.#storage;
     if (!(isTag(reference) ? storage.untag(repository, reference) : storage.removeManifest(repository, checkedDigest(reference))))
-      throw unknown(request);
+      throw manifestUnknown(request);
     return { status: 202 };
   }
 
@@ -111,7 +111,7 @@ export class Manifests {
 
   /** A pushed tag takes precedence over a cluster image of the same name. */
   async #resolve(repository: string, tag: string): Promise<string | undefined> {
-    const pushed = isTag(tag) ? this.#storage.tagged(repository, tag) : undefined;
+    const pushed = isTag(tag) ? this.#storage.resolveTag(repository, tag) : undefined;
     if (pushed !== undefined) return pushed;
     const image = (await this.#source.list()).find((found) => found.repository === repository && found.tag === tag);
     if (!image) return undefined;

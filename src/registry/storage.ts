@@ -114,7 +114,7 @@ export class Storage {
 
   /** Also removes the tags that point to the manifest. */
   removeManifest(repository: string, digest: string): boolean {
-    for (const tag of this.tags(repository)) if (this.tagged(repository, tag) === digest) this.untag(repository, tag);
+    for (const tag of this.tags(repository)) if (this.resolveTag(repository, tag) === digest) this.untag(repository, tag);
     return this.#remove(repository, "_manifests", digest);
   }
 
@@ -123,7 +123,7 @@ export class Storage {
     return namesIn(this.#path(repository, "_tags")).filter((name) => isTag(name) && !/\.\d+\.\d+\.tmp$/.test(name));
   }
 
-  tagged(repository: string, tag: string): string | undefined {
+  resolveTag(repository: string, tag: string): string | undefined {
     return readText(this.#path(repository, "_tags", tag));
   }
 

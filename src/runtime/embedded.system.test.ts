@@ -22,7 +22,7 @@ import * as layout from "./model/layout.ts";
 import { removeAll } from "./remove-all.ts";
 import { busyboxLayer, dockerArchive, tarOf } from "./testing/archives.ts";
 import { BUSYBOX, machineState, TestHost } from "./testing/host.ts";
-import { ended, logOf, podConfig, runPod, startContainer, statusOf, until } from "./testing/pods.ts";
+import { logOf, podConfig, runPod, startContainer, statusOf, until, waitForExit } from "./testing/pods.ts";
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
@@ -58,7 +58,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       pod,
       "hostname; cat /etc/resolv.conf; ip -4 addr show eth0 | grep -o 'inet [0-9.]*'; echo $FROM_IMAGE; exit 7",
     );
-    const exit = await ended(host, id);
+    const exit = await waitForExit(host, id);
     expect(exit.exitCode).toBe(7);
     expect(exit.reason).toBe("Error");
     expect(exit.finishedAt).toBeGreaterThanOrEqual(exit.startedAt);
@@ -80,7 +80,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const early = Number(startedAt / 1_000_000n - 2n) / 1000;
     utimesSync(written, early, early);
     renameSync(written, join(exits, id));
-    const exit = await ended(host, id);
+    const exit = await waitForExit(host, id);
     expect([exit.exitCode, exit.startedAt, exit.finishedAt]).toEqual([3, startedAt, startedAt]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
@@ -135,7 +135,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
         linux: { securityContext: { readonlyRootfs: true } },
       } as never,
     );
-    await ended(host, id);
+    await waitForExit(host, id);
     const lines = (await logOf(host, id)).split("\n");
     expect(lines[0]).toMatch(/^drwxrwxrwt +\d+ 7 /);
     expect(lines.slice(1)).toEqual(["from the image", "own", "sh: can't create /root: Read-only file system"]);
@@ -150,7 +150,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       { containerPath: "/part", image, imageSubPath: "bin" },
     ];
     const id = await startContainer(host, pod, "ls /part/sh; touch /whole/x; /part/sh -c true; echo $?", { mounts } as never);
-    await ended(host, id);
+    await waitForExit(host, id);
     const log = await logOf(host, id);
     expect(log).toContain("/part/sh\n");
     expect(log).toContain("Read-only file system");
@@ -199,7 +199,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
         },
       } as never,
     );
-    await ended(host, id);
+    await waitForExit(host, id);
     const log = await logOf(host, id);
     expect(log).toContain("uid=1001(app) gid=1002(app) groups=1002(app),1003(extra),2000");
     expect(log).toContain("hi from the host");
@@ -218,7 +218,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const id = await startContainer(host, pod, "grep Seccomp: /proc/self/status; mount -t tmpfs x /tmp; ls / | head -1", {
       linux: { securityContext: security },
     } as never);
-    await ended(host, id);
+    await waitForExit(host, id);
     const log = await logOf(host, id);
     expect(log).toContain("Seccomp:\t2");
     expect(log).toContain("permission denied");
@@ -264,7 +264,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     // conmon's OOM marker, which may also be written too late.
     if (!reported) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
     await host.runtime.startContainer({ containerId });
-    const status = await ended(host, containerId);
+    const status = await waitForExit(host, containerId);
     expect([status.exitCode, status.reason]).toEqual([137, "OOMKilled"]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
@@ -275,7 +275,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const linux = { securityContext: { namespaceOptions } };
     await startContainer(host, pod, "sleep 4321", { linux } as never);
     const second = await startContainer(host, pod, "ps", { linux } as never);
-    await ended(host, second);
+    await waitForExit(host, second);
     const log = await logOf(host, second);
     expect(log).toContain("/pause");
     expect(log).toContain("sleep 4321");
@@ -291,7 +291,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const [before, inside] = await until(async () => {
       const before = links();
       const id = await startContainer(host, pod, "ls /sys/class/net");
-      await ended(host, id);
+      await waitForExit(host, id);
       return Bun.deepEquals(before, links()) ? [before, (await logOf(host, id)).split("\n").sort()] : undefined;
     });
     expect(inside).toEqual(before!);
@@ -312,7 +312,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const id = await startContainer(host, pod, "exit 0");
     // The events of the first pod may still be arriving, so filter by ID.
     const own = () => seen.filter((s) => s.startsWith(id.slice(0, 6)));
-    await ended(host, id);
+    await waitForExit(host, id);
     await until(() => (own().some((s) => s.includes("STOPPED")) ? true : undefined));
     await host.runtime.removeContainer({ containerId: id });
     await until(() => (own().some((s) => s.includes("DELETED")) ? true : undefined));
@@ -356,7 +356,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const mounts = [{ containerPath: "/data", hostPath, uidMappings: ids, gidMappings: ids }];
     const capabilities = { addCapabilities: ["SYS_ADMIN"] };
     const id = await startContainer(host, pod, script, { linux: { securityContext: { namespaceOptions, capabilities } }, mounts } as never);
-    expect((await ended(host, id)).exitCode).toBe(0);
+    expect((await waitForExit(host, id)).exitCode).toBe(0);
     expect((await logOf(host, id)).trim().split(/\s+/)).toEqual(["0", "1000000", "65536", "1", "0", "0", "0", "0", "0", "2"]);
     expect(statSync(join(hostPath, "made"))).toMatchObject({ uid: 0, gid: 0 });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
@@ -371,7 +371,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.reopenContainerLog({ containerId });
     expect(existsSync(logPath)).toBe(true);
     await host.runtime.execSync({ containerId, cmd: ["sh", "-c", "echo > /tmp/go"], timeout: 60n });
-    await ended(host, containerId);
+    await waitForExit(host, containerId);
     expect(await logOf(host, containerId)).toBe("two");
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
@@ -389,7 +389,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       args: ["/app/main.ts", "arg"],
       mounts: [{ containerPath: "/app", hostPath: app, readonly: true }],
     } as never);
-    expect((await ended(host, id)).exitCode).toBe(0);
+    expect((await waitForExit(host, id)).exitCode).toBe(0);
     expect(await logOf(host, id)).toBe(`42 ${Bun.version} arg`);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
@@ -452,7 +452,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const record = join(host.options.root, "containers", id, "state.json");
     rmSync(record);
     mkdirSync(join(record, "in the way"), { recursive: true });
-    expect(await ended(host, id)).toMatchObject({ exitCode: 7, reason: "Error" });
+    expect(await waitForExit(host, id)).toMatchObject({ exitCode: 7, reason: "Error" });
     await host.runtime.removeContainer({ containerId: id });
   });
 
@@ -461,7 +461,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const id = await startContainer(host, pod, "sleep 1000");
     const { info } = await host.runtime.containerStatus({ containerId: id, verbose: true });
     process.kill((JSON.parse(info.info!) as { pid: number }).pid, "SIGKILL");
-    expect((await ended(host, id)).exitCode).toBe(137);
+    expect((await waitForExit(host, id)).exitCode).toBe(137);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 

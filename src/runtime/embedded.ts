@@ -3,7 +3,7 @@
 
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import type { CniPrograms } from "../network/cni.ts";
+import type { InProcessCniPlugins } from "../network/cni.ts";
 import type { Component } from "../platform/component.ts";
 import { type FileLock, tryLockFile } from "../platform/file-lock.ts";
 import { writeAtomic } from "../platform/files.ts";
@@ -23,7 +23,7 @@ import { importService } from "./cri/import-service.ts";
 import { runtimeService } from "./cri/runtime-service.ts";
 import { ensureBunImage } from "./images/bun.ts";
 import { ImageStore } from "./images/store.ts";
-import { message } from "./model/errors.ts";
+import { errorMessage } from "./model/errors.ts";
 import { EventStream } from "./model/events.ts";
 import * as layout from "./model/layout.ts";
 import type { HostPathOf } from "./oci/cdi.ts";
@@ -39,7 +39,7 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   cniConfDir: string;
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
-  cniPrograms?: CniPrograms | undefined;
+  cniPrograms?: InProcessCniPlugins | undefined;
   /** Plugins that pods install. Its `searchDir` is one of `cniBinDirs`. */
   installedPlugins?: InstalledPluginsOptions;
   /** Translates the paths in CDI specs to host paths. */
@@ -69,7 +69,7 @@ export class EmbeddedRuntime implements Component {
   readonly name = "cri-runtime";
   readonly #options: EmbeddedRuntimeOptions;
   #running: Running | undefined;
-  #problem: string | undefined = "starting";
+  #notReadyReason: string | undefined = "starting";
 
   constructor(options: EmbeddedRuntimeOptions) {
     this.#options = { ...options, root: realPath(options.root), runDir: realPath(options.runDir) };
@@ -80,15 +80,15 @@ export class EmbeddedRuntime implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#problem;
+    return this.#notReadyReason;
   }
 
   async start(): Promise<void> {
     try {
       this.#running = await this.#start();
-      this.#problem = undefined;
+      this.#notReadyReason = undefined;
     } catch (error) {
-      this.#problem = message(error);
+      this.#notReadyReason = errorMessage(error);
       throw error;
     }
   }
@@ -176,11 +176,11 @@ export class EmbeddedRuntime implements Component {
     const running = this.#running;
     if (running === undefined) return;
     this.#running = undefined;
-    this.#problem = "stopped";
+    this.#notReadyReason = "stopped";
     running.containers.close();
     running.plugins?.stop();
     await Promise.all([running.listener.close(), running.streaming.stop(), running.stopRepairs()]);
-    await waitAtMost(running.images.settled(), SYNC_TIMEOUT);
+    await waitAtMost(running.images.waitForSync(), SYNC_TIMEOUT);
     rmSync(this.#options.socketPath, { force: true });
     running.lock[Symbol.dispose]();
   }

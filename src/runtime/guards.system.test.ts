@@ -6,7 +6,7 @@ import { MountPropagation, NamespaceMode } from "../rpc/gen/cri/runtime_pb.ts";
 import { containers, lacks } from "../testing/needs.ts";
 import * as layout from "./model/layout.ts";
 import { TestHost } from "./testing/host.ts";
-import { type ContainerInit, ended, logOf, type PodInit, runPod, startContainer, until } from "./testing/pods.ts";
+import { type ContainerInit, logOf, type PodInit, runPod, startContainer, until, waitForExit } from "./testing/pods.ts";
 
 describe.skipIf(lacks(...containers))("the machine is safe from containers that are not privileged", () => {
   let host: TestHost;
@@ -21,7 +21,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
   test("its sysctls and cgroups are read-only for them, even if the caller lists no read-only path", async () => {
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "cat /proc/self/mounts");
-    await ended(host, id);
+    await waitForExit(host, id);
     const mounts = (await logOf(host, id)).split("\n").map((line) => line.split(" "));
     /** Uses the mount that contains the path: the deepest, and the last one on that mount point. */
     const options = (path: string) =>
@@ -43,7 +43,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
       mkdir /m; mount -t tmpfs none /m 2>&1; sleep 9 & kill $! && echo signals; wait; exit 0`;
     const security = { capabilities: { addCapabilities: ["SYS_ADMIN"] }, noNewPrivs: false };
     const id = await startContainer(host, pod, script, { linux: { securityContext: security } } as ContainerInit);
-    await ended(host, id);
+    await waitForExit(host, id);
     const logLines = (await logOf(host, id)).split("\n");
     expect(logLines[0]).toBe(`kubun-${host.id} (enforce)`);
     expect(logLines).toContainEqual(expect.stringMatching(/mount: .*Permission denied/));
@@ -60,7 +60,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
       pod,
       "cat /proc/sys/kernel/msgmax /proc/sys/net/ipv4/ip_local_port_range /proc/sys/kernel/domainname",
     );
-    await ended(host, id);
+    await waitForExit(host, id);
     expect((await logOf(host, id)).split(/\s+/)).toEqual(["9001", "40000", "40100", "pod.test"]);
     expect(readFileSync("/proc/sys/kernel/msgmax", "utf8")).toBe(before);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
@@ -109,7 +109,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
     const target = await startContainer(host, other, "sleep 1000");
     const sees = (namespaceOptions: object) => ({ linux: { securityContext: { namespaceOptions } } }) as Partial<ContainerInit>;
     const all = await startContainer(host, pod, "echo $$", sees({ pid: NamespaceMode.NODE }));
-    await ended(host, all);
+    await waitForExit(host, all);
     expect(await logOf(host, all)).toBe("1");
     const joined = startContainer(host, pod, "true", sees({ pid: NamespaceMode.TARGET, targetId: target }));
     await expect(joined).rejects.toThrow("invalid target container: ");

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { withDefaults } from "../api/options/settings.ts";
-import type { CniPrograms } from "../network/cni.ts";
+import type { InProcessCniPlugins } from "../network/cni.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { readJson, readText } from "../platform/files.ts";
 import { killCgroup, removeCgroup } from "../platform/linux/cgroup.ts";
@@ -17,7 +17,7 @@ import { loadConfig } from "./cni/config.ts";
 import { removeAllHostPorts } from "./cni/hostport.ts";
 import { delNetwork } from "./cni/invoke.ts";
 import { conmonPidFile } from "./container/conmon.ts";
-import { message } from "./model/errors.ts";
+import { errorMessage } from "./model/errors.ts";
 import * as layout from "./model/layout.ts";
 import { profileName, removeProfile } from "./oci/apparmor.ts";
 import { removeExposedRoot } from "./oci/expose-root.ts";
@@ -31,7 +31,7 @@ export interface RemoveAllOptions extends layout.RuntimePaths {
   /** The node's cgroup in a multi-node cluster. If set, state shared with other nodes is kept. */
   cgroupParent?: string;
   /** Plugins that run in this process. */
-  cniPrograms?: CniPrograms | undefined;
+  cniPrograms?: InProcessCniPlugins | undefined;
 }
 
 const log = logger("cri-runtime");
@@ -45,13 +45,13 @@ export function storedSettings(paths: layout.RuntimePaths): Partial<layout.Setti
   try {
     return readJson<layout.Settings>(layout.settingsFile(paths)) ?? {};
   } catch (error) {
-    log.warn("Failed to read the runtime's settings file; using defaults", { err: message(error) });
+    log.warn("Failed to read the runtime's settings file; using defaults", { err: errorMessage(error) });
     return {};
   }
 }
 
 /** Finds conmon processes. The command line is checked, because PIDs are reused. */
-function monitors(paths: layout.RuntimePaths): ProcessId[] {
+function findConmonProcesses(paths: layout.RuntimePaths): ProcessId[] {
   const found: ProcessId[] = [];
   for (const id of entries(layout.containers(paths))) {
     const file = conmonPidFile(layout.containerDir(paths, id));
@@ -69,7 +69,7 @@ async function removeLink(netns: string): Promise<void> {
   if (existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", ["link del eth0"]);
 }
 
-async function leaveNetwork(
+async function tearDownPodNetwork(
   paths: layout.RuntimePaths & Pick<RemoveAllOptions, "cniPrograms">,
   id: string,
   binDirs: readonly string[],
@@ -81,10 +81,10 @@ async function leaveNetwork(
     if (record.network === undefined) return;
     const net = record.namespaces.net;
     const netns = net !== undefined && existsSync(net) ? net : "";
-    const target = { containerId: id, netns, ifName: "eth0", args: {}, portMappings: [], programs: paths.cniPrograms };
+    const target = { containerId: id, netns, ifName: "eth0", args: {}, portMappings: [], inProcessPlugins: paths.cniPrograms };
     await delNetwork(record.network.config, target, binDirs, record.network.result);
   } catch (error) {
-    log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: message(error) });
+    log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: errorMessage(error) });
     await removeLink(layout.netnsFile(paths, id)).catch(() => undefined);
   }
 }
@@ -112,7 +112,7 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
       if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeDirIfEmpty(directory);
     }
   } catch (error) {
-    log.warn("Failed to release pod IP addresses", { err: message(error) });
+    log.warn("Failed to release pod IP addresses", { err: errorMessage(error) });
   }
 }
 
@@ -128,7 +128,7 @@ export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
     ...(settings.cgroupParent ? [settings.cgroupParent] : []),
   ]);
   const binDirs = withDefaults(runtimeOptions, settings).cniBinDirs;
-  const conmons = monitors(options);
+  const conmons = findConmonProcesses(options);
   for (const parent of parents) await killCgroup(parent);
   const ociContainers = entries(layout.runcRoot(options));
   if (ociContainers.length > 0) {
@@ -138,7 +138,7 @@ export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
   await killAfter(conmons, CONMON_EXIT_TIMEOUT);
   for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) removeExposedRoot(id);
   const sandboxes = new Set([...entries(layout.sandboxes(options)), ...entries(join(options.runDir, "ns"))]);
-  for (const id of entries(layout.sandboxes(options))) await leaveNetwork(options, id, binDirs);
+  for (const id of entries(layout.sandboxes(options))) await tearDownPodNetwork(options, id, binDirs);
   for (const id of entries(join(options.runDir, "ns"))) await releaseKernelState(options, id);
   // In a multi-node cluster, host ports disappear with the node's network namespace.
   if (options.cgroupParent === undefined && existsSync("/usr/sbin/nft")) await removeAllHostPorts(options.clusterId);

@@ -198,7 +198,7 @@ describe("Scheduler", () => {
     await until("the nomination", async () => (await c.get("important")).status?.nominatedNodeName === "a");
     await c.create(pod("meek", { requests: { cpu: "1" } }));
     await c.refused("meek");
-    c.api.refuse = undefined;
+    c.api.beforeWrite = undefined;
     const old = await c.get("old");
     await c.api.update({ ...pods, namespace: "default", name: "old", subresource: "status" }, { ...old, status: { phase: "Failed" } });
     expect(await c.bound("important")).toBe("a");
@@ -316,7 +316,7 @@ describe("Scheduler", () => {
   test("reports a failed binding, and retries it", async () => {
     await using c = await cluster(node("a"));
     let failures = 2;
-    c.api.refuse = (_verb, target) => {
+    c.api.beforeWrite = (_verb, target) => {
       if (target.subresource === "binding" && failures-- > 0) throw new Error("etcd is away");
     };
     await c.create(pod("web"));

@@ -59,7 +59,7 @@ export function pod(
 export class BindingApi extends MemoryApi {
   override async create<T>(target: Target, object: object): Promise<T> {
     if (target.subresource !== "binding") return super.create<T>(target, object);
-    this.refuse?.("create", target);
+    this.beforeWrite?.("create", target);
     const at = { ...pods, namespace: target.namespace, name: target.name! };
     const found = await this.get<coreV1.Pod>(at);
     if (found.spec.nodeName) throw conflict(pods, at.name, `pod ${at.name} is already assigned to node "${found.spec.nodeName}"`);

@@ -9,7 +9,7 @@ import { Cluster, KV, Maintenance, Watch } from "../rpc/gen/etcd/rpc_pb.ts";
 import { Peer } from "../rpc/gen/kubun/store/member_pb.ts";
 import type { CallOptions } from "../rpc/model/types.ts";
 import { testPki } from "../testing/certificates.ts";
-import { Collector } from "../testing/store-contract.ts";
+import { WatchRecorder } from "../testing/store-contract.ts";
 import { until } from "../testing/until.ts";
 import type { Store } from "./mod.ts";
 import { identityHeaders } from "./peer/identity.ts";
@@ -89,7 +89,7 @@ test("clients get the members, the leader, and each member's latency or error", 
 test("without a quorum no write is acknowledged, while serializable reads and watches continue", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const follower = await members.follower();
-  const seen = new Collector();
+  const seen = new WatchRecorder();
   follower.client().watch(bytes("k"), {}, seen);
   await put(follower.client(), "k", "1");
   await seen.until((s) => s.seen.length === 1);
@@ -285,7 +285,7 @@ test("a member that was down for long gets a snapshot, and its watches miss noth
     await Promise.all(Array.from({ length: 100 }, (_, j) => put(client, `k${j}`, i === 8901 ? value : String(i + j))));
   }
   const store = await members.start("c");
-  const seen = new Collector();
+  const seen = new WatchRecorder();
   store.client().watch(bytes("k7"), { startRevision: first.revision }, seen);
   await until("all of it", () => store.member.state.mvcc.revision >= 9000);
   expect(store.member.snapshots.newest!.meta.index).toBeGreaterThan(1000);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { StoreClient, StoreError } from "../client/etcd.ts";
 import { lacks } from "../testing/needs.ts";
-import { Collector } from "../testing/store-contract.ts";
+import { WatchRecorder } from "../testing/store-contract.ts";
 import { Store, type StoreOptions } from "./mod.ts";
 
 const cleanup: (() => void | Promise<void>)[] = [];
@@ -109,7 +109,7 @@ test("keys, leases, history and watches from the past survive a restart, from th
     expect((await client.range(bytes("a"))).kvs[0]).toMatchObject({ version: 1, createRevision: revision });
     expect(text((await client.range(bytes("a"), { revision: first })).kvs[0]!.value)).toBe("1");
     expect(await client.leaseKeepAlive(id)).toEqual({ ttl: 100 });
-    const seen = new Collector();
+    const seen = new WatchRecorder();
     client.watch(bytes("a"), { startRevision: first, prevKv: true }, seen);
     await seen.until((s) => s.seen.length === 4);
     expect(seen.lines()).toEqual(["put a=1", "put a=2", "delete a", "put a=3"]);

@@ -11,7 +11,7 @@ export interface BrowserPage extends AsyncDisposable {
   /** Waits until an expression is true in the page; throws with the page's text after `ms`. */
   until(expression: string, ms?: number): Promise<void>;
   /** Waits until the page shows a text. */
-  shows(text: string, ms?: number): Promise<void>;
+  waitForText(text: string, ms?: number): Promise<void>;
   /** Types into the focused element. */
   type(text: string): Promise<void>;
   /** Presses a key, such as "Enter" or "x". In `modifiers`, 2 is Ctrl. */
@@ -77,7 +77,7 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
   // Also kill the browser if the test exits without disposing the page.
   const kill = () => browser.kill("SIGKILL");
   process.once("exit", kill);
-  const end = async () => {
+  const closeBrowser = async () => {
     process.off("exit", kill);
     kill();
     await browser.exited;
@@ -98,9 +98,9 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
       10_000,
       () => "Chromium has no page",
     );
-    return await connectTo(address, end);
+    return await connectTo(address, closeBrowser);
   } catch (error) {
-    await end();
+    await closeBrowser();
     throw error;
   }
 }
@@ -111,7 +111,7 @@ interface CdpResponse {
   result?: Record<string, unknown>;
 }
 
-async function connectTo(address: string, end: () => Promise<void>): Promise<BrowserPage> {
+async function connectTo(address: string, closeBrowser: () => Promise<void>): Promise<BrowserPage> {
   const socket = new WebSocket(address);
   const calls = new Map<number, { resolve(result: Record<string, unknown>): void; reject(error: Error): void }>();
   socket.onmessage = ({ data }) => {
@@ -152,7 +152,7 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
     send,
     evaluate,
     until,
-    shows: (text, ms) => until(`document.body.innerText.includes(${JSON.stringify(text)})`, ms),
+    waitForText: (text, ms) => until(`document.body.innerText.includes(${JSON.stringify(text)})`, ms),
     async type(text) {
       await send("Input.insertText", { text });
     },
@@ -165,7 +165,7 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
     },
     async [Symbol.asyncDispose]() {
       socket.close();
-      await end();
+      await closeBrowser();
     },
   };
 }

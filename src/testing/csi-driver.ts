@@ -80,7 +80,7 @@ export class TestCsiDriver implements AsyncDisposable {
     return join(this.#dir, "volumes", id);
   }
 
-  make(id: string, size = 0n): Volume {
+  addVolume(id: string, size = 0n): Volume {
     const volume = { id, size, nodes: new Set<string>(), staged: new Set<string>(), published: new Set<string>() };
     this.volumes.set(id, volume);
     mkdirSync(this.directory(id), { recursive: true });
@@ -135,7 +135,7 @@ export class TestCsiDriver implements AsyncDisposable {
         this.#authenticate(secrets);
         this.#record("CreateVolume", name);
         const size = capacityRange?.requiredBytes ?? 0n;
-        if (!this.volumes.has(name)) this.make(name, size);
+        if (!this.volumes.has(name)) this.addVolume(name, size);
         return { volume: { volumeId: name, capacityBytes: size, volumeContext: parameters } };
       },
       deleteVolume: ({ volumeId }) => {
@@ -192,7 +192,7 @@ export class TestCsiDriver implements AsyncDisposable {
         this.#authenticate(secrets);
         this.#record("NodePublishVolume", volumeId);
         const isInline = context["csi.storage.k8s.io/ephemeral"] === "true";
-        const volume = this.volumes.get(volumeId) ?? (isInline ? this.make(volumeId) : this.#find(volumeId));
+        const volume = this.volumes.get(volumeId) ?? (isInline ? this.addVolume(volumeId) : this.#find(volumeId));
         if (isInline) writeFileSync(join(this.directory(volumeId), "who"), context["csi.storage.k8s.io/pod.name"]!);
         else if (!volume.staged.has(stagingTargetPath)) throw new RpcError(Code.FailedPrecondition, `${volumeId} is not staged`);
         if (!volume.published.has(targetPath)) this.#bind(isInline ? this.directory(volumeId) : stagingTargetPath, targetPath, readonly);

@@ -1,7 +1,7 @@
 // Corrupts valid input for fuzz tests.
 
 /** Overwrites a few bytes, truncates, or duplicates a range. */
-export function damaged(bytes: Uint8Array, random: () => number): Uint8Array {
+export function corruptBytes(bytes: Uint8Array, random: () => number): Uint8Array {
   const at = () => Math.floor(random() * bytes.length);
   const kind = random();
   if (kind < 0.15) return bytes.slice(0, at());

@@ -70,8 +70,8 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   }
 
   test("a node bootstraps once with a token, and then uses its own kubeconfig", async () => {
-    await certificateOf("one").open();
-    const again = new HttpTransport(await certificateOf("one").open());
+    await certificateOf("one").loadOrBootstrap();
+    const again = new HttpTransport(await certificateOf("one").loadOrBootstrap());
     expect((await userOf(again)).username).toBe("system:node:one");
     expect(await requesters()).toBe("system:bootstrap:abcdef");
     expect(await s.kubectl(["auth", "whoami"], { kubeconfig: join(dir, "one/kubeconfig") })).toContain("system:node:one");
@@ -81,7 +81,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   test("a node renews its certificate near expiry, and uses the new one immediately and after a restart", async () => {
     const kubeconfig = await s.kubeconfigFor("system:node:two", "system:nodes");
     const certificate = certificateOf("two", kubeconfig);
-    const config = await certificate.open();
+    const config = await certificate.loadOrBootstrap();
     const transport = new HttpTransport(config);
     const before = await userOf(transport);
     expect(await certificate.renew()).toBeUndefined();
@@ -90,14 +90,14 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const now = await userOf(transport);
     expect(now.username).toBe(before.username);
     expect(now.extra).not.toEqual(before.extra);
-    expect(await userOf(new HttpTransport(await certificateOf("two", kubeconfig).open()))).toEqual(now);
+    expect(await userOf(new HttpTransport(await certificateOf("two", kubeconfig).loadOrBootstrap()))).toEqual(now);
   });
 
   test("a node whose certificate has expired bootstraps again", async () => {
     const certificate = certificateOf("three");
-    await certificate.open();
+    await certificate.loadOrBootstrap();
     await certificate.renew(Date.now() + 400 * DAY);
-    await certificateOf("three").open(Date.now() + 400 * DAY);
+    await certificateOf("three").loadOrBootstrap(Date.now() + 400 * DAY);
     expect((await requesters()).split(" ")).toEqual(Array(3).fill("system:bootstrap:abcdef"));
   });
 
@@ -119,7 +119,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
       new ServingCertificate({
         transport: s.api.transport({ name: "system:node:five", groups: ["system:nodes", "system:authenticated"] }),
         ...{ nodeName: "five", hosts, certDir: join(dir, "five"), signal: end.signal },
-        use: async (pair) => void used.push(pair),
+        onCertificate: async (pair) => void used.push(pair),
       });
     async function approved(renewal: Promise<void>): Promise<X509Certificate> {
       const name = await until("the request", async () => (await s.kubectl(["get", "csr", "-o", "name"])).trim());

@@ -33,7 +33,7 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
       cpuManagerReconcilePeriod: 1000,
     });
     const runsOn = async (name: string, cpus: number[]) => {
-      await node.ready(name);
+      await node.waitForReady(name);
       await until(`${name} to run on ${cpus}`, async () => parseCpus((await node.logs(name)).split(":").at(-1)!).join() === cpus.join());
     };
     await node.run("shares", PRINT_CPUS, { resources: { requests: { memory: "1Mi" }, limits: { memory: "64Mi" } } });
@@ -45,7 +45,9 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
     for (const { containers } of summary.pods) expect(containers[0].memory.availableBytes).toBeLessThan(64 << 20);
 
     await node.run("second", PRINT_CPUS, sized("1"));
-    expect((await node.ended("second")).status).toMatchObject({ reason: expect.stringMatching(/^(OutOfcpu|UnexpectedAdmissionError)$/) });
+    expect((await node.waitForCompletion("second")).status).toMatchObject({
+      reason: expect.stringMatching(/^(OutOfcpu|UnexpectedAdmissionError)$/),
+    });
 
     await node.restart();
     await node.run("later", PRINT_CPUS);
@@ -86,7 +88,7 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
       topologyManagerPolicy: "single-numa-node",
     });
     await node.run("stays", PRINT_CPUS, sized("100m"));
-    await node.ready("stays");
+    await node.waitForReady("stays");
     await queryPodResources(node, async (lister) => {
       const { podResources } = await lister.get({ podNamespace: "default", podName: "stays" });
       expect(podResources?.containers[0]?.memory).toMatchObject([{ memoryType: "memory", size: 64n << 20n, topology: { nodes: [{}] } }]);
@@ -94,10 +96,10 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
       expect(memory.filter(({ memoryType }) => memoryType === "memory")).toHaveLength(nodes.length);
     });
     await node.delete("stays");
-    await node.gone("stays");
+    await node.waitForDeletion("stays");
     const script = "grep Mems_allowed_list /proc/self/status; cd /sys/fs/cgroup; cat cpu.max cpu/cpu.cfs_quota_us 2>/dev/null; true";
     await node.run("near", script, sized("1"), { restartPolicy: "Never" });
-    await node.ended("near");
+    await node.waitForCompletion("near");
     expect(await node.logs("near")).toMatch(new RegExp(`^Mems_allowed_list:\\t${last.node}\\n(-1|max 100000)\\n$`));
   },
 );

@@ -40,7 +40,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     runtime = await startEmbedded(disk);
     node = await TestNode.start(runtime, { podPidsLimit: PIDS, maxPods: 250 });
     await node.run("witness", FOREVER, { livenessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 60 } });
-    witness = container(await node.ready("witness")).containerID;
+    witness = container(await node.waitForReady("witness")).containerID;
   });
   afterAll(async () => {
     await node?.[Symbol.asyncDispose]();
@@ -62,7 +62,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       { volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })) },
       { volumes },
     );
-    await node.ready("fuse");
+    await node.waitForReady("fuse");
     const dir = join(node.rootDir, "pods", metadata.uid!, "volumes/kubernetes.io~empty-dir");
     mkdirSync(join(dir, "below/m"));
     symlinkSync("m", join(dir, "below/link"));
@@ -79,7 +79,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       expect(pods.flatMap((pod) => pod.volume.map(({ name }) => name))).toEqual(["below"]);
       await eventually("the reason", async () => (await node.events("behind")).some((e) => e.includes("did not respond")));
       for (const name of ["behind", "fuse"]) await node.delete(name);
-      for (const name of ["behind", "fuse"]) await node.gone(name);
+      for (const name of ["behind", "fuse"]) await node.waitForDeletion(name);
     } finally {
       for (const fd of servers) closeSync(fd);
     }
@@ -92,8 +92,8 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     await node.until("doubling", "is refused", (pod) => container(pod)?.state?.waiting?.message?.includes("exceed the limit of 2 MiB"));
     await node.restart();
     await node.delete("doubling");
-    await node.gone("doubling");
-    await node.ready("witness");
+    await node.waitForDeletion("doubling");
+    await node.waitForReady("witness");
     await untouched();
   });
 
@@ -124,7 +124,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       if (found.isDirectory()) return readdirSync(path).flatMap((name) => exposed(join(path, name)));
       return found.isFile() && found.size > 0 && /top-secret|dG9wLXNlY3Jl/.test(readFileSync(path, "latin1")) ? [path] : [];
     };
-    const id = container(await node.ready("private")).containerID!.split("//")[1];
+    const id = container(await node.waitForReady("private")).containerID!.split("//")[1];
     expect([runtime.dir, `/run/kubun-roots/${id}`].flatMap(exposed)).toEqual([]);
     await node.delete("private");
   });
@@ -132,11 +132,11 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
   test("while one starts more processes than it may", async () => {
     const script = "i=0; while [ $i -lt 200 ]; do sleep 1000 & i=$((i+1)); done; echo all";
     await node.run("many", script, {}, { restartPolicy: "Never" });
-    expect((await node.ended("many")).status?.phase).toBe("Failed");
+    expect((await node.waitForCompletion("many")).status?.phase).toBe("Failed");
     expect(await node.logs("many")).toContain("can't fork");
     await untouched();
     await node.delete("many");
-    await node.gone("many");
+    await node.waitForDeletion("many");
   });
 
   test("while many crash again and again", async () => {
@@ -150,7 +150,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     await eventually("dead containers are removed", () => readdirSync(kept).length <= 2 * crashing + 1 || undefined);
     await eventually("their files are closed", () => openFiles() <= before + 5 || undefined);
     await Promise.all(names.map((name) => node.delete(name)));
-    for (const name of names) await node.gone(name);
+    for (const name of names) await node.waitForDeletion(name);
     await untouched();
   });
 
@@ -160,10 +160,10 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
         setSystemTime(Date.now() + hours * 3_600_000 * (hours < 0 ? 2 : 1));
         const name = `jump-${hours < 0 ? "back" : "ahead"}`;
         await node.run(name, FOREVER, { readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 60 } });
-        await node.ready(name);
+        await node.waitForReady(name);
         await untouched();
         await node.delete(name);
-        await node.gone(name);
+        await node.waitForDeletion(name);
       }
     } finally {
       setSystemTime();
@@ -182,9 +182,9 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     );
     await untouched();
     rmSync(filler);
-    await node.ready("late");
+    await node.waitForReady("late");
     await untouched();
     await node.delete("late");
-    await node.gone("late");
+    await node.waitForDeletion("late");
   });
 });

@@ -1,13 +1,13 @@
 // Swap, huge pages and OOM kills, against the real kernel. `scripts/machine` provides the features that other machines lack.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { machine } from "../kubelet/node/machine.ts";
+import { readMachineInfo } from "../kubelet/node/machine.ts";
 import { container, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { cgroups } from "../platform/linux/cgroup.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
 
 const MIB = 2 ** 20;
-const { memory, hugePages, info } = machine();
+const { memory, hugePages, info } = readMachineInfo();
 const isUnified = cgroups().version === 2;
 
 describe.skipIf(lacks(...containers))("a container", () => {
@@ -24,7 +24,7 @@ describe.skipIf(lacks(...containers))("a container", () => {
 
   async function outputOf(...[name, script, container, spec]: Parameters<TestNode["run"]>): Promise<string> {
     await node.run(name, script, container, { restartPolicy: "Never", ...spec });
-    await node.ended(name);
+    await node.waitForCompletion(name);
     return (await node.logs(name)).trim();
   }
 

@@ -57,7 +57,7 @@ test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Bool
     const { pods } = await (await node.get("/stats/summary")).json();
     expect(pods.flatMap((pod: { volume: unknown[] }) => pod.volume)).toEqual([]);
     for (const name of ["writer", "reader"]) await node.delete(name);
-    for (const name of ["writer", "reader"]) await node.gone(name);
+    for (const name of ["writer", "reader"]) await node.waitForDeletion(name);
     expect(existsSync(join(share, "part/made"))).toBe(true);
     await sh("nft delete table inet cut; rpc.nfsd 0; exportfs -ua");
   },

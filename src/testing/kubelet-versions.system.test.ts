@@ -58,7 +58,7 @@ describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
       { ...podCertificateRequests, namespace: NAMESPACE, name: request.metadata.name!, subresource: "status" },
       { ...request, status },
     );
-    await node.ready("identified");
+    await node.waitForReady("identified");
     await logged("identified", `-----END PRIVATE KEY-----\n${leaf}${first}`);
     await node.api.patch({ ...clusterTrustBundles, name: "roots" }, "merge", { spec: { trustBundle: second } });
     await logged("identified", leaf + second);
@@ -83,7 +83,7 @@ describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
         ],
       },
     );
-    const pod = await node.ended("restarting");
+    const pod = await node.waitForCompletion("restarting");
     expect([pod.status?.phase, container(pod).restartCount, container(pod, "init").restartCount]).toEqual(["Succeeded", 1, 1]);
   });
 
@@ -91,7 +91,7 @@ describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
     const quota = cgroups().version === 2 ? "cut -d' ' -f1 /sys/fs/cgroup/cpu.max" : "cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us";
     const resources = (cpu: string) => ({ requests: { cpu: "100m" }, limits: { cpu } });
     await node.run("resized", `while ${quota}; do sleep 1; done`, {}, { resources: resources("500m") });
-    await node.ready("resized");
+    await node.waitForReady("resized");
     await logged("resized", "25000");
     await node.api.patch({ ...pods, namespace: NAMESPACE, name: "resized" }, "merge", { spec: { resources: resources("800m") } });
     await logged("resized", "40000");

@@ -22,7 +22,7 @@ export class MemoryApi implements ApiTransport {
   /** Every write that was accepted, in order. */
   readonly writes: { verb: Verb; target: Target; object: KubeObject }[] = [];
   /** Called before each write. Throw to reject the write. */
-  refuse: ((verb: Verb, target: Target, object?: KubeObject) => void) | undefined;
+  beforeWrite: ((verb: Verb, target: Target, object?: KubeObject) => void) | undefined;
   /** The collections that raw() returns for discovery. */
   readonly resources: (GroupVersionResource & { kind: string; namespaced: boolean })[] = [];
   readonly #clock: Clock;
@@ -55,7 +55,7 @@ export class MemoryApi implements ApiTransport {
 
   async create<T>(target: Target, object: object): Promise<T> {
     const given = object as KubeObject;
-    this.refuse?.("create", target, given);
+    this.beforeWrite?.("create", target, given);
     const meta = copy(given.metadata) as KubeObject["metadata"];
     if (target.namespace) meta.namespace = target.namespace;
     meta.name ??= `${meta.generateName}${(this.#sequence++).toString(36).padStart(5, "0")}`;
@@ -71,7 +71,7 @@ export class MemoryApi implements ApiTransport {
 
   async update<T>(target: Target & { name: string }, object: object): Promise<T> {
     const given = object as KubeObject;
-    this.refuse?.("update", target, given);
+    this.beforeWrite?.("update", target, given);
     const current = this.#find(target);
     const version = given.metadata.resourceVersion;
     if (version && version !== current.metadata.resourceVersion) {
@@ -81,7 +81,7 @@ export class MemoryApi implements ApiTransport {
   }
 
   async patch<T>(target: Target & { name: string }, type: PatchType, patch: unknown): Promise<T> {
-    this.refuse?.("patch", target);
+    this.beforeWrite?.("patch", target);
     const current = this.#find(target);
     const { uid, resourceVersion } = (patch as KubeObject).metadata ?? {};
     if (resourceVersion && resourceVersion !== current.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
@@ -92,7 +92,7 @@ export class MemoryApi implements ApiTransport {
 
   async delete<T>(target: Target & { name: string }, options: DeleteOptions = {}): Promise<T> {
     const current = this.#find(target);
-    this.refuse?.("delete", target, current);
+    this.beforeWrite?.("delete", target, current);
     const { uid, resourceVersion } = options.preconditions ?? {};
     if (uid && uid !== current.metadata.uid) throw conflict(target, target.name, "the UID in the precondition differs");
     if (resourceVersion && resourceVersion !== current.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");

@@ -21,7 +21,7 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
   let node: TestNode;
   beforeAll(async () => {
     logind = await TestLogind.start();
-    logind.longestDelay = 60;
+    logind.maxDelaySeconds = 60;
     process.env.DBUS_SYSTEM_BUS_ADDRESS = `unix:path=${logind.socket}`;
     runtime = await startEmbedded();
     const shutdownGracePeriodByPodPriority = [
@@ -43,8 +43,8 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     const spec = { terminationGracePeriodSeconds: 15 };
     await node.run("low", SLOW, {}, spec);
     await node.run("high", SLOW, {}, { ...spec, priority: 5000 });
-    for (const name of ["low", "high"]) await node.ready(name);
-    logind.prepare(true);
+    for (const name of ["low", "high"]) await node.waitForReady(name);
+    logind.emitPrepareForShutdown(true);
     await eventually("the lock is given back", () => logind.inhibitors === 0 || undefined);
 
     const ended = { low: await node.pod("low"), high: await node.pod("high") };
@@ -60,7 +60,7 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     });
     expect(ready).toMatchObject({ reason: "KubeletNotReady", message: "node is shutting down" });
     await node.run("late", "true");
-    expect((await node.ended("late")).status).toMatchObject({
+    expect((await node.waitForCompletion("late")).status).toMatchObject({
       reason: "NodeShutdown",
       message: "Pod was rejected: Pod was rejected as the node is shutting down.",
     });
@@ -72,10 +72,10 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
   });
 
   test("admits pods again if the shutdown is canceled", async () => {
-    logind.prepare(false);
+    logind.emitPrepareForShutdown(false);
     await eventually("the kubelet has its lock", () => logind.inhibitors === 1 || undefined);
     await eventually("the node is Ready", async () => condition(await node.node(), "Ready")?.status === "True" || undefined);
     await node.run("after", SLOW);
-    await node.ready("after");
+    await node.waitForReady("after");
   });
 });

@@ -164,7 +164,7 @@ describe("pod certificates", () => {
     const { pod, clock, events, manager, get, request } = await requesting("renewing");
     await setStatus(request, issued(request.spec.stubPKCS10Request!));
     const old = await until("it is issued", () => get().catch(() => undefined));
-    expect(Math.round((manager.renewal(pod.metadata.uid!)! - clock.now()) / HOUR)).toBe(12);
+    expect(Math.round((manager.nextRenewalTime(pod.metadata.uid!)! - clock.now()) / HOUR)).toBe(12);
     await clock.advance(25 * HOUR);
     expect([await get(), await get()]).toEqual([old, old]);
     expect(events).toEqual(["CertificateOverdueForRefresh", "CertificateExpired"]);
@@ -191,7 +191,7 @@ describe("pod certificates", () => {
     const { pod, events, manager, get, request } = await requesting("denied");
     await setStatus(request, { conditions: [condition("Denied")] });
     await until("the denial", async () => (await refusalOf(get())).includes('permanently denied: reason="Test" message="why"'));
-    expect([events, manager.renewal(pod.metadata.uid!), (await requestsOf(pod)).length]).toEqual([["Denied"], undefined, 1]);
+    expect([events, manager.nextRenewalTime(pod.metadata.uid!), (await requestsOf(pod)).length]).toEqual([["Denied"], undefined, 1]);
   });
 
   test("only a signer may issue, for the requested key and lifetime", async () => {

@@ -63,7 +63,7 @@ beforeAll(async () => {
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: (namespace, name) => kubelet.get({ ...persistentVolumeClaims, namespace, name }),
     persistentVolume: (name) => kubelet.get({ ...persistentVolumes, name }),
-    csi: csiHost({ transport: kubelet, drivers, tokens, rootDir, nodeName: "one", changed: () => {} }),
+    csi: csiHost({ transport: kubelet, drivers, tokens, rootDir, nodeName: "one", onVolumesInUseChanged: () => {} }),
   });
   await registry.start();
   expect(await driver.register(registryDir(rootDir))).toBe("");

@@ -16,12 +16,12 @@ const prefixEnd = (prefix: string) => {
 };
 
 /** Records a watch's callbacks, so that tests can wait for them. */
-export class Collector implements WatchHandler {
+export class WatchRecorder implements WatchHandler {
   readonly seen: WatchEvent[] = [];
   readonly batches: { events: WatchEvent[]; revision: number }[] = [];
   createdAt: number | undefined;
   progressAt: number | undefined;
-  end: { error?: Error; compacted?: number } | undefined;
+  closeReason: { error?: Error; compacted?: number } | undefined;
   #changed: (() => void) | undefined;
 
   created(revision: number): void {
@@ -38,16 +38,16 @@ export class Collector implements WatchHandler {
     this.#changed?.();
   }
   closed(reason: { error?: Error; compacted?: number }): void {
-    this.end = reason;
+    this.closeReason = reason;
     this.#changed?.();
   }
 
-  async until(condition: (c: Collector) => boolean, milliseconds = 30_000): Promise<void> {
+  async until(condition: (c: WatchRecorder) => boolean, milliseconds = 30_000): Promise<void> {
     const deadline = performance.now() + milliseconds;
     while (!condition(this)) {
       const left = deadline - performance.now();
       if (left <= 0)
-        throw new Error(`still waiting after ${milliseconds} ms; seen ${JSON.stringify(this.lines())}, end ${this.end?.error}`);
+        throw new Error(`still waiting after ${milliseconds} ms; seen ${JSON.stringify(this.lines())}, end ${this.closeReason?.error}`);
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, left);
         this.#changed = () => {
@@ -91,11 +91,11 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     const remove = async (key: string) => (await c.txn([], [{ type: "delete", key: k(key) }])).revision;
     const all = (options = {}) => c.range(bytes(prefix), { end: prefixEnd(prefix), ...options });
     const names = async (options = {}) => (await all(options)).kvs.map((kv) => `${text(kv.key).slice(prefix.length)}=${text(kv.value)}`);
-    const watch = (options: WatchOptions = {}, collector = new Collector()) => {
+    const watch = (options: WatchOptions = {}, collector = new WatchRecorder()) => {
       const handle = c.watch(bytes(prefix), { end: prefixEnd(prefix), ...options }, collector);
       return Object.assign(collector, { handle });
     };
-    const refusal = async (promise: Promise<unknown>): Promise<StoreError> => {
+    const expectStoreError = async (promise: Promise<unknown>): Promise<StoreError> => {
       const error = await promise.then(
         () => undefined,
         (e: unknown) => e,
@@ -161,7 +161,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(await names({ revision: first })).toEqual(["a=1"]);
       expect(await names({ revision: third })).toEqual(["b=2"]);
       expect(await names()).toEqual(["a=4", "b=2"]);
-      expect((await refusal(all({ revision: third + 1000 }))).reason).toBe("future-revision");
+      expect((await expectStoreError(all({ revision: third + 1000 }))).reason).toBe("future-revision");
     });
 
     contract("a transaction compares, and runs one branch as one revision", async () => {
@@ -210,9 +210,9 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
 
     contract("a key put twice in one transaction is refused", async () => {
       const op = { type: "put" as const, key: k("a"), value: bytes("1") };
-      const error = await refusal(c.txn([], [op, op]));
+      const error = await expectStoreError(c.txn([], [op, op]));
       expect([error.reason, error.message]).toEqual(["invalid", "etcdserver: duplicate key given in txn request"]);
-      expect((await refusal(c.range(bytes("")))).message).toBe("etcdserver: key is not provided");
+      expect((await expectStoreError(c.range(bytes("")))).message).toBe("etcdserver: key is not provided");
     });
 
     contract("previous pairs come with puts and deletes that ask for them", async () => {
@@ -280,7 +280,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     });
 
     contract("a watch of one key does not see others, and many watch the same", async () => {
-      const collectors = Array.from({ length: 20 }, () => new Collector());
+      const collectors = Array.from({ length: 20 }, () => new WatchRecorder());
       const handles = collectors.map((collector) => c.watch(k("a"), {}, collector));
       for (const w of collectors) await w.until((s) => s.createdAt !== undefined);
       await put("ab", "x");
@@ -326,9 +326,9 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(new Set(w.seen.map((e) => e.kv.modRevision))).toEqual(new Set([last + 1]));
       expect(await names()).toEqual(["c=3"]);
       w.handle.cancel();
-      expect((await refusal(c.leaseKeepAlive(lease.id))).reason).toBe("lease-not-found");
-      expect((await refusal(c.leaseRevoke(lease.id))).reason).toBe("lease-not-found");
-      expect((await refusal(put("d", "x", lease.id))).reason).toBe("lease-not-found");
+      expect((await expectStoreError(c.leaseKeepAlive(lease.id))).reason).toBe("lease-not-found");
+      expect((await expectStoreError(c.leaseRevoke(lease.id))).reason).toBe("lease-not-found");
+      expect((await expectStoreError(put("d", "x", lease.id))).reason).toBe("lease-not-found");
     });
 
     contract("a put without the lease detaches the key from it", async () => {
@@ -357,15 +357,15 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       const at = await put("a", "2");
       await put("a", "3");
       await c.compact(at, { physical: true });
-      const compacted = await refusal(all({ revision: first }));
+      const compacted = await expectStoreError(all({ revision: first }));
       expect([compacted.reason, compacted.message]).toEqual(["compacted", "etcdserver: mvcc: required revision has been compacted"]);
       expect(await names({ revision: at })).toEqual(["a=2", "b=1"]);
-      expect((await refusal(c.compact(at))).reason).toBe("compacted");
-      expect((await refusal(c.compact(at + 1000))).reason).toBe("future-revision");
+      expect((await expectStoreError(c.compact(at))).reason).toBe("compacted");
+      expect((await expectStoreError(c.compact(at + 1000))).reason).toBe("future-revision");
       const w = watch({ startRevision: first });
-      await w.until((s) => s.end !== undefined);
-      expect(w.end!.compacted).toBe(at);
-      expect((w.end!.error as StoreError).reason).toBe("compacted");
+      await w.until((s) => s.closeReason !== undefined);
+      expect(w.closeReason!.compacted).toBe(at);
+      expect((w.closeReason!.error as StoreError).reason).toBe("compacted");
       const ok = watch({ startRevision: at + 1 });
       await ok.until((s) => s.seen.length === 1);
       expect(ok.lines()).toEqual([`put ${prefix}a=3`]);

@@ -61,7 +61,7 @@ export const csiNode: Row["start"] = async (fixture) => {
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: () => Promise.reject(new Error("the pods have no PVCs")),
     persistentVolume: () => Promise.reject(new Error("the pods have no PVCs")),
-    csi: csiHost({ transport, drivers, tokens, rootDir, nodeName: "one", changed: () => {} }),
+    csi: csiHost({ transport, drivers, tokens, rootDir, nodeName: "one", onVolumesInUseChanged: () => {} }),
   });
   await plugins.start();
   await driver.register(registryDir(rootDir), String(link.address));

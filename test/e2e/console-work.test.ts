@@ -45,7 +45,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     for (const one of [page, served, cluster]) await one?.[Symbol.asyncDispose]();
   });
 
-  const shows = (text: string) => page.shows(text, TIMEOUT);
+  const shows = (text: string) => page.waitForText(text, TIMEOUT);
   const holds = (expression: string) => page.until(expression, TIMEOUT);
   const textOf = (selector: string) => `document.querySelector(${JSON.stringify(selector)})?.innerText`;
   const has = (selector: string, text: string) => holds(`${textOf(selector)}.includes(${JSON.stringify(text)})`);

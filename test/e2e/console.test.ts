@@ -134,7 +134,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await page.send("Page.navigate", { url });
     await page.until("location.protocol === 'http:'");
     await user.waitForLoad();
-    await page.shows("kubernetes-admin");
+    await page.waitForText("kubernetes-admin");
     expect(
       JSON.stringify(
         await page.send("Page.getNavigationHistory").then(({ entries }) => (entries as { url: string }[]).map((one) => one.url)),
@@ -145,7 +145,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
   test("nodes that share a machine count once, and pods have CPU and memory columns", async () => {
     const cores = Number(await field(".items[0].status.capacity.cpu", "nodes"));
     await page.until(`document.querySelector(".tiles").innerText.includes("of ${cores}.0 cores")`, 90_000);
-    await page.shows("Nodes that share a machine are counted once.");
+    await page.waitForText("Nodes that share a machine are counted once.");
     await go("#/pods?filter=postgres-0");
     await page.until(String.raw`/\d+m\s+\d+Mi/.test(document.querySelector(".rows").innerText)`, 90_000);
   });
@@ -161,17 +161,18 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
 
   test("kubectl's changes appear at once", async () => {
     await go("#/deployments.apps");
-    await page.shows("2/2");
+    await page.waitForText("2/2");
     await shop("scale", "deployment/web", "--replicas=3");
-    await page.shows("3/3", 60_000);
+    await page.waitForText("3/3", 60_000);
     await shop("scale", "deployment/web", "--replicas=2");
-    await page.shows("2/2");
+    await page.waitForText("2/2");
   });
 
   test("the logs of a whole Deployment are in color, each line with its pod", async () => {
     await until("two pods", async () => (await field(".items[*].metadata.name", ...queries.WEB!)).split(" ").length === 2);
     await go("#/deployments.apps/shop/web/logs");
-    for (const pod of (await field(".items[*].metadata.name", ...queries.WEB!)).split(" ")) await page.shows(`${pod} INFO GET /cart 200`);
+    for (const pod of (await field(".items[*].metadata.name", ...queries.WEB!)).split(" "))
+      await page.waitForText(`${pod} INFO GET /cart 200`);
     expect(
       await page.evaluate<boolean>(
         `[...document.querySelectorAll(".log span")].some((s) => s.textContent === "INFO" && s.style.color !== "")`,
@@ -181,7 +182,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
 
   test("a container's log is shown, and its shell responds", async () => {
     await go("#/pods/shop/WEB/logs");
-    await page.shows("INFO GET /cart 200");
+    await page.waitForText("INFO GET /cart 200");
     await go("#/pods/shop/WEB/terminal");
     await page.until("document.activeElement.closest('.shell')");
     for (const key of "echo $((6*7)) of them") await page.press(key);
@@ -193,7 +194,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await go("#/cronjobs.batch/shop/backup");
     await user.clickAndConfirm("Trigger");
     await page.until("location.hash.startsWith('#/jobs.batch/shop/backup-manual-')");
-    await page.shows("1 succeeded", 60_000);
+    await page.waitForText("1 succeeded", 60_000);
   });
 
   const keepPicture = async (name: string) => {
@@ -254,10 +255,10 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       await go(`#/${kind}/shop/${name}`);
       await user.clickAndConfirm("Restart");
       expect(await template()).toContain("kubectl.kubernetes.io/restartedAt");
-      await page.shows("2 (current)", 60_000);
+      await page.waitForText("2 (current)", 60_000);
       await user.clickAndConfirm("Roll back");
       expect(await template()).toBe(before);
-      await page.shows("3 (current)", 60_000);
+      await page.waitForText("3 (current)", 60_000);
     }
   });
 
@@ -266,7 +267,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     const node = await field(".items[0].spec.nodeName", ...queries.WEB!);
     await go(`#/nodes/-/${node}`);
     await user.clickAndConfirm("Drain", 120_000);
-    await page.shows("Cordoned");
+    await page.waitForText("Cordoned");
     expect(await field(".items[*].metadata.labels.app", "pods", `--field-selector=spec.nodeName=${node}`)).toBe("log-agent");
   });
 });

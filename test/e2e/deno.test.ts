@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
-import { groups } from "../../src/cmd/table.ts";
+import { commandGroups } from "../../src/cmd/table.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { ok, program, run, until } from "./support/cluster.ts";
 import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
@@ -100,7 +100,7 @@ test("a command that needs Bun is rejected with a message", async () => {
 test("the manual lists exactly the commands that need Bun", async () => {
   const rows = (await Bun.file(join(root, "docs/install.md")).text()).match(/^\| (Commands|Components) \|.*/gm)!.join();
   const listed = [...rows.matchAll(/`(.+?)`/g)].map(([, name]) => name!);
-  const shown = groups.filter(({ title }) => !title.startsWith("Internal")).flatMap((group) => group.rows);
+  const shown = commandGroups.filter(({ title }) => !title.startsWith("Internal")).flatMap((group) => group.rows);
   const isListed = (name: string) => listed.some((each) => `${name} `.startsWith(`${each} `));
   expect(shown.filter(({ name, needsBun = false }) => isListed(name) !== needsBun).map(({ name }) => name)).toEqual([]);
 });

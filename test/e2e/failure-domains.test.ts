@@ -4,7 +4,7 @@ import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { nthAddressInCidr } from "../../src/api/rules/ip.ts";
-import { CRASH_LOOP } from "../../src/cluster/processes/back-off.ts";
+import { CRASH_LOOP_THRESHOLD } from "../../src/cluster/processes/back-off.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
@@ -154,7 +154,7 @@ describe("with pods", () => {
   });
 
   test("a process that keeps crashing is restarted ever later, and reported", async () => {
-    for (let i = 0; i < CRASH_LOOP; i++) {
+    for (let i = 0; i < CRASH_LOOP_THRESHOLD; i++) {
       const pid = pidOf("dns");
       process.kill(pid, "SIGKILL");
       await until("another process", () => processes().dns.some((other) => other !== pid));
@@ -163,7 +163,7 @@ describe("with pods", () => {
     expect(problems.find((p) => p.message.includes("addon dns"))).toMatchObject({ code: "CrashLoop" });
     const log = readFileSync(join(cluster.dataDir, "log/kubun.log"), "utf8");
     const delays = [...log.matchAll(/restarting it command="addon dns".* milliseconds=(\d+)/g)].map((match) => Number(match[1]));
-    expect(delays.slice(-CRASH_LOOP)).toEqual([100, 200, 400]);
+    expect(delays.slice(-CRASH_LOOP_THRESHOLD)).toEqual([100, 200, 400]);
     await recovered();
   });
 

@@ -1,7 +1,7 @@
 // Replacing the control plane of several machines, with the checks of commands.test.ts after every step.
 
 import { describe, expect, test } from "bun:test";
-import { MARK } from "../../src/cluster/service/service.ts";
+import { GENERATED_MARKER } from "../../src/cluster/service/service.ts";
 import { shellQuote } from "../../src/platform/shell-word.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "./support/commands/api.ts";
@@ -39,7 +39,7 @@ const refusal = async (s: Sequence, part: Part, line: string): Promise<string> =
 
 /** Runs `uninstall` where the node has a service file, and the real machine's installation is out of sight. */
 const uninstall = `unshare --mount sh -ec 'mount -t tmpfs tmpfs /etc; mount -t tmpfs tmpfs /usr/local
-  mkdir /etc/init.d; echo "$0" >/etc/init.d/kubun-join; kubun uninstall join --init openrc' ${shellQuote(MARK)}`;
+  mkdir /etc/init.d; echo "$0" >/etc/init.d/kubun-join; kubun uninstall join --init openrc' ${shellQuote(GENERATED_MARKER)}`;
 
 describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machines:", () => {
   scenario(

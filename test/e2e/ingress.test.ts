@@ -129,9 +129,9 @@ test.skipIf(lacks(exhaustive, "oauth2-proxy", "chromium"))(
     ]);
     await until("oauth2-proxy serves", async () => (await curl(`http://${proxy.host}:${proxy.port}/ping`)).stdout === "OK");
     await using page = await openPage(`http://app.localhost:${port}/page?a=1&b=2`, ["--ignore-certificate-errors", "--no-proxy-server"]);
-    await page.shows("Sign in as Ann", 60_000);
+    await page.waitForText("Sign in as Ann", 60_000);
     await page.evaluate("document.links[0].click()");
-    await page.shows("ann@example.com at http://app.localhost/page?a=1&b=2", 60_000);
+    await page.waitForText("ann@example.com at http://app.localhost/page?a=1&b=2", 60_000);
   },
   300_000,
 );

@@ -9,7 +9,7 @@ import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../src/api/object.ts";
 import { arbitraryPolicy } from "../../src/calico/felix/testing/random.ts";
 import { arbitraryCalicoPolicy } from "../../src/calico/felix/testing/random-calico.ts";
-import { type Attempt, type ModelPod, mayConnect, type World } from "../../src/calico/felix/testing/reference.ts";
+import { type ConnectionAttempt, type ModelPod, mayConnect, type World } from "../../src/calico/felix/testing/reference.ts";
 import {
   type CalicoWorld,
   decide,
@@ -60,7 +60,7 @@ const podObject = (namespace: string, name: string, nodeName: string, folder: st
 /** Policies that are in force together, and what follows from them. */
 interface Round {
   policies: { of: Collection; object: KubeObject }[];
-  may(attempt: Attempt): boolean;
+  may(attempt: ConnectionAttempt): boolean;
 }
 
 function kubernetesRounds(all: readonly ModelPod[], podCidr: string, seed: number): Round[] {
@@ -113,7 +113,7 @@ function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): 
   });
   const several = fc.uniqueArray(policy, { minLength: 1, maxLength: 5, selector: (p) => `${p.namespace}/${p.name}` });
   return fc.sample(several, { seed, numRuns: 8 }).map((policies) => {
-    const world: CalicoWorld = { namespaces: teams, accounts: {}, ends: all.map(endOf), tiers, policies };
+    const world: CalicoWorld = { namespaces: teams, accounts: {}, endpoints: all.map(endOf), tiers, policies };
     return {
       policies: policies.map((plan) => ({
         of: plan.namespace
@@ -172,7 +172,7 @@ test.each(rows)(
     }
 
     /** What each pod reaches, in the order of `attemptsOf`. */
-    const attemptsOf = (from: ModelPod): Attempt[] =>
+    const attemptsOf = (from: ModelPod): ConnectionAttempt[] =>
       all.flatMap((to) => (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) => [80, 81].map((port) => ({ from, to, protocol, port }))));
     const connect = async (from: ModelPod, targets: readonly Target[], patience: number): Promise<boolean[]> => {
       const unix = join(folder, `${from.namespace}-${from.name}.sock`);
@@ -184,7 +184,7 @@ test.each(rows)(
       const targets = attemptsOf(from).map(({ to, protocol, port }): Target => ({ ip: (to as ModelPod).ip, protocol, port }));
       return connect(from, targets, patience);
     };
-    const wordsOf = ({ from, to, protocol, port }: Attempt, says: boolean) =>
+    const wordsOf = ({ from, to, protocol, port }: ConnectionAttempt, says: boolean) =>
       `${(from as ModelPod).namespace}/${(from as ModelPod).name} ${says ? "→" : "✗"} ${(to as ModelPod).namespace}/${(to as ModelPod).name} ${protocol}/${port}`;
 
     await checkFlowLogs(cluster, api, all, connect, network);

@@ -1,6 +1,6 @@
 // Encryption between nodes. test/machine/wireguard.test.ts runs this file on a kernel that has WireGuard.
 import { expect, test } from "bun:test";
-import { tryDevice } from "../../src/network/host.ts";
+import { probeLinkType } from "../../src/network/host.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
 import { program, until } from "./support/cluster.ts";
 import { flanneld, upstreamFlanneld } from "./support/flannel/flanneld.ts";
@@ -8,7 +8,7 @@ import { Net } from "./support/flannel/net.ts";
 import { TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
 
-const hasWireGuard = (await tryDevice("wireguard")) === undefined;
+const hasWireGuard = (await probeLinkType("wireguard")) === undefined;
 const wireguard: Need = ["WireGuard in the kernel", hasWireGuard];
 const withoutWireGuard: Need = ["a kernel without WireGuard", !hasWireGuard];
 

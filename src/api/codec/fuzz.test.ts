@@ -1,6 +1,6 @@
 // Each corrupted body must decode or fail with a decoding error. The seed is fixed, so failures are reproducible.
 import { expect, test } from "bun:test";
-import { damaged } from "../../testing/damaged.ts";
+import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seeded } from "../../testing/seed.ts";
 import { messageSchema } from "../schema.ts";
 import { CborError, decodeCbor, decodeCborSequence, encodeCbor } from "./cbor.ts";
@@ -80,7 +80,7 @@ for (const [name, good, read, refusals] of rows)
     const random = seeded();
     let refused = 0;
     for (let i = 0; i < tries; i++) {
-      const bytes = damaged(good, random);
+      const bytes = corruptBytes(good, random);
       try {
         read(bytes);
       } catch (error) {

@@ -62,7 +62,10 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
   const before =
     cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer) ? [...existing, cleanupFinalizer] : existing;
   const hasGcFinalizer = before.some((f) => f === ORPHAN || f === FOREGROUND);
-  const policy = info.defaultPropagationPolicy === "None" ? "Background" : (requestedPolicy(options) ?? (hasGcFinalizer ? undefined : info.defaultPropagationPolicy));
+  const policy =
+    info.defaultPropagationPolicy === "None"
+      ? "Background"
+      : (requestedPolicy(options) ?? (hasGcFinalizer ? undefined : info.defaultPropagationPolicy));
   if (policy === undefined) return before;
   const rest = before.filter((f) => f !== ORPHAN && f !== FOREGROUND);
   const gcFinalizer = policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;

@@ -24,7 +24,8 @@ const statusResetFieldsWithMetadata = { labels: ["spec", "metadata.labels"], met
 function resetFieldsOf(info: Kind, subresource: string | undefined): readonly string[] {
   const override = info.resetFields?.[subresource ?? ""];
   if (override) return override;
-  if (subresource === "status") return info.statusUpdatePreserves ? statusResetFieldsWithMetadata[info.statusUpdatePreserves] : statusResetFields;
+  if (subresource === "status")
+    return info.statusUpdatePreserves ? statusResetFieldsWithMetadata[info.statusUpdatePreserves] : statusResetFields;
   return subresource || !info.subresources.includes("status") ? [] : mainResetFields;
 }
 

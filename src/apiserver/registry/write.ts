@@ -125,7 +125,14 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
       if (Number(candidate.metadata.resourceVersion) > 0) throw unknownError("resourceVersion should not be set on objects to be created");
       delete candidate.metadata.resourceVersion;
       const value = await convertForStorage(resource, candidate);
-      const entry = await storage.create(watchCache, key, value, info.usesEventTtl && registry.dependencies.eventTtlSeconds, txnPart, context);
+      const entry = await storage.create(
+        watchCache,
+        key,
+        value,
+        info.usesEventTtl && registry.dependencies.eventTtlSeconds,
+        txnPart,
+        context,
+      );
       if (!entry) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
       stored = true;
       return await loadServedView(resource, entry);

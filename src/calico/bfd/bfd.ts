@@ -7,13 +7,13 @@ import type { Command, Report } from "./worker.ts";
 
 export interface BfdEvents {
   /** Called when a session comes up. */
-  found(address: string): void;
+  onSessionUp(address: string): void;
   /**
    * Called when a session goes down, other than by AdminDown.
    * @param independent the peer's Control Plane Independent bit: if set, the forwarding path has failed, and the peer's
    * routing daemon is not merely restarting
    */
-  lost(address: string, independent: boolean): void;
+  onSessionDown(address: string, independent: boolean): void;
 }
 
 export interface BfdStatus {
@@ -30,7 +30,7 @@ export class Bfd {
   readonly #events: BfdEvents;
   readonly #log = logger("bfd");
   #worker: Worker | undefined;
-  #ended: Promise<void> = Promise.resolve();
+  #workerExited: Promise<void> = Promise.resolve();
   readonly #sessions = new Map<string, BfdStatus>();
   #lastConfig = "[]";
 
@@ -43,7 +43,7 @@ export class Bfd {
   }
 
   /** Replaces the set of monitored neighbours. */
-  watch(neighbors: readonly BfdNeighbor[]): void {
+  setNeighbors(neighbors: readonly BfdNeighbor[]): void {
     const config = JSON.stringify(neighbors);
     if (config === this.#lastConfig) return;
     this.#lastConfig = config;
@@ -68,24 +68,24 @@ export class Bfd {
   /** Sends AdminDown to all neighbours, and stops the worker. */
   async stop(): Promise<void> {
     this.#worker?.postMessage("end" satisfies Command);
-    await this.#ended;
+    await this.#workerExited;
   }
 
   #start(): Worker {
     const worker = new Worker(threadFile("calico/bfd/worker.ts"), { name: "bfd" });
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#ended = promise;
+    this.#workerExited = promise;
     const end = () => {
       worker.terminate();
       resolve();
     };
     worker.onmessage = ({ data: report }: MessageEvent<Report>) => {
       if (report.type === "ended") end();
-      else if (report.type === "changed") this.#changed(report);
+      else if (report.type === "changed") this.#onStateChange(report);
       else if (report.type === "timersNegotiated") this.#onTimersNegotiated(report);
       else {
         this.#log.warn(`BFD: ${report.message}`);
-        // The next call of `watch` tries again.
+        // The next call of `setNeighbors` tries again.
         if (report.type === "commandFailed") this.#lastConfig = "";
       }
     };
@@ -101,13 +101,13 @@ export class Bfd {
     if (session) Object.assign(session, { interval, timeout });
   }
 
-  #changed({ address, state, diagnostic, independent }: Report & { type: "changed" }): void {
+  #onStateChange({ address, state, diagnostic, independent }: Report & { type: "changed" }): void {
     const session = this.#sessions.get(address);
     if (!session) return;
     session.state = stateNames[state as State];
     session.since = performance.now();
     this.#log.info("BFD session state changed", { peer: address, state: session.state }, 2);
-    if (state === State.up) this.#events.found(address);
-    else if (diagnostic !== Diagnostic.administrativelyDown) this.#events.lost(address, independent);
+    if (state === State.up) this.#events.onSessionUp(address);
+    else if (diagnostic !== Diagnostic.administrativelyDown) this.#events.onSessionDown(address, independent);
   }
 }

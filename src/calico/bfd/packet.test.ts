@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { damaged } from "../../testing/damaged.ts";
+import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seeded } from "../../testing/seed.ts";
 import { type ControlPacket, decodePacket, encodePacket, State } from "./packet.ts";
 
 const packet: ControlPacket = {
   ...{ diagnostic: 1, state: State.up, multiplier: 3, myDiscriminator: 7, yourDiscriminator: 9, desiredTx: 300_000, requiredRx: 200_000 },
-  ...{ poll: true, final: false, independent: true, demand: false },
+  ...{ poll: true, final: false, controlPlaneIndependent: true, demand: false },
 };
 
 test("any packet either round-trips or is discarded", () => {
@@ -14,7 +14,7 @@ test("any packet either round-trips or is discarded", () => {
   expect(decodePacket(sent)).toEqual(packet);
   let discarded = 0;
   for (let round = rounds(5000); round > 0; round--) {
-    const found = decodePacket(damaged(sent, random));
+    const found = decodePacket(corruptBytes(sent, random));
     if (!found) discarded++;
     else expect(decodePacket(encodePacket(found))).toEqual(found);
   }

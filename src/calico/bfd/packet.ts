@@ -15,7 +15,7 @@ export interface ControlPacket {
   poll: boolean;
   final: boolean;
   /** The Control Plane Independent bit: the sender's BFD outlives its routing daemon. */
-  independent: boolean;
+  controlPlaneIndependent: boolean;
   /** The sender wants no periodic packets while the session is up. */
   demand: boolean;
   /** Detect Mult: the session fails after this many missed packets. */
@@ -36,7 +36,10 @@ export function encodePacket(p: ControlPacket): Uint8Array {
   const bytes = new Uint8Array(LENGTH);
   const view = new DataView(bytes.buffer);
   const flags =
-    (p.poll ? Flag.poll : 0) | (p.final ? Flag.final : 0) | (p.independent ? Flag.independent : 0) | (p.demand ? Flag.demand : 0);
+    (p.poll ? Flag.poll : 0) |
+    (p.final ? Flag.final : 0) |
+    (p.controlPlaneIndependent ? Flag.independent : 0) |
+    (p.demand ? Flag.demand : 0);
   bytes.set([(VERSION << 5) | p.diagnostic, (p.state << 6) | flags, p.multiplier, LENGTH]);
   // The last field is Required Min Echo RX Interval. Echo is not supported.
   [p.myDiscriminator, p.yourDiscriminator, p.desiredTx, p.requiredRx, 0].forEach((word, i) => {
@@ -65,6 +68,6 @@ export function decodePacket(bytes: Uint8Array): ControlPacket | undefined {
       desiredTx: view.getUint32(12),
       requiredRx: view.getUint32(16),
     },
-    ...{ poll: has(Flag.poll), final: has(Flag.final), independent: has(Flag.independent), demand: has(Flag.demand) },
+    ...{ poll: has(Flag.poll), final: has(Flag.final), controlPlaneIndependent: has(Flag.independent), demand: has(Flag.demand) },
   };
 }

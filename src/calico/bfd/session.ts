@@ -14,7 +14,7 @@ export interface BfdTimers {
 export interface SessionEffects {
   send(packet: ControlPacket): void;
   /** Called when the session enters or leaves Up. `diagnostic` is administrativelyDown if the peer sent AdminDown. */
-  changed(state: State, diagnostic: number): void;
+  onStateChange(state: State, diagnostic: number): void;
 }
 
 /** The transmit interval must be at least a second while the session is not up (section 6.8.3). */
@@ -59,8 +59,8 @@ export class BfdSession {
   }
 
   /** Whether the peer's BFD is independent of its control plane (the C bit). */
-  get isIndependent(): boolean {
-    return this.#remote?.independent ?? false;
+  get isControlPlaneIndependent(): boolean {
+    return this.#remote?.controlPlaneIndependent ?? false;
   }
 
   /** The transmit interval in milliseconds, before jitter. It is 0 if the peer wants no packets. */
@@ -81,7 +81,7 @@ export class BfdSession {
     return this.#state === State.up ? up : Math.max(idle, MIN_IDLE_INTERVAL);
   }
 
-  next(): number {
+  nextDeadline(): number {
     return Math.min(this.#sendAt, this.#expiresAt);
   }
 
@@ -108,7 +108,7 @@ export class BfdSession {
     this.#effects.send(this.#packet(false));
   }
 
-  received(packet: ControlPacket, now: number): void {
+  handlePacket(packet: ControlPacket, now: number): void {
     this.#remote = packet;
     if (packet.final && this.#isPolling) this.#commitTimers();
     this.#updateState(packet, now);
@@ -138,7 +138,7 @@ export class BfdSession {
     this.#renegotiate();
     // Send the new state immediately.
     this.#send(now);
-    if (before === State.up || state === State.up) this.#effects.changed(state, diagnostic);
+    if (before === State.up || state === State.up) this.#effects.onStateChange(state, diagnostic);
   }
 
   #renegotiate(): void {
@@ -170,7 +170,14 @@ export class BfdSession {
 
   #packet(final: boolean): ControlPacket {
     return {
-      ...{ diagnostic: this.#diagnostic, state: this.#state, poll: this.#isPolling && !final, final, independent: false, demand: false },
+      ...{
+        diagnostic: this.#diagnostic,
+        state: this.#state,
+        poll: this.#isPolling && !final,
+        final,
+        controlPlaneIndependent: false,
+        demand: false,
+      },
       ...{
         multiplier: this.#timers.multiplier,
         myDiscriminator: this.discriminator,

@@ -24,7 +24,7 @@ class Link {
         this.sent++;
         if (!this.isCut) this.#inFlight.push({ at: this.now + 1, to: address, from: name, bytes });
       },
-      changed: (address, state, reason) =>
+      onStateChange: (address, state, reason) =>
         this.log.push(`${this.now} ${name}: ${address} ${stateNames[state]}${reason ? ` ${reason}` : ""}`),
       timersNegotiated: () => undefined,
     });
@@ -41,7 +41,7 @@ class Link {
     for (const end = this.now + ms; this.now < end; this.now++) {
       const due = this.#inFlight.filter(({ at }) => at <= this.now);
       this.#inFlight = this.#inFlight.filter(({ at }) => at > this.now);
-      for (const { to, from, bytes } of due) this.hosts.get(to)?.received(from, bytes, this.now);
+      for (const { to, from, bytes } of due) this.hosts.get(to)?.handleDatagram(from, bytes, this.now);
       for (const host of this.hosts.values()) host.tick(this.now);
     }
   }
@@ -97,7 +97,7 @@ test("AdminDown is announced, and a restarted peer is detected by its first pack
   link.watch("b");
   link.run(1000);
   link.take();
-  link.hosts.get("b")!.end();
+  link.hosts.get("b")!.shutdown();
   link.run(10);
   expect(link.take()).toEqual(["a: b Down 7"]);
   link.watch("b");
@@ -111,7 +111,7 @@ test("AdminDown is announced, and a restarted peer is detected by its first pack
 
 test("packets that the RFC declares invalid are discarded", () => {
   const packet = {
-    ...{ diagnostic: 0, state: State.down, poll: true, final: false, independent: true, demand: false, multiplier: 3 },
+    ...{ diagnostic: 0, state: State.down, poll: true, final: false, controlPlaneIndependent: true, demand: false, multiplier: 3 },
     ...{ myDiscriminator: 7, yourDiscriminator: 0, desiredTx: 100_000, requiredRx: 2 ** 32 - 1 },
   };
   const bytes = encodePacket(packet);
@@ -130,7 +130,7 @@ test("arbitrary packets can at most reset a session", () => {
   for (let i = 0; i < 20_000; i++) {
     const bytes = Uint8Array.from({ length: Math.floor(random() * 30) }, () => Math.floor(random() * 256));
     bytes.set([0x20, bytes[1]! & 0xfa, 3, 24].slice(0, bytes.length));
-    link.hosts.get("a")!.received(random() < 0.5 ? "b" : "c", bytes, link.now);
+    link.hosts.get("a")!.handleDatagram(random() < 0.5 ? "b" : "c", bytes, link.now);
     if (i % 100 === 0) link.run(1);
   }
   // A forged packet may have announced a huge interval, so start a new session.

@@ -15,7 +15,7 @@ export interface BfdNeighbor {
 export interface SessionsOptions {
   send(neighbor: BfdNeighbor, bytes: Uint8Array): void;
   /** @param independent whether the neighbour's BFD is independent of its control plane */
-  changed(address: string, state: State, diagnostic: number, independent: boolean): void;
+  onStateChange(address: string, state: State, diagnostic: number, independent: boolean): void;
   /** Called when the negotiated transmit interval or detection time changes. Both are in milliseconds. */
   timersNegotiated(address: string, interval: number, timeout: number): void;
   /** Returns a uniform random number in [0, 1). */
@@ -26,7 +26,7 @@ interface Entry {
   neighbor: BfdNeighbor;
   session: BfdSession;
   /** The timers that were last reported. */
-  times: string;
+  reportedTimers: string;
 }
 
 export class BfdSessions {
@@ -59,45 +59,46 @@ export class BfdSessions {
   }
 
   #add(neighbor: BfdNeighbor, now: number): void {
-    const { random, send, changed } = this.#o;
+    const { random, send, onStateChange } = this.#o;
     let discriminator = 0;
     while (discriminator === 0 || this.#byDiscriminator.has(discriminator)) discriminator = Math.floor(random() * 2 ** 32);
     const effects = {
       send: (packet: Parameters<typeof encodePacket>[0]) => send(entry.neighbor, encodePacket(packet)),
-      changed: (state: State, diagnostic: number) => changed(neighbor.address, state, diagnostic, entry.session.isIndependent),
+      onStateChange: (state: State, diagnostic: number) =>
+        onStateChange(neighbor.address, state, diagnostic, entry.session.isControlPlaneIndependent),
     };
-    const entry: Entry = { neighbor, session: new BfdSession(discriminator, neighbor.timers, effects, random, now), times: "" };
+    const entry: Entry = { neighbor, session: new BfdSession(discriminator, neighbor.timers, effects, random, now), reportedTimers: "" };
     this.#byAddress.set(neighbor.address, entry);
     this.#byDiscriminator.set(discriminator, entry);
   }
 
   /** Handles a datagram from a host on the same link. */
-  received(address: string, bytes: Uint8Array, now: number): void {
+  handleDatagram(address: string, bytes: Uint8Array, now: number): void {
     const packet = decodePacket(bytes);
     if (!packet) return;
     const entry = packet.yourDiscriminator === 0 ? this.#byAddress.get(address) : this.#byDiscriminator.get(packet.yourDiscriminator);
     // The source address must match the session.
     if (entry?.neighbor.address !== address) return;
-    entry.session.received(packet, now);
+    entry.session.handlePacket(packet, now);
     const { sendInterval, detectionTime } = entry.session;
     const times = `${sendInterval} ${detectionTime}`;
-    if (times === entry.times) return;
-    entry.times = times;
+    if (times === entry.reportedTimers) return;
+    entry.reportedTimers = times;
     this.#o.timersNegotiated(address, sendInterval, detectionTime);
   }
 
-  next(): number {
+  nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY;
-    for (const { session } of this.#byAddress.values()) next = Math.min(next, session.next());
+    for (const { session } of this.#byAddress.values()) next = Math.min(next, session.nextDeadline());
     return next;
   }
 
   tick(now: number): void {
-    for (const { session } of this.#byAddress.values()) if (session.next() <= now) session.tick(now);
+    for (const { session } of this.#byAddress.values()) if (session.nextDeadline() <= now) session.tick(now);
   }
 
   /** Sends AdminDown to all neighbours. */
-  end(): void {
+  shutdown(): void {
     for (const { session } of this.#byAddress.values()) session.adminDown();
     this.#byAddress.clear();
     this.#byDiscriminator.clear();

@@ -21,7 +21,7 @@ const IPV6_ANY = "::";
 
 const post = (report: Report) => postMessage(report);
 
-const familyOf = (address: string) => (address.includes(":") ? IPV6_ANY : IPV4_ANY);
+const wildcardAddressFor = (address: string) => (address.includes(":") ? IPV6_ANY : IPV4_ANY);
 /** Strips the IPv4-mapped prefix and the zone from an address. */
 const normalizeAddress = (address: string) => address.replace(/^::ffff:(?=\d+\.)/, "").split("%")[0]!;
 
@@ -40,7 +40,7 @@ class BfdServer {
   readonly #sessions = new BfdSessions({
     random: Math.random,
     send: (neighbor, bytes) => this.#send(neighbor, bytes),
-    changed: (address, state, diagnostic, independent) => post({ type: "changed", address, state, diagnostic, independent }),
+    onStateChange: (address, state, diagnostic, independent) => post({ type: "changed", address, state, diagnostic, independent }),
     timersNegotiated: (address, interval, timeout) => post({ type: "timersNegotiated", address, interval, timeout }),
   });
 
@@ -64,13 +64,13 @@ class BfdServer {
 
   end(): void {
     clearTimeout(this.#timer);
-    this.#sessions.end();
+    this.#sessions.shutdown();
     for (const socket of [...this.#senders.values(), this.#listener]) socket?.close();
   }
 
   async #listen(): Promise<UdpSocket> {
     const onDatagram = handler((address, data) => {
-      this.#sessions.received(address, data, performance.now());
+      this.#sessions.handleDatagram(address, data, performance.now());
       this.#scheduleTick();
     });
     try {
@@ -96,7 +96,7 @@ class BfdServer {
 
   #scheduleTick(): void {
     clearTimeout(this.#timer);
-    const next = this.#sessions.next();
+    const next = this.#sessions.nextDeadline();
     if (!Number.isFinite(next)) return;
     this.#timer = setTimeout(
       () => {
@@ -111,7 +111,7 @@ class BfdServer {
 const keyOf = ({ address, source = "" }: BfdNeighbor) => `${source} ${address}`;
 
 /** Binds a socket to a free port in the source range. */
-async function openSender({ address, source = familyOf(address) }: BfdNeighbor): Promise<UdpSocket> {
+async function openSender({ address, source = wildcardAddressFor(address) }: BfdNeighbor): Promise<UdpSocket> {
   const count = sourcePorts.last - sourcePorts.first + 1;
   const start = Math.floor(Math.random() * count);
   for (let i = 0; ; i++) {

@@ -10,9 +10,9 @@ import type { Transport } from "./speaker/config.ts";
 type ResolveGateways = (address: Uint8Array) => readonly Gateway[] | undefined;
 
 export interface BfdMonitorEvents {
-  found(address: Uint8Array): void;
+  onSessionUp(address: Uint8Array): void;
   /** @param independent the peer's Control Plane Independent bit */
-  lost(address: Uint8Array, independent: boolean): void;
+  onSessionDown(address: Uint8Array, independent: boolean): void;
 }
 
 export class BfdMonitor {
@@ -25,8 +25,8 @@ export class BfdMonitor {
     this.#resolve = resolve;
     const bytes = (address: string) => bytesOf(parseAddress(address)!);
     this.#bfd = new Bfd({
-      found: (address) => events.found(bytes(address)),
-      lost: (address, independent) => events.lost(bytes(address), independent),
+      onSessionUp: (address) => events.onSessionUp(bytes(address)),
+      onSessionDown: (address, independent) => events.onSessionDown(bytes(address), independent),
     });
   }
 
@@ -35,7 +35,7 @@ export class BfdMonitor {
   }
 
   /** Updates the set of monitored neighbours. */
-  watch(transports: Iterable<Transport>): void {
+  setNeighbors(transports: Iterable<Transport>): void {
     const links = new Map<string, string>();
     const neighbors: BfdNeighbor[] = [];
     for (const { address, source, bfd } of transports) {
@@ -47,10 +47,10 @@ export class BfdMonitor {
       neighbors.push({ address: text, ...(source ? { source: addressText(source) } : {}), link, timers: timersFor(bfd, link) });
     }
     this.#links = links;
-    this.#bfd.watch(neighbors);
+    this.#bfd.setNeighbors(neighbors);
   }
 
-  watches(address: Uint8Array): boolean {
+  isMonitoring(address: Uint8Array): boolean {
     return this.#links.has(addressText(address));
   }
 

@@ -63,7 +63,7 @@ export class Bgp implements Component {
   #resyncAt = 0;
   #resyncNotBefore = 0;
   /** The number of routes that the kernel has rejected since the last resync. */
-  refused = 0;
+  rejectedRouteCount = 0;
   #config: BgpConfig;
   /** The routes of individual pods, such as those with a borrowed address. */
   #pods: readonly Network[] = [];
@@ -78,16 +78,19 @@ export class Bgp implements Component {
       random: Math.random,
       localAddress: (connection) => this.#connections.localAddress(connection),
       ...(isRestart
-        ? { restart: SELECTION_DEFERRAL, awaitingBfd: [...options.config.transports.values()].filter((t) => t.bfd).map((t) => t.address) }
+        ? {
+            selectionDeferralTime: SELECTION_DEFERRAL,
+            awaitingBfd: [...options.config.transports.values()].filter((t) => t.bfd).map((t) => t.address),
+          }
         : {}),
     });
     this.#connections = new Connections(this.speaker, () => this.#schedule());
     this.#bfd = new BfdMonitor((address) => this.#routeTo(address)?.gateways, {
-      found: (address) => {
+      onSessionUp: (address) => {
         this.speaker.bfdUp(address);
         this.#schedule();
       },
-      lost: (address, independent) => {
+      onSessionDown: (address, independent) => {
         this.speaker.bfdDown(address, independent);
         this.#schedule();
       },
@@ -99,11 +102,11 @@ export class Bgp implements Component {
     this.#connections.listen(this.#o.port, this.#o.listen);
     this.#connections.configure(this.#o.config.transports);
     if (this.#kernel) {
-      this.#events = this.#kernel.events();
+      this.#events = this.#kernel.subscribeToRouteEvents();
       this.#maybeResync();
       this.#pollTimer = setInterval(() => this.#maybeResync(), POLL_INTERVAL);
-    } else this.#bfd.watch(this.#config.transports.values());
-    for (const { address } of this.#config.transports.values()) if (!this.#bfd.watches(address)) this.speaker.bfdUp(address);
+    } else this.#bfd.setNeighbors(this.#config.transports.values());
+    for (const { address } of this.#config.transports.values()) if (!this.#bfd.isMonitoring(address)) this.speaker.bfdUp(address);
     this.#schedule();
   }
 
@@ -115,9 +118,9 @@ export class Bgp implements Component {
   controlContext(): ControlContext {
     return {
       speaker: this.speaker,
-      epoch: performance.timeOrigin,
+      timeOrigin: performance.timeOrigin,
       now: Date.now,
-      changed: () => this.#schedule(),
+      scheduleWork: () => this.#schedule(),
       bfdSessions: () => this.#bfd.sessions,
     };
   }
@@ -125,7 +128,7 @@ export class Bgp implements Component {
   configure(config: BgpConfig): void {
     this.#config = config;
     this.#connections.configure(config.transports);
-    this.#bfd.watch(config.transports.values());
+    this.#bfd.setNeighbors(config.transports.values());
     this.#advertise(this.#pods);
   }
 
@@ -163,14 +166,14 @@ export class Bgp implements Component {
 
   /** Schedules the speaker's work for after the pending I/O. */
   #schedule(): void {
-    if (this.#isRunning) this.#immediate ??= setImmediate(() => this.#settle());
+    if (this.#isRunning) this.#immediate ??= setImmediate(() => this.#processPending());
   }
 
-  #settle(): void {
+  #processPending(): void {
     this.#immediate = undefined;
     const { speaker } = this;
-    for (const hop of speaker.attributes.hops.takeFresh()) this.#resolve(hop);
-    speaker.settle();
+    for (const hop of speaker.attributes.hops.takeUnresolved()) this.#resolve(hop);
+    speaker.processChanges();
     for (const effect of speaker.takeEffects()) {
       if (effect.type === "send") this.#connections.send(effect.connection, effect.bytes);
       else if (effect.type === "close") this.#connections.close(effect.connection);
@@ -184,7 +187,7 @@ export class Bgp implements Component {
   #scheduleTick(): void {
     if (this.#readGraceTimer) return;
     clearTimeout(this.#timer);
-    const due = this.speaker.next();
+    const due = this.speaker.nextDeadline();
     const expired = () => {
       // After a stall, read the sockets first, so that hold timers do not expire wrongly.
       if (performance.now() - due < LATE_THRESHOLD) this.#tick();
@@ -208,7 +211,7 @@ export class Bgp implements Component {
     const route = this.#routeTo(hop.address);
     const before = hop.gateways && JSON.stringify([hop.gateways.map((w) => [[...w.gateway], w.link]), hop.cost]);
     const after = route && JSON.stringify([route.gateways.map((w) => [[...w.gateway], w.link]), route.cost]);
-    if (before !== after) this.speaker.resolved(hop, route?.gateways, route?.cost ?? 0);
+    if (before !== after) this.speaker.setGateways(hop, route?.gateways, route?.cost ?? 0);
   }
 
   /** Programs one batch of routes, and schedules the next. */
@@ -218,12 +221,12 @@ export class Bgp implements Component {
     for (const family of families) {
       const [fib, { prefixes }] = [this.speaker.fibs[family], this.speaker.ribs[family]];
       for (const { change, errno } of kernel.apply(fib, prefixes) ?? []) {
-        fib.failed(change);
+        fib.markRejected(change);
         // Only the first failures are logged. The metric counts all of them.
-        if (++this.refused <= MAX_LOGGED_FAILURES)
+        if (++this.rejectedRouteCount <= MAX_LOGGED_FAILURES)
           this.#log.warn("Failed to program route into the kernel", { route: prefixes.textOf(change.prefix), errno });
       }
-      if (!fib.isSettled) this.#schedule();
+      if (!fib.isInSync) this.#schedule();
     }
     // Drain the netlink events, because each change produces one and the buffer is limited.
     this.#drainEvents();
@@ -240,9 +243,9 @@ export class Bgp implements Component {
     if (now < Math.max(this.#resyncAt, this.#resyncNotBefore)) return;
     const kernel = this.#kernel!;
     kernel.readLinks();
-    this.#bfd.watch(this.#config.transports.values());
+    this.#bfd.setNeighbors(this.#config.transports.values());
     for (const hop of this.speaker.attributes.hops.all()) this.#resolve(hop);
-    this.refused = 0;
+    this.rejectedRouteCount = 0;
     this.#advertisePods(kernel);
     for (const family of families) kernel.resync(this.speaker.fibs[family], this.speaker.ribs[family].prefixes);
     const duration = performance.now() - now;

@@ -47,18 +47,18 @@ function chosenSource(socket: TcpSocket<Connection>, transport: Transport | unde
 export class Connections {
   readonly #speaker: Speaker;
   /** Called when the speaker has work to do. */
-  readonly #changed: () => void;
+  readonly #scheduleWork: () => void;
   readonly #connections = new Map<number, Connection>();
   #transports = new Map<string, Transport>();
   /** Connections with unprocessed input. */
-  readonly #waiting = new Set<Connection>();
+  readonly #withPendingInput = new Set<Connection>();
   #immediate: ReturnType<typeof setImmediate> | undefined;
   #listeners: { width: 4 | 16; listener: PeerListener }[] = [];
   readonly #log = logger("bgp");
 
-  constructor(speaker: Speaker, changed: () => void) {
+  constructor(speaker: Speaker, scheduleWork: () => void) {
     this.#speaker = speaker;
-    this.#changed = changed;
+    this.#scheduleWork = scheduleWork;
   }
 
   /** Throws a descriptive error if the port cannot be opened. */
@@ -125,7 +125,7 @@ export class Connections {
     connection.attempt.abort();
     const { socket, backlog } = connection;
     if (!socket) return;
-    if (this.#waiting.delete(connection)) socket.resume();
+    if (this.#withPendingInput.delete(connection)) socket.resume();
     if (backlog.length > 0) return socket.terminate();
     socket.timeout(LINGER);
     socket.end();
@@ -157,8 +157,8 @@ export class Connections {
     if (connection.id === 0) return socket.terminate();
     connection.socket = socket;
     connection.local = chosenSource(socket, transport);
-    this.#speaker.connected(connection.id);
-    this.#changed();
+    this.#speaker.onConnected(connection.id);
+    this.#scheduleWork();
   }
 
   #accepted(socket: TcpSocket<Connection>): void {
@@ -180,35 +180,35 @@ export class Connections {
     connection.local = chosenSource(socket, transport);
     socket.data = connection;
     this.#connections.set(id, connection);
-    this.#changed();
+    this.#scheduleWork();
   }
 
   /** Large input is processed in steps, so that one peer cannot starve the other sessions. */
   #onData(connection: Connection, data: Buffer): void {
     if (connection.id === 0) return;
-    if (connection.inbox.length === 0 && data.length <= READ_BUDGET) this.#speaker.received(connection.id, data);
+    if (connection.inbox.length === 0 && data.length <= READ_BUDGET) this.#speaker.onData(connection.id, data);
     else {
       connection.inbox = Buffer.concat([connection.inbox, data]);
       connection.socket?.pause();
-      this.#waiting.add(connection);
+      this.#withPendingInput.add(connection);
       this.#immediate ??= setImmediate(() => this.#readPending());
     }
-    this.#changed();
+    this.#scheduleWork();
   }
 
   #readPending(): void {
     this.#immediate = undefined;
-    for (const connection of this.#waiting) this.#read(connection, READ_BUDGET);
-    if (this.#waiting.size > 0) this.#immediate = setImmediate(() => this.#readPending());
-    this.#changed();
+    for (const connection of this.#withPendingInput) this.#read(connection, READ_BUDGET);
+    if (this.#withPendingInput.size > 0) this.#immediate = setImmediate(() => this.#readPending());
+    this.#scheduleWork();
   }
 
   #read(connection: Connection, maxBytes: number): void {
     const { id, inbox, socket } = connection;
     connection.inbox = inbox.subarray(maxBytes);
-    if (id !== 0) this.#speaker.received(id, inbox.subarray(0, maxBytes));
+    if (id !== 0) this.#speaker.onData(id, inbox.subarray(0, maxBytes));
     if (connection.inbox.length > 0) return;
-    this.#waiting.delete(connection);
+    this.#withPendingInput.delete(connection);
     socket?.resume();
   }
 
@@ -225,18 +225,18 @@ export class Connections {
       backlog.shift();
     }
     if (connection.id === 0) return;
-    this.#speaker.written(connection.id);
-    this.#changed();
+    this.#speaker.onWritten(connection.id);
+    this.#scheduleWork();
   }
 
   #onClosed(connection: Connection, reason?: string): void {
     // The remaining input may contain a NOTIFICATION.
-    if (this.#waiting.has(connection)) this.#read(connection, connection.inbox.length);
+    if (this.#withPendingInput.has(connection)) this.#read(connection, connection.inbox.length);
     const { id } = connection;
     connection.id = 0;
     if (id === 0) return;
     this.#connections.delete(id);
-    this.#speaker.closed(id, reason);
-    this.#changed();
+    this.#speaker.onClosed(id, reason);
+    this.#scheduleWork();
   }
 }

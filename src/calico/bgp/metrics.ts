@@ -6,7 +6,7 @@ import { families } from "./model/family.ts";
 const versions = ["4", "6"] as const;
 
 /** Collects the metrics in the Prometheus text format. */
-export function bgpMetrics({ speaker, refused }: Bgp): string {
+export function bgpMetrics({ speaker, rejectedRouteCount }: Bgp): string {
   const set = new MetricSet();
   const peers = set.gauge("bgp_peers", "Number of BGP peers by session state.");
   const imported = set.gauge("bgp_routes_imported", "Number of routes received from peers.");
@@ -17,12 +17,12 @@ export function bgpMetrics({ speaker, refused }: Bgp): string {
   const failed = set.gauge("bgp_kernel_routes_refused", "Number of routes that the kernel has rejected since the last resync.");
   for (const { peer, received, sent } of [...speaker.neighbors].map((n) => ({
     peer: n.peer,
-    received: n.received,
+    received: n.receivedCounts,
     sent: (f: 0 | 1) => n.advertisedCount(f),
   }))) {
     peers.inc(1, { status: peer.state });
-    messages.inc(peer.counts.received, { direction: "received" });
-    messages.inc(peer.counts.sent, { direction: "sent" });
+    messages.inc(peer.messageCounts.received, { direction: "received" });
+    messages.inc(peer.messageCounts.sent, { direction: "sent" });
     for (const family of families) {
       imported.inc(received[family]!, { ip_version: versions[family] });
       exported.inc(sent(family), { ip_version: versions[family] });
@@ -32,6 +32,6 @@ export function bgpMetrics({ speaker, refused }: Bgp): string {
     selected.set(speaker.ribs[family].selectedCount, { ip_version: versions[family] });
     kernel.set(speaker.fibs[family].count, { ip_version: versions[family] });
   }
-  failed.set(refused);
+  failed.set(rejectedRouteCount);
   return set.text();
 }

@@ -4,7 +4,7 @@ import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import type { NodeReport, ReportClass } from "../resources/node-status.ts";
 import { Bgp } from "./bgp.ts";
-import { type Compiled, type CompileOptions, compile } from "./config/compile.ts";
+import { type CompiledConfig, type CompileOptions, compile } from "./config/compile.ts";
 import type { Resources } from "./config/resources.ts";
 import type { ResourceSource } from "./config/source.ts";
 import { nodeReport } from "./control/report.ts";
@@ -37,7 +37,7 @@ export class BgpNode implements Component {
   /** Serializes reconfigurations. */
   #queue: Promise<void> = Promise.resolve();
   /** The settings that need a restart to change. */
-  #identity = "";
+  #immutableSettings = "";
   #retry: ReturnType<typeof setTimeout> | undefined;
 
   constructor(options: BgpNodeOptions) {
@@ -46,7 +46,7 @@ export class BgpNode implements Component {
 
   async start(): Promise<void> {
     const resources = await this.#o.source.open((next) => this.#enqueue(next));
-    this.#queue = this.#run(this.#compile(resources));
+    this.#queue = this.#startDaemon(this.#compile(resources));
     await this.#queue;
   }
 
@@ -67,10 +67,10 @@ export class BgpNode implements Component {
     await this.#o.source.close();
     await this.#queue.catch(() => {});
     clearTimeout(this.#retry);
-    await this.#end();
+    await this.#stopDaemon();
   }
 
-  #compile(resources: Resources): Compiled {
+  #compile(resources: Resources): CompiledConfig {
     const { maxPrefixes } = this.#o;
     const compiled = compile(resources, this.#o.node, this.#o);
     for (const problem of compiled.problems) this.#log.warn(problem);
@@ -79,16 +79,16 @@ export class BgpNode implements Component {
     return compiled;
   }
 
-  async #run(compiled: Compiled): Promise<void> {
-    this.#identity = "";
+  async #startDaemon(compiled: CompiledConfig): Promise<void> {
+    this.#immutableSettings = "";
     const { port, listen } = compiled;
     this.#bgp = new Bgp({ config: compiled, port, ...(listen ? { listen } : {}), protocol: this.#o.protocol ?? PROTOCOL });
     await this.#bgp.start();
     if (this.#o.controlSocket !== "") this.#control = await serveControl(this.#o.controlSocket, this.#bgp.controlContext());
-    this.#identity = identityOf(compiled);
+    this.#immutableSettings = immutableSettingsOf(compiled);
   }
 
-  async #end(): Promise<void> {
+  async #stopDaemon(): Promise<void> {
     await this.#control?.close();
     await this.#bgp?.stop();
     this.#control = this.#bgp = undefined;
@@ -102,11 +102,11 @@ export class BgpNode implements Component {
     clearTimeout(this.#retry);
     try {
       const compiled = this.#compile(resources);
-      if (identityOf(compiled) === this.#identity) this.#bgp?.configure(compiled);
+      if (immutableSettingsOf(compiled) === this.#immutableSettings) this.#bgp?.configure(compiled);
       else {
         this.#log.info("Node address, AS number or port changed; restarting the BGP speaker");
-        await this.#end();
-        await this.#run(compiled);
+        await this.#stopDaemon();
+        await this.#startDaemon(compiled);
       }
       this.#error = undefined;
     } catch (error) {
@@ -114,13 +114,13 @@ export class BgpNode implements Component {
       if (message !== this.#error) this.#log.error("Failed to apply BGP configuration; keeping the previous configuration", error);
       this.#error = message;
       // Retry if the speaker did not start, for example because its address was briefly missing.
-      if (this.#identity === "") this.#retry = setTimeout(() => this.#enqueue(resources), RETRY_DELAY);
+      if (this.#immutableSettings === "") this.#retry = setTimeout(() => this.#enqueue(resources), RETRY_DELAY);
     }
   }
 }
 
 /** The settings that cannot change while a speaker runs. */
-function identityOf({ speaker, port, listen }: Compiled): string {
+function immutableSettingsOf({ speaker, port, listen }: CompiledConfig): string {
   const { as, identifier, priority, maxPaths, addresses } = speaker;
   return JSON.stringify([as, identifier, priority, maxPaths, addresses.map((a) => a && [...a]), port, listen]);
 }

@@ -4,7 +4,7 @@ import { seeded } from "../../testing/seed.ts";
 import type { Attributes } from "./model/attributes.ts";
 import { IPV4, IPV6 } from "./model/family.ts";
 import { Filter } from "./policy/filter.ts";
-import type { NeighborConfig, OwnRoute, SpeakerConfig } from "./speaker/config.ts";
+import type { NeighborConfig, OriginatedRoute, SpeakerConfig } from "./speaker/config.ts";
 import { Speaker } from "./speaker/speaker.ts";
 
 export const address = (text: string): Uint8Array => bytesOf(parseAddress(text)!);
@@ -23,7 +23,7 @@ export const neighbor = (ip: string, overrides: Partial<NeighborConfig> = {}): N
   delayOpenTime: 0,
   idleHoldTime: [250, 30_000],
   restartTime: 0,
-  client: false,
+  isReflectorClient: false,
   nextHop: "auto",
   allowedLocalAs: 0,
   addPaths: false,
@@ -32,7 +32,7 @@ export const neighbor = (ip: string, overrides: Partial<NeighborConfig> = {}): N
   ...overrides,
 });
 
-export const ownRoute = (network: string, overrides: Partial<Attributes> = {}): OwnRoute => ({
+export const ownRoute = (network: string, overrides: Partial<Attributes> = {}): OriginatedRoute => ({
   network: parseNetwork(network),
   attributes: { origin: 0, asPath: [], nextHop: new Uint8Array(0), ...overrides },
 });
@@ -43,7 +43,7 @@ export const speakerConfig = (ip: string, overrides: Partial<SpeakerConfig> = {}
   const identifier = Buffer.from(bytes).readUInt32BE(0);
   return {
     ...{ as: 64_512, identifier, clusterId: identifier, addresses: [bytes, undefined], priority: [1024, 1024] as const, maxPaths: 8 },
-    ...{ neighbors: [], routes: [], others: [] },
+    ...{ neighbors: [], routes: [], fibExcludedCidrs: [] },
     ...overrides,
   };
 };
@@ -70,7 +70,7 @@ export class Node {
   /** Whether the node's connections have stopped reading. */
   isStuck = false;
   /** When its next timer is due. */
-  next = 0;
+  nextDeadline = 0;
 
   constructor(ip: string, config: SpeakerConfig, options: ConstructorParameters<typeof Speaker>[1]) {
     this.ip = ip;
@@ -82,10 +82,10 @@ export class Node {
   routes(family: 0 | 1 = IPV4): Map<string, string> {
     const rib = this.speaker.ribs[family];
     const found = new Map<string, string>();
-    for (let prefix = 1; prefix < rib.prefixes.end; prefix++) {
+    for (let prefix = 1; prefix < rib.prefixes.idLimit; prefix++) {
       const best = rib.bestOf(prefix);
       if (best === 0) continue;
-      const { nextHop } = this.speaker.attributes.get(rib.paths.accepted[best]!);
+      const { nextHop } = this.speaker.attributes.get(rib.paths.acceptedAttributes[best]!);
       found.set(rib.prefixes.textOf(prefix), nextHop.length === 0 ? "own" : nextHop.join("."));
     }
     return found;
@@ -107,8 +107,13 @@ export class Simulation {
     this.random = seeded(seed);
   }
 
-  add(ip: string, config: Partial<SpeakerConfig>, restart?: number, awaitingBfd: readonly Uint8Array[] = []): Node {
-    const options = { now: () => this.now, random: this.random, awaitingBfd, ...(restart === undefined ? {} : { restart }) };
+  add(ip: string, config: Partial<SpeakerConfig>, selectionDeferralTime?: number, awaitingBfd: readonly Uint8Array[] = []): Node {
+    const options = {
+      now: () => this.now,
+      random: this.random,
+      awaitingBfd,
+      ...(selectionDeferralTime === undefined ? {} : { selectionDeferralTime }),
+    };
     const node = new Node(ip, speakerConfig(ip, config), options);
     this.nodes.set(ip, node);
     this.#processEffects(node);
@@ -122,7 +127,7 @@ export class Simulation {
   }
 
   /** Stops a speaker's host, without closing its connections. */
-  vanish(node: Node): void {
+  powerOff(node: Node): void {
     this.nodes.delete(node.ip);
     for (const { to, peer } of node.connections.values()) {
       const connection = to?.connections.get(peer);
@@ -144,14 +149,14 @@ export class Simulation {
   }
 
   /** Silently drops all traffic between two speakers. */
-  silence(a: string, b: string): void {
+  blackhole(a: string, b: string): void {
     this.#silent.add(this.#key(a, b));
   }
 
   /** Injects bytes into the stream between two speakers. */
   inject(from: Node, to: Node, bytes: Uint8Array): void {
     const connection = [...from.connections.values()].find((c) => c.to === to)!;
-    to.speaker.received(connection.peer, bytes);
+    to.speaker.onData(connection.peer, bytes);
     this.#processEffects(to);
   }
 
@@ -179,7 +184,7 @@ export class Simulation {
     for (;;) {
       let next = this.#queue[this.#first];
       for (const node of this.nodes.values()) {
-        if (!next || node.next < next.at) next = { at: node.next, node, act: () => node.speaker.tick() };
+        if (!next || node.nextDeadline < next.at) next = { at: node.nextDeadline, node, act: () => node.speaker.tick() };
       }
       if (!next || next.at > end) break;
       this.now = Math.max(this.now, next.at);
@@ -200,7 +205,7 @@ export class Simulation {
 
   #processEffects(node: Node): void {
     this.#resolve(node, false);
-    node.speaker.settle();
+    node.speaker.processChanges();
     for (const effect of node.speaker.takeEffects()) {
       if (effect.type === "log") node.log.push(`${effect.neighbor}: ${effect.message}`);
       else if (effect.type === "connect") this.#connect(node, effect.connection, effect.neighbor.address.join("."));
@@ -209,46 +214,46 @@ export class Simulation {
         const connection = node.connections.get(id);
         const { to, peer } = connection ?? {};
         const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isDelivered) this.#schedule(to, () => to.speaker.received(peer!, bytes));
-        if (!node.isStuck) this.#schedule(node, () => node.speaker.written(id));
+        if (isDelivered) this.#schedule(to, () => to.speaker.onData(peer!, bytes));
+        if (!node.isStuck) this.#schedule(node, () => node.speaker.onWritten(id));
       } else {
         const connection = node.connections.get(effect.connection);
         node.connections.delete(effect.connection);
         const { to, peer } = connection ?? {};
         const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isDelivered) this.#schedule(to, () => to.connections.delete(peer!) && to.speaker.closed(peer!));
+        if (isDelivered) this.#schedule(to, () => to.connections.delete(peer!) && to.speaker.onClosed(peer!));
       }
     }
-    node.next = node.speaker.next();
+    node.nextDeadline = node.speaker.nextDeadline();
   }
 
   #connect(node: Node, id: number, ip: string): void {
     const to = this.nodes.get(ip);
     if (!to || !this.isUp(node.ip, ip) || this.#silent.has(this.#key(node.ip, ip)))
-      return this.#schedule(node, () => node.speaker.closed(id, "No route to host"));
+      return this.#schedule(node, () => node.speaker.onClosed(id, "No route to host"));
     this.#schedule(to, () => {
       const peer = this.isUp(node.ip, ip) ? to.speaker.accept(address(node.ip)) : undefined;
-      if (peer === undefined) return this.#schedule(node, () => node.speaker.closed(id, "Connection reset by peer"));
+      if (peer === undefined) return this.#schedule(node, () => node.speaker.onClosed(id, "Connection reset by peer"));
       to.connections.set(peer, { from: to, to: node, peer: id });
       node.connections.set(id, { from: node, to, peer });
-      this.#schedule(node, () => node.speaker.connected(id));
+      this.#schedule(node, () => node.speaker.onConnected(id));
     });
   }
 
   #break(node: Node, id: number, { to, peer }: Connection): void {
     node.connections.delete(id);
-    if (this.nodes.get(node.ip) === node) this.#schedule(node, () => node.speaker.closed(id));
-    if (to?.connections.delete(peer)) this.#schedule(to, () => to.speaker.closed(peer));
+    if (this.nodes.get(node.ip) === node) this.#schedule(node, () => node.speaker.onClosed(id));
+    if (to?.connections.delete(peer)) this.#schedule(to, () => to.speaker.onClosed(peer));
   }
 
   /** Resolves a node's next hops. A next hop is directly connected, even if its speaker is down, unless the link to it is cut. */
   #resolve(node: Node | undefined, again: boolean): void {
     if (!node) return;
     const { hops } = node.speaker.attributes;
-    const fresh = hops.takeFresh();
+    const fresh = hops.takeUnresolved();
     for (const hop of again ? hops.all() : fresh) {
       const isCut = this.#cut.has(this.#key(node.ip, hop.address.join(".")));
-      node.speaker.resolved(hop, !isCut ? [{ gateway: hop.address, link: 1, name: "eth0" }] : undefined, 1);
+      node.speaker.setGateways(hop, !isCut ? [{ gateway: hop.address, link: 1, name: "eth0" }] : undefined, 1);
     }
     if (again) this.#processEffects(node);
   }

@@ -19,7 +19,7 @@ const [MIN_BURST, MAX_BURST] = [8 * 9216, 8 * (2 ** 32 - 1)];
 const supported = new Set(directions.flatMap((direction) => [`${PREFIX}${direction}Bandwidth`, `${PREFIX}${direction}Burst`]));
 
 /** Throws an Error that names an annotation that is invalid or not supported. */
-export function limitsOf(annotations: Readonly<Record<string, string>>): Limits {
+export function parseBandwidthLimits(annotations: Readonly<Record<string, string>>): Limits {
   const other = Object.keys(annotations).find((name) => name.startsWith(PREFIX) && !supported.has(name));
   if (other) throw new Error(`annotation ${other} is not supported`);
   const bits = (name: string, max: number): number | undefined => {
@@ -45,5 +45,5 @@ export function limitsOf(annotations: Readonly<Record<string, string>>): Limits 
 }
 
 /** Returns the tc command that limits an interface's egress. */
-export const shape = (link: string, { rate, burst }: Limit): string =>
+export const tbfCommand = (link: string, { rate, burst }: Limit): string =>
   `qdisc replace dev ${link} root tbf rate ${rate}bit burst ${Math.floor(burst / 8)}b latency 25ms`;

@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
-import { type Limits, shape } from "./bandwidth.ts";
+import { type Limits, tbfCommand } from "./bandwidth.ts";
 
 /** The host side of every veth has this MAC address. */
 const HOST_MAC = "ee:ee:ee:ee:ee:ee";
@@ -15,7 +15,7 @@ const MAX_NAME_LENGTH = 15;
 const UPSTREAM_PREFIX = "cali";
 
 /** Returns the host-side interface name. With the prefix "cali", it matches upstream's. */
-export function hostLink(prefix: string, namespace: string, pod: string): string {
+export function hostVethName(prefix: string, namespace: string, pod: string): string {
   const hash = createHash("sha1").update(`${namespace}.${pod}`).digest("hex");
   const text = prefix === UPSTREAM_PREFIX ? hash : BigInt(`0x${hash}`).toString(36);
   return prefix + text.slice(0, MAX_NAME_LENGTH - prefix.length);
@@ -40,7 +40,7 @@ const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(
 const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
 
 /** Returns the `ip` commands that configure the pod's end of the veth pair. */
-export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
+export function podSideCommands({ ifName, addresses, mac }: PodLink): string[] {
   const hasFamily = (family: Address["family"]) => addresses.some((a) => a.family === family);
   return [
     ...(mac ? [`link set ${ifName} address ${mac}`] : []),
@@ -54,7 +54,7 @@ export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
 }
 
 /** Returns the sysctls of the host's end, by their path below /proc/sys/net. */
-export const hostSettings = ({ host, addresses }: PodLink): [path: string, value: string][] => [
+export const hostSysctls = ({ host, addresses }: PodLink): [path: string, value: string][] => [
   ...(addresses.some(({ family }) => family === "IPv4")
     ? ([
         [`ipv4/conf/${host}/proxy_arp`, "1"],
@@ -80,23 +80,23 @@ const enterNamespace = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 export async function connect(link: PodLink): Promise<{ mac: string }> {
   const { host, ifName, netns, mtu, addresses, limits = {} } = link;
   const ip = new IpRoute();
-  await ip.must("ip", [
+  await ip.applyOrThrow("ip", [
     // The pod's previous sandbox may still be terminating.
     ...(linkExists(host) ? [`link del ${host}`] : []),
     `link add ${host} address ${HOST_MAC} mtu ${mtu} type veth peer name ${ifName} mtu ${mtu} netns "${netns}"`,
   ]);
-  for (const [path, value] of hostSettings(link)) writeFileSync(`/proc/sys/net/${path}`, value);
+  for (const [path, value] of hostSysctls(link)) writeFileSync(`/proc/sys/net/${path}`, value);
   if (addresses.some(({ family }) => family === "IPv6"))
     inNamespace("net", netns, () => {
       for (const which of ["all", "default"]) writeFileSync(`/proc/sys/net/ipv6/conf/${which}/disable_ipv6`, "0");
     });
-  const inside = new IpRoute(enterNamespace(netns));
-  await inside.must("ip", insidePod(link));
-  if (limits.ingress) await ip.must("tc", [shape(host, limits.ingress)]);
-  if (limits.egress) await inside.must("tc", [shape(ifName, limits.egress)]);
-  await ip.must("ip", [`link set ${host} up`, ...addresses.map((a) => `route replace ${hostCidr(a)} dev ${host} scope link`)]);
-  const [shown] = await inside.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
-  return { mac: shown!.rows[0]!.address };
+  const podIpRoute = new IpRoute(enterNamespace(netns));
+  await podIpRoute.applyOrThrow("ip", podSideCommands(link));
+  if (limits.ingress) await ip.applyOrThrow("tc", [tbfCommand(host, limits.ingress)]);
+  if (limits.egress) await podIpRoute.applyOrThrow("tc", [tbfCommand(ifName, limits.egress)]);
+  await ip.applyOrThrow("ip", [`link set ${host} up`, ...addresses.map((a) => `route replace ${hostCidr(a)} dev ${host} scope link`)]);
+  const [listing] = await podIpRoute.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
+  return { mac: listing!.rows[0]!.address };
 }
 
 /** Deletes the veth from inside the pod, because the host-side name may already belong to its next sandbox. Idempotent. */

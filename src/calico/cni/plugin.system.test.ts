@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { run } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { lacks } from "../../testing/needs.ts";
-import { hostLink } from "./link.ts";
+import { hostVethName } from "./link.ts";
 import { podRequest } from "./request.ts";
 
 test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
@@ -21,7 +21,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
         code: 0,
         result: {
           cniVersion: "1.0.0",
-          interfaces: [{ name: hostLink("cali", "default", "one") }, { name: "eth0", sandbox: join(dir, "one") }],
+          interfaces: [{ name: hostVethName("cali", "default", "one") }, { name: "eth0", sandbox: join(dir, "one") }],
           ips: [
             { address: expect.stringMatching(/^10\.7\..*\/32$/), interface: 1 },
             { address: expect.stringMatching(/^fd07::.*\/128$/), interface: 1 },
@@ -33,7 +33,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
       expect(found.rates).toEqual(["10Mbit", "2Mbit"]);
       expect(found.reached).toEqual([true, true, true]);
       expect([found.checked, found.ended]).toEqual([{ code: 0 }, { code: 0 }]);
-      expect(found.lacks).toMatchObject({ code: 1, result: { msg: `link ${hostLink("cali", "default", "one")} not found` } });
+      expect(found.lacks).toMatchObject({ code: 1, result: { msg: `link ${hostVethName("cali", "default", "one")} not found` } });
       expect(found.left).toBe(1);
       expect(found.ipam.result.ips).toHaveLength(2);
       expect(found.version.result.supportedVersions).toContain("1.0.0");
@@ -45,8 +45,8 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
 );
 
 test("host interface names match upstream's, and fit the length limit", () => {
-  expect(hostLink("cali", "default", "one")).toMatch(/^cali[0-9a-f]{11}$/);
-  expect(hostLink("c0a1b2c3d", "default", "one")).toMatch(/^c0a1b2c3d[0-9a-z]{6}$/);
+  expect(hostVethName("cali", "default", "one")).toMatch(/^cali[0-9a-f]{11}$/);
+  expect(hostVethName("c0a1b2c3d", "default", "one")).toMatch(/^c0a1b2c3d[0-9a-z]{6}$/);
 });
 
 const key = (name: string) => `cni.projectcalico.org/${name}`;

@@ -3,10 +3,10 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, addressBits, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { CniCall, CniProgram, CniPrograms, CniResult } from "../../network/cni.ts";
+import type { CniCall, CniResult, InProcessCniPlugin, InProcessCniPlugins } from "../../network/cni.ts";
 import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
-import { check, connect, disconnect, hostLink } from "./link.ts";
+import { check, connect, disconnect, hostVethName } from "./link.ts";
 import { type PodRequest, podRequest } from "./request.ts";
 
 export interface CalicoCniOptions {
@@ -67,10 +67,10 @@ class Plugins {
 
   #linkOf({ args, containerId }: CniCall): string {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: pod } = args;
-    return namespace && pod ? hostLink(this.#o.linkPrefix, namespace, pod) : hostLink(this.#o.linkPrefix, "", containerId);
+    return namespace && pod ? hostVethName(this.#o.linkPrefix, namespace, pod) : hostVethName(this.#o.linkPrefix, "", containerId);
   }
 
-  readonly calico: CniProgram = async (call) => {
+  readonly calico: InProcessCniPlugin = async (call) => {
     const { command, ifName, netns, config } = call;
     if (config.ipam?.type !== undefined && config.ipam.type !== "calico-ipam")
       throw new Error(`ipam type ${JSON.stringify(config.ipam.type)} is not supported: calico requires calico-ipam`);
@@ -100,7 +100,7 @@ class Plugins {
     }
   };
 
-  readonly ipam: CniProgram = async (call) => {
+  readonly ipam: InProcessCniPlugin = async (call) => {
     const { command, args, config } = call;
     if (command === "DEL") await this.#ipam.releaseHandle(handleOf(call));
     if (command !== "ADD") return undefined;
@@ -120,7 +120,7 @@ const resultOf = (addresses: readonly Address[], cniVersion = "0.2.0"): CniResul
   })),
 });
 
-export function calicoPlugins(options: CalicoCniOptions): CniPrograms {
+export function calicoPlugins(options: CalicoCniOptions): InProcessCniPlugins {
   const plugins = new Plugins(options);
   return new Map([
     ["calico", plugins.calico],

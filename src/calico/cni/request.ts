@@ -1,7 +1,7 @@
 // Reads a pod's network settings from its annotations, its namespace's, and the plugin configuration, in that order.
 import { type Address, type Family, parseAddress } from "../../api/rules/ip.ts";
 import type { CniPlugin } from "../../network/cni.ts";
-import { type Limits, limitsOf } from "./bandwidth.ts";
+import { type Limits, parseBandwidthLimits } from "./bandwidth.ts";
 
 const PREFIX = "cni.projectcalico.org/";
 
@@ -64,7 +64,7 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
   const mac = pod[`${PREFIX}hwAddr`];
   if (mac && !/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i.test(mac))
     throw new Error(`annotation ${PREFIX}hwAddr: ${JSON.stringify(mac)} is not a MAC address`);
-  const limits = limitsOf(pod);
+  const limits = parseBandwidthLimits(pod);
   return {
     ...(limits.ingress || limits.egress ? { limits } : {}),
     ...{ addresses, families: families as Family[] },

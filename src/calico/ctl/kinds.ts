@@ -6,12 +6,12 @@ type Json = Record<string, unknown>;
 type Column = readonly [heading: string, text: (object: KubeObject) => string];
 
 export interface CalicoKind {
-  of: Collection;
+  collection: Collection;
   /** The accepted names, such as "pool" and "ippools". */
   names: readonly string[];
   columns: readonly Column[];
   /** The columns of `-o wide`. */
-  wide: readonly Column[];
+  wideColumns: readonly Column[];
 }
 
 const text = (value: unknown): string => {
@@ -19,9 +19,9 @@ const text = (value: unknown): string => {
   return Array.isArray(value) ? value.join(",") : String(value);
 };
 /** Builds a column that shows a field of `spec`. */
-const field = (heading: string, name: string, otherwise = ""): Column => [
+const field = (heading: string, name: string, fallback = ""): Column => [
   heading,
-  (object) => text((object as KubeObject & { spec?: Json }).spec?.[name]) || otherwise,
+  (object) => text((object as KubeObject & { spec?: Json }).spec?.[name]) || fallback,
 ];
 const name: Column = ["NAME", ({ metadata }) => metadata.name ?? ""];
 const namespace: Column = ["NAMESPACE", ({ metadata }) => metadata.namespace ?? ""];
@@ -34,17 +34,17 @@ const rules = (heading: string, field: string): Column => [
 ];
 
 const kind = (
-  of: string,
+  kindName: string,
   plural: string,
   aliases: string,
-  more: readonly Column[] = [],
-  wide = more,
+  extraColumns: readonly Column[] = [],
+  wide = extraColumns,
   scope: "Cluster" | "Namespaced" = "Cluster",
 ): CalicoKind => ({
-  of: collection("projectcalico.org", "v3", plural, of, scope),
-  names: [of.toLowerCase(), plural, ...aliases.split(" ").filter(Boolean)],
-  columns: [...(scope === "Namespaced" ? [namespace] : []), name, ...more],
-  wide: [...(scope === "Namespaced" ? [namespace] : []), name, ...wide],
+  collection: collection("projectcalico.org", "v3", plural, kindName, scope),
+  names: [kindName.toLowerCase(), plural, ...aliases.split(" ").filter(Boolean)],
+  columns: [...(scope === "Namespaced" ? [namespace] : []), name, ...extraColumns],
+  wideColumns: [...(scope === "Namespaced" ? [namespace] : []), name, ...wide],
 });
 
 const tier = field("TIER", "tier", "default");
@@ -120,7 +120,7 @@ export function kindNamed(word: string): CalicoKind {
   throw new Error(`resource type '${word}' is not supported; supported types are ${calicoKinds.map(({ names }) => names[0]).join(", ")}`);
 }
 
-export function rowsOf({ columns, wide }: CalicoKind, objects: readonly KubeObject[], isWide: boolean): string[][] {
-  const shown = isWide ? wide : columns;
-  return [shown.map(([heading]) => heading), ...objects.map((object) => shown.map(([, of]) => of(object)))];
+export function rowsOf({ columns, wideColumns }: CalicoKind, objects: readonly KubeObject[], isWide: boolean): string[][] {
+  const shown = isWide ? wideColumns : columns;
+  return [shown.map(([heading]) => heading), ...objects.map((object) => shown.map(([, cellOf]) => cellOf(object)))];
 }

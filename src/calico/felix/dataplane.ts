@@ -4,7 +4,7 @@ import { Nft } from "../../network/nft.ts";
 import { NftTable } from "../../network/table.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Changes, Graph } from "./graph/graph.ts";
-import { type BaseOptions, families, noIPv6Base } from "./rules/base.ts";
+import { type BaseOptions, dropIPv6Base, families } from "./rules/base.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 import { PolicyTable } from "./rules/policy-table.ts";
@@ -27,7 +27,7 @@ export class Dataplane {
   readonly #policies: readonly PolicyTable[];
   readonly #log: Logger;
   /** Drops the pods' IPv6 traffic until the IPv6 policy table is needed. */
-  #noIPv6: NftTable | undefined;
+  #dropIPv6Table: NftTable | undefined;
   /** Maps each applied table to its baseline for drift detection: the `nft list` output at the first check after the last change. */
   readonly #listings = new Map<NftTable, string | undefined>();
   /** Incremented by every change. */
@@ -40,7 +40,7 @@ export class Dataplane {
     // A kernel without IPv6 would reject the whole transaction.
     const supportedFamilies = existsSync("/proc/net/if_inet6") ? (["IPv4", "IPv6"] as const) : (["IPv4"] as const);
     this.#policies = supportedFamilies.map((family) => new PolicyTable(family, options));
-    if (bridge && supportedFamilies.length > 1) this.#noIPv6 = new NftTable({ family: "ip6", name }, noIPv6Base(bridge));
+    if (bridge && supportedFamilies.length > 1) this.#dropIPv6Table = new NftTable({ family: "ip6", name }, dropIPv6Base(bridge));
   }
 
   /** Records the graph's changes for the next apply(). */
@@ -76,11 +76,11 @@ export class Dataplane {
 
   /** Uses a separate transaction, so that a kernel without nftables for IPv6 still enforces the IPv4 policies. */
   async #blockUnusedIPv6(): Promise<void> {
-    const table = this.#noIPv6;
+    const table = this.#dropIPv6Table;
     if (!table) return;
     if (this.#policies.some(({ family, needed }) => family === "IPv6" && needed)) {
       this.#listings.delete(table);
-      this.#noIPv6 = undefined;
+      this.#dropIPv6Table = undefined;
       return;
     }
     const script = table.script();
@@ -93,7 +93,7 @@ export class Dataplane {
     } catch (error) {
       const err = (error as Error).message;
       if (!/not supported|No such file or directory/.test(err)) throw error;
-      this.#noIPv6 = undefined;
+      this.#dropIPv6Table = undefined;
       this.#log.warn(
         "The kernel has no nftables support for IPv6 (CONFIG_NF_TABLES_IPV6); pods on this node can bypass network policies by using link-local IPv6 addresses",
         { err },
@@ -102,7 +102,7 @@ export class Dataplane {
   }
 
   /** Describes how the tables have drifted, if they have. The next apply() then recreates them. */
-  async check(): Promise<string | undefined> {
+  async detectDrift(): Promise<string | undefined> {
     const tables = [...this.#listings.keys()];
     const drift = tables.some((table) => this.#nft.isFlushed(table)) ? "rules are missing" : await this.#compareListings(tables);
     if (drift !== undefined) for (const table of tables) table.invalidate();

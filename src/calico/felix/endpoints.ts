@@ -4,7 +4,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { keyOf, namespaces, pods, serviceAccounts } from "../../client/resources.ts";
 import { type CalicoNetworkSet, networkSetMember } from "./convert/calico.ts";
-import { accountLabels, memberOfPod, namespaceLabels, podAddresses } from "./convert/kubernetes.ts";
+import { memberOfPod, namespaceLabels, podAddresses, serviceAccountLabelsOf } from "./convert/kubernetes.ts";
 import type { Graph } from "./graph/graph.ts";
 
 const memberKey = (pod: coreV1.Pod) => `pod ${keyOf(pod)}`;
@@ -13,21 +13,21 @@ export class Endpoints {
   readonly #informers: InformerFactory;
   readonly #graph: Graph;
   readonly #nodeName: string | undefined;
-  readonly #changed: () => void;
+  readonly #onChange: () => void;
   readonly #unsubscribers: (() => void)[] = [];
   readonly #namespaces = new Map<string, Readonly<Record<string, string>>>();
   /** The labels that pods inherit from each ServiceAccount, keyed by "namespace/name". */
   readonly #accounts = new Map<string, Readonly<Record<string, string>>>();
   readonly #networkSets = new Map<string, CalicoNetworkSet>();
   /** Addresses from the runtime that are not in the pod's status yet. */
-  readonly #earlyAddresses = new Map<string, readonly string[]>();
+  readonly #runtimeAddresses = new Map<string, readonly string[]>();
 
   /** @param nodeName the node whose pods are the graph's endpoints; undefined for all nodes */
   constructor(informers: InformerFactory, graph: Graph, nodeName: string | undefined, changed: () => void) {
     this.#informers = informers;
     this.#graph = graph;
     this.#nodeName = nodeName;
-    this.#changed = changed;
+    this.#onChange = changed;
   }
 
   /** Resolves after the initial sync. */
@@ -43,13 +43,13 @@ export class Endpoints {
       this.#namespaces.set(name, namespaceLabels(name, namespace.metadata.labels));
       for (const pod of podInformer.lister.list(name)) this.#put(pod);
       for (const [key, set] of this.#networkSets) if (set.metadata.namespace === name) this.#putNetworkSet(key, set);
-      this.#changed();
+      this.#onChange();
     };
     const relabelAccount = (account: coreV1.ServiceAccount) => {
       const { name, namespace, labels } = account.metadata;
-      this.#accounts.set(keyOf(account), accountLabels(name!, labels));
+      this.#accounts.set(keyOf(account), serviceAccountLabelsOf(name!, labels));
       for (const pod of podInformer.lister.list(namespace)) if ((pod.spec.serviceAccountName || "default") === name) this.#put(pod);
-      this.#changed();
+      this.#onChange();
     };
     this.#unsubscribers.push(
       namespaceInformer.on({
@@ -74,7 +74,7 @@ export class Endpoints {
     if (set) this.#networkSets.set(key, set);
     else this.#networkSets.delete(key);
     this.#putNetworkSet(key, set);
-    this.#changed();
+    this.#onChange();
   }
 
   #putNetworkSet(key: string, set: CalicoNetworkSet | undefined): void {
@@ -84,45 +84,48 @@ export class Endpoints {
   }
 
   stop(): void {
-    for (const undo of this.#unsubscribers) undo();
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
   }
 
   /** Adds a local pod as soon as it has addresses, so that its policies apply before it starts. */
   admit(pod: coreV1.Pod, addresses: readonly string[]): void {
-    this.#earlyAddresses.set(keyOf(pod), podAddresses({ ...pod, status: { podIPs: addresses.map((ip) => ({ ip })) } }));
+    this.#runtimeAddresses.set(keyOf(pod), podAddresses({ ...pod, status: { podIPs: addresses.map((ip) => ({ ip })) } }));
     this.#update(pod);
   }
 
   #update(pod: coreV1.Pod): void {
     this.#put(pod);
-    this.#changed();
+    this.#onChange();
   }
 
   #put(pod: coreV1.Pod): void {
     const key = keyOf(pod);
     const statusAddresses = podAddresses(pod);
-    const early = this.#earlyAddresses.get(key);
-    if (early && (early.every((a) => statusAddresses.includes(a)) || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed"))
-      this.#earlyAddresses.delete(key);
-    const addresses = this.#earlyAddresses.get(key) ?? statusAddresses;
+    const fromRuntime = this.#runtimeAddresses.get(key);
+    if (
+      fromRuntime &&
+      (fromRuntime.every((a) => statusAddresses.includes(a)) || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed")
+    )
+      this.#runtimeAddresses.delete(key);
+    const addresses = this.#runtimeAddresses.get(key) ?? statusAddresses;
     const isLocal = this.#nodeName === undefined || pod.spec.nodeName === this.#nodeName;
-    this.#graph.setMember(memberKey(pod), memberOfPod(pod, this.#inherited(pod), addresses), isLocal);
+    this.#graph.setMember(memberKey(pod), memberOfPod(pod, this.#inheritedLabels(pod), addresses), isLocal);
   }
 
   #remove(pod: coreV1.Pod): void {
-    this.#earlyAddresses.delete(keyOf(pod));
+    this.#runtimeAddresses.delete(keyOf(pod));
     this.#graph.setMember(memberKey(pod), undefined);
-    this.#changed();
+    this.#onChange();
   }
 
   /** Returns the labels that a pod inherits from its namespace and ServiceAccount. The objects are cached and shared between pods. */
-  #inherited({ metadata, spec }: coreV1.Pod) {
+  #inheritedLabels({ metadata, spec }: coreV1.Pod) {
     const namespace = metadata.namespace!;
     const account = spec.serviceAccountName || "default";
     const labels = this.#namespaces.get(namespace) ?? namespaceLabels(namespace);
     this.#namespaces.set(namespace, labels);
     const key = `${namespace}/${account}`;
-    const serviceAccountLabels = this.#accounts.get(key) ?? accountLabels(account);
+    const serviceAccountLabels = this.#accounts.get(key) ?? serviceAccountLabelsOf(account);
     this.#accounts.set(key, serviceAccountLabels);
     return [labels, serviceAccountLabels];
   }

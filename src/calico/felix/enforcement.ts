@@ -13,7 +13,7 @@ import { type Clock, type Timer, wait } from "../../platform/time/clock.ts";
 import { watchClusterDns } from "./cluster-dns.ts";
 import { type CalicoHostEndpoint, type CalicoNetworkSet, hostEndpointMember, type Interfaces } from "./convert/calico.ts";
 import { type HostBackend, withHostBackends } from "./convert/host-backends.ts";
-import { memberOfSlice, namesServices } from "./convert/services.ts";
+import { memberOfSlice, referencesServices } from "./convert/services.ts";
 import { Dataplane, type DataplaneOptions } from "./dataplane.ts";
 import { Endpoints } from "./endpoints.ts";
 import { deleteDeniedFlows } from "./flows.ts";
@@ -50,7 +50,7 @@ export class Enforcement {
   readonly #dataplane: Dataplane;
   readonly #endpoints: Endpoints;
   readonly #conntrack: Conntrack;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   /** The policies before host backends are added. */
   readonly #policies = new Map<string, Policy>();
   /** This node's host endpoints that name no interface. */
@@ -62,7 +62,7 @@ export class Enforcement {
   #currentSync: Promise<void> = Promise.resolve();
   #nextSync: Promise<void> | undefined;
   #failures = 0;
-  #problem: string | undefined = "waiting for the pod cache to sync";
+  #syncError: string | undefined = "waiting for the pod cache to sync";
   #conntrackScan: Promise<void> | undefined;
   #slices: Informer<discoveryV1.EndpointSlice> | undefined;
   #resync: Resync | undefined;
@@ -70,16 +70,16 @@ export class Enforcement {
   constructor(options: EnforcementOptions) {
     this.#o = options;
     this.#dataplane = new Dataplane(options);
-    this.#endpoints = new Endpoints(options.informers, this.#graph, options.nodeName, () => this.#changed());
+    this.#endpoints = new Endpoints(options.informers, this.#graph, options.nodeName, () => this.#requestSync());
     this.#conntrack = new Conntrack(options.commandPrefix ?? [], options.log, "existing connections that a new policy denies stay open");
   }
 
   get syncError(): string | undefined {
-    return this.#problem ?? this.#o.informers.trouble;
+    return this.#syncError ?? this.#o.informers.trouble;
   }
 
-  /** The first sync waits for `after`. */
-  start(after: Promise<void>): void {
+  /** The first sync waits for `previousTeardown`. */
+  start(previousTeardown: Promise<void>): void {
     this.ready = (async () => {
       const cachesSynced = Promise.all([
         this.#endpoints.start(),
@@ -89,31 +89,31 @@ export class Enforcement {
         }),
       ]);
       this.#o.informers.start();
-      await Promise.race([cachesSynced, this.#ended()]);
-      await after;
-      if (this.#end.signal.aborted) return;
+      await Promise.race([cachesSynced, this.#whenAborted()]);
+      await previousTeardown;
+      if (this.#abort.signal.aborted) return;
       this.#isInSync = true;
       await this.#sync();
       this.#watchKernel();
     })();
   }
 
-  #ended(): Promise<void> {
-    const { signal } = this.#end;
+  #whenAborted(): Promise<void> {
+    const { signal } = this.#abort;
     return new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener("abort", () => resolve(), { once: true })));
   }
 
   /** Stops, and leaves the tables in place. */
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     this.#interfacePoll?.cancel();
     this.#endpoints.stop();
     await this.#o.informers.stop();
-    await Promise.all([this.ready, this.#nextSync, this.#currentSync, this.#conntrackScan, this.#resync?.ended]);
+    await Promise.all([this.ready, this.#nextSync, this.#currentSync, this.#conntrackScan, this.#resync?.stopped]);
   }
 
   /** Stops, and deletes the tables. */
-  async end(): Promise<void> {
+  async stopAndDeleteTables(): Promise<void> {
     await this.stop();
     try {
       await this.#dataplane.clear();
@@ -125,17 +125,17 @@ export class Enforcement {
   setPolicy(name: string, policy: Policy | undefined): void {
     if (policy) this.#policies.set(name, policy);
     else this.#policies.delete(name);
-    if (policy && namesServices(policy)) this.#followServices();
+    if (policy && referencesServices(policy)) this.#watchEndpointSlices();
     this.#graph.setPolicy(name, policy && withHostBackends(policy, this.#hostBackends));
-    this.#changed();
+    this.#requestSync();
   }
 
   /** EndpointSlices are numerous, so they are only watched once a rule names a Service. */
-  #followServices(): void {
+  #watchEndpointSlices(): void {
     if (this.#slices) return;
     const set = (slice: discoveryV1.EndpointSlice, member: Member | undefined) => {
       this.#graph.setMember(`slice ${keyOf(slice)}`, member);
-      this.#changed();
+      this.#requestSync();
     };
     const informer = this.#o.informers.for(endpointSlices);
     informer.on({ add: (s) => set(s, memberOfSlice(s)), update: (_, s) => set(s, memberOfSlice(s)), delete: (s) => set(s, undefined) });
@@ -144,33 +144,33 @@ export class Enforcement {
 
   setGuards(guards: PodGuards): void {
     this.#dataplane.setGuards(guards);
-    this.#changed();
+    this.#requestSync();
   }
 
   setFailsafe(failsafe: Failsafe): void {
     this.#dataplane.setFailsafe(failsafe);
-    this.#changed();
+    this.#requestSync();
   }
 
   setTier(name: string, tier: Tier | undefined): void {
     this.#graph.setTier(name, tier);
-    this.#changed();
+    this.#requestSync();
   }
 
   setHostEndpoint(key: string, endpoint: CalicoHostEndpoint | undefined): void {
     const isLocal = endpoint?.spec.node === this.#o.nodeName;
     if (isLocal && !endpoint.spec.interfaceName) {
       this.#hostEndpointsWithoutInterface.set(key, endpoint);
-      this.#followInterfaces();
+      this.#pollInterfaces();
       return;
     }
     this.#hostEndpointsWithoutInterface.delete(key);
     this.#graph.setMember(key, endpoint && hostEndpointMember(endpoint), isLocal);
-    this.#changed();
+    this.#requestSync();
   }
 
   /** Polls for the interfaces that have each host endpoint's expectedIPs, because an address can appear later or move. */
-  #followInterfaces(): void {
+  #pollInterfaces(): void {
     this.#interfacePoll?.cancel();
     if (this.#hostEndpointsWithoutInterface.size === 0) return;
     const interfaces = this.#o.ownInterfaces();
@@ -178,9 +178,9 @@ export class Enforcement {
       const member = hostEndpointMember(endpoint, interfaces);
       if (deepEqual(member, this.#graph.member(key))) continue;
       this.#graph.setMember(key, member, true);
-      this.#changed();
+      this.#requestSync();
     }
-    this.#interfacePoll = this.#o.clock.after(INTERFACE_POLL, () => this.#followInterfaces());
+    this.#interfacePoll = this.#o.clock.after(INTERFACE_POLL, () => this.#pollInterfaces());
   }
 
   setNetworkSet(key: string, set: CalicoNetworkSet | undefined): void {
@@ -190,10 +190,10 @@ export class Enforcement {
   async admit(pod: coreV1.Pod, addresses: readonly string[]): Promise<void> {
     this.#endpoints.admit(pod, addresses);
     await this.ready;
-    if (!this.#end.signal.aborted) await this.#sync();
+    if (!this.#abort.signal.aborted) await this.#sync();
   }
 
-  #changed(): void {
+  #requestSync(): void {
     if (this.#isInSync) void this.#sync();
   }
 
@@ -202,11 +202,11 @@ export class Enforcement {
     this.#nextSync ??= (async () => {
       await this.#currentSync;
       const backoff = this.#failures === 0 ? DEBOUNCE : backoffDelay(retryBackoff, this.#failures);
-      await wait(this.#o.clock, backoff, this.#end.signal);
+      await wait(this.#o.clock, backoff, this.#abort.signal);
       // Until its Service's endpoints are known, a Deny rule would let traffic through, and an Allow rule would end connections.
-      if (this.#slices?.hasSynced === false) await Promise.race([this.#slices.synced, this.#ended()]);
+      if (this.#slices?.hasSynced === false) await Promise.race([this.#slices.synced, this.#whenAborted()]);
       this.#nextSync = undefined;
-      if (this.#end.signal.aborted) return;
+      if (this.#abort.signal.aborted) return;
       this.#currentSync = this.#syncOnce();
       await this.#currentSync;
       if (this.#failures > 0) void this.#sync();
@@ -220,19 +220,19 @@ export class Enforcement {
       const began = clock.elapsed();
       this.#dataplane.update(this.#graph, this.#graph.takeChanges());
       const calculated = clock.elapsed();
-      metrics.calculated((calculated - began) / 1000, this.#graph);
+      metrics.recordGraphUpdate((calculated - began) / 1000, this.#graph);
       const changes = await this.#dataplane.apply();
       this.#failures = 0;
-      this.#problem = undefined;
+      this.#syncError = undefined;
       if (changes === 0) return;
       const ms = clock.elapsed() - calculated;
-      metrics.applied(ms / 1000);
+      metrics.recordApply(ms / 1000);
       log.info("Applied network policies", { changes, ms: Math.round(ms) }, 3);
       this.#scheduleConntrackScan();
     } catch (error) {
       this.#failures++;
-      metrics.failed();
-      this.#problem = `failed to apply network policies: ${error instanceof Error ? error.message : String(error)}`;
+      metrics.recordApplyFailure();
+      this.#syncError = `failed to apply network policies: ${error instanceof Error ? error.message : String(error)}`;
       log.error("Failed to apply network policies; will retry", error, { table: this.#o.tableName });
     }
   }
@@ -245,12 +245,12 @@ export class Enforcement {
     this.#isConntrackScanScheduled = true;
     this.#conntrackScan = (async () => {
       await before;
-      await wait(clock, CONNTRACK_SCAN_DELAY, this.#end.signal);
+      await wait(clock, CONNTRACK_SCAN_DELAY, this.#abort.signal);
       this.#isConntrackScanScheduled = false;
-      if (this.#end.signal.aborted || this.#graph.counts.activePolicies === 0) return;
+      if (this.#abort.signal.aborted || this.#graph.counts.activePolicies === 0) return;
       try {
         for (const family of ["IPv4", "IPv6"] as const)
-          metrics.endedFlows(await deleteDeniedFlows(this.#conntrack, this.#graph, family, ownAddresses()));
+          metrics.recordTerminatedFlows(await deleteDeniedFlows(this.#conntrack, this.#graph, family, ownAddresses()));
       } catch (error) {
         log.error("Failed to delete conntrack entries for connections that policies now deny", error);
       }
@@ -270,16 +270,16 @@ export class Enforcement {
     const check = async () => {
       try {
         await this.#currentSync;
-        const drift = await this.#dataplane.check();
+        const drift = await this.#dataplane.detectDrift();
         if (drift === undefined) return;
         log.warn("Another program changed the network policy nftables tables; recreating them", { table: tableName, drift });
       } catch (error) {
         log.error("Failed to check the network policy nftables tables", error, { table: tableName });
         return;
       }
-      metrics.repaired();
+      metrics.recordDriftRepair();
       await this.#sync();
     };
-    this.#resync = new Resync({ clock, changed, period: nftablesRefreshInterval }, check, this.#end.signal);
+    this.#resync = new Resync({ clock, changed, period: nftablesRefreshInterval }, check, this.#abort.signal);
   }
 }

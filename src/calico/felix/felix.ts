@@ -79,13 +79,13 @@ export class Felix implements Component {
   readonly #hostEndpoints = new Map<string, CalicoHostEndpoint>();
   readonly #configurations = new Map<string, FelixConfiguration>();
   /** Resolves when all policies are known. */
-  readonly #listed = Promise.withResolvers<void>();
+  readonly #policiesSynced = Promise.withResolvers<void>();
   #enforcement: Enforcement | undefined;
   /** Watches for the tunnels that failsafe rules must allow. It starts when this node gets its first HostEndpoint. */
   #tunnels: TunnelWatch | undefined;
   /** The previous Enforcement's teardown, which must finish before a new Enforcement syncs. */
   #teardown: Promise<void> = Promise.resolve();
-  #problem: string | undefined = "waiting for the policy caches to sync";
+  #notReadyReason: string | undefined = "waiting for the policy caches to sync";
   #started = false;
   #stopped = false;
 
@@ -100,22 +100,22 @@ export class Felix implements Component {
     const sources = new PolicySources(
       this.#informers,
       {
-        policy: (name, policy) => (policy ? this.#set(policy) : this.#delete(name)),
-        tier: (name, tier) => {
+        setPolicy: (name, policy) => (policy ? this.#set(policy) : this.#delete(name)),
+        setTier: (name, tier) => {
           setOrDelete(this.#tiers, name, tier);
           this.#enforcement?.setTier(name, tier);
         },
-        hostEndpoint: (key, endpoint) => {
+        setHostEndpoint: (key, endpoint) => {
           setOrDelete(this.#hostEndpoints, key, endpoint);
           if (endpoint?.spec.node === this.#options.nodeName) this.#watchTunnels();
           if (this.#enforcement) this.#enforcement.setHostEndpoint(key, endpoint);
           this.#reconcile();
         },
-        networkSet: (key, set) => {
+        setNetworkSet: (key, set) => {
           setOrDelete(this.#networkSets, key, set);
           this.#enforcement?.setNetworkSet(key, set);
         },
-        configuration: (name, configuration) => {
+        setConfiguration: (name, configuration) => {
           setOrDelete(this.#configurations, name, configuration);
           this.#enforcement?.setFailsafe(this.#failsafe());
           this.#enforcement?.setGuards(this.#guards());
@@ -126,16 +126,16 @@ export class Felix implements Component {
     );
     await sources.start();
     this.#started = true;
-    this.#problem = undefined;
+    this.#notReadyReason = undefined;
     this.#reconcile();
     const enforced = this.#enforcement?.ready;
-    this.#listed.resolve();
+    this.#policiesSynced.resolve();
     // An earlier run may have left tables that are no longer needed.
     await (enforced ?? cleanup(this.#options.tableName, this.#options.commandPrefix));
   }
 
   notReady(): string | undefined {
-    return this.#stopped ? "stopped" : (this.#problem ?? this.#informers.trouble ?? this.#enforcement?.syncError);
+    return this.#stopped ? "stopped" : (this.#notReadyReason ?? this.#informers.trouble ?? this.#enforcement?.syncError);
   }
 
   /** Whether policies apply to the traffic of hosts, too. */
@@ -155,7 +155,7 @@ export class Felix implements Component {
 
   /** Resolves once a new local pod's policies are enforced, so that its containers can start. */
   async admit(pod: coreV1.Pod, addresses: readonly string[]): Promise<void> {
-    await this.#listed.promise;
+    await this.#policiesSynced.promise;
     await this.#enforcement?.admit(pod, addresses);
   }
 
@@ -165,7 +165,7 @@ export class Felix implements Component {
   }
 
   /** Returns the reason why metrics must not be served over plain HTTP, if there is one. */
-  metricsWithheld(): string | undefined {
+  metricsDisabledReason(): string | undefined {
     const spec = this.#spec();
     return spec.prometheusMetricsCAFile || spec.prometheusMetricsCertFile
       ? "the FelixConfiguration asks for TLS, which kubun does not support for metrics"
@@ -195,8 +195,8 @@ export class Felix implements Component {
   #guards(): PodGuards {
     const spec = this.#spec();
     return {
-      toHost: spec.defaultEndpointToHostAction?.toLowerCase() === "drop",
-      ipip: spec.allowIPIPPacketsFromWorkloads === false,
+      dropToHost: spec.defaultEndpointToHostAction?.toLowerCase() === "drop",
+      dropIpip: spec.allowIPIPPacketsFromWorkloads === false,
       ...(spec.allowVXLANPacketsFromWorkloads === false ? { vxlanPort: spec.vxlanPort ?? VXLAN_PORT } : {}),
     };
   }
@@ -221,11 +221,11 @@ export class Felix implements Component {
     if (isNeeded && !running) this.#enforce();
     if (isNeeded || !running) return;
     this.#enforcement = undefined;
-    this.#teardown = running.end();
+    this.#teardown = running.stopAndDeleteTables();
   }
 
   /** Makes bridged traffic pass netfilter. This includes IPv6, because pods always have link-local addresses. */
-  #filterBridge(setSysctl: NonNullable<FelixOptions["setSysctl"]>): void {
+  #enableBridgeNetfilter(setSysctl: NonNullable<FelixOptions["setSysctl"]>): void {
     for (const program of ["iptables", "ip6tables"])
       try {
         setSysctl(`net/bridge/bridge-nf-call-${program}`, "1");
@@ -236,7 +236,7 @@ export class Felix implements Component {
 
   #enforce(): Enforcement {
     const { transport, bridge, setSysctl } = this.#options;
-    if (bridge && !bridge.endsWith("*") && setSysctl) this.#filterBridge(setSysctl);
+    if (bridge && !bridge.endsWith("*") && setSysctl) this.#enableBridgeNetfilter(setSysctl);
     const enforcement = new Enforcement({
       ...this.#options,
       failsafe: this.#failsafe(),

@@ -21,7 +21,7 @@ export async function deleteDeniedFlows(
   localAddresses: ReadonlySet<string>,
 ): Promise<number> {
   const denied = (await conntrack.list(family)).filter(
-    (flow) => !flow.ended && !localAddresses.has(flow.source) && isDenied(graph, family, flow),
+    (flow) => !flow.closed && !localAddresses.has(flow.source) && isDenied(graph, family, flow),
   );
   await conntrack.delete(family, denied);
   return denied.length;

@@ -10,12 +10,12 @@ export class Metrics {
   readonly #allPolicies = this.#set.gauge("felix_cluster_num_policies", "Total number of policies in the cluster.");
   readonly #allEndpoints = this.#set.gauge("felix_cluster_num_workload_endpoints", "Total number of workload endpoints cluster-wide.");
   readonly #tiers = this.#set.gauge("felix_cluster_num_tiers", "Total number of policy tiers in the cluster.");
-  readonly #calculated = this.#set.histogram(
+  readonly #graphUpdateTime = this.#set.histogram(
     "felix_calc_graph_update_time_seconds",
     "Seconds to update calculation graph for each datastore OnUpdate call.",
     exponentialBuckets(0.0001, 4, 8),
   );
-  readonly #applied = this.#set.histogram(
+  readonly #applyTime = this.#set.histogram(
     "felix_int_dataplane_apply_time_seconds",
     "Time in seconds that it took to apply a dataplane update.",
     exponentialBuckets(0.001, 2, 14),
@@ -25,14 +25,14 @@ export class Metrics {
     "kubun_felix_drift_repairs_total",
     "Number of times the nftables tables were recreated because they differed from what had been applied",
   );
-  readonly #ended = this.#set.counter(
+  readonly #terminatedFlows = this.#set.counter(
     "kubun_felix_ended_flows_total",
     "Number of connections terminated because policies no longer allow them",
   );
 
   /** @param seconds the duration of the graph update */
-  calculated(seconds: number, { counts }: Graph): void {
-    this.#calculated.observe(seconds);
+  recordGraphUpdate(seconds: number, { counts }: Graph): void {
+    this.#graphUpdateTime.observe(seconds);
     this.#endpoints.set(counts.endpoints);
     this.#policies.set(counts.activePolicies);
     this.#selectors.set(counts.selectors);
@@ -40,17 +40,17 @@ export class Metrics {
     this.#allEndpoints.set(counts.members);
     this.#tiers.set(counts.tiers);
   }
-  applied(seconds: number): void {
-    this.#applied.observe(seconds);
+  recordApply(seconds: number): void {
+    this.#applyTime.observe(seconds);
   }
-  failed(): void {
+  recordApplyFailure(): void {
     this.#failures.inc();
   }
-  repaired(): void {
+  recordDriftRepair(): void {
     this.#resyncs.inc();
   }
-  endedFlows(n: number): void {
-    this.#ended.inc(n);
+  recordTerminatedFlows(n: number): void {
+    this.#terminatedFlows.inc(n);
   }
   text(): string {
     return this.#set.text();

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
-import { type PolicyObjects, reach } from "./reach.ts";
+import { evaluateReachability, type PolicyObjects } from "./reach.ts";
 
 const pod = (name: string, ip: string, overrides: Partial<coreV1.PodSpec> = {}): coreV1.Pod =>
   ({
@@ -22,7 +22,8 @@ const objects = (...networkPolicies: networkingV1.NetworkPolicy[]): PolicyObject
   endpointSlices: [],
   networkPolicies,
 });
-const explain = (from: coreV1.Pod, to: coreV1.Pod | string, port: number, o: PolicyObjects) => reach({ from, to, protocol: 6, port }, o);
+const explain = (from: coreV1.Pod, to: coreV1.Pod | string, port: number, o: PolicyObjects) =>
+  evaluateReachability({ from, to, protocol: 6, port }, o);
 
 test("the answer names the rule that decided, or the policies that have none for it", () => {
   const some = objects(

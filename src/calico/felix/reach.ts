@@ -8,7 +8,7 @@ import { keyOf } from "../../client/resources.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { type CalicoNetworkSet, type CalicoPolicy, type CalicoTier, calicoPolicy, networkSetMember, tierOf } from "./convert/calico.ts";
 import { clusterNetworkPolicy } from "./convert/cluster-policy.ts";
-import { accountLabels, memberOfPod, namespaceLabels, networkPolicy, podAddresses } from "./convert/kubernetes.ts";
+import { memberOfPod, namespaceLabels, networkPolicy, podAddresses, serviceAccountLabelsOf } from "./convert/kubernetes.ts";
 import { memberOfSlice } from "./convert/services.ts";
 import { Graph } from "./graph/graph.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
@@ -43,21 +43,22 @@ export interface ReachResult {
 
 function explainVerdict(verdict: Verdict | undefined): string {
   if (!verdict) return "policies do not apply to it";
-  const { allowed, by, end } = verdict;
-  if (by?.rule.action === "pass") return `${by.policy.name}, ${by.rule.path} passes it, and no later rule denies it`;
-  if (by) return `${by.policy.name}, ${by.rule.path} ${allowed ? "allows" : "denies"} it`;
-  if (!end) return "no policy selects it";
-  const names = end.policies.map((p) => p.name).join(", ");
-  return allowed ? `no rule of ${names} matches, and tier ${end.tier.name} passes it` : `no rule of ${names} allows it`;
+  const { allowed, matchedRule, endOfTier } = verdict;
+  if (matchedRule?.rule.action === "pass")
+    return `${matchedRule.policy.name}, ${matchedRule.rule.path} passes it, and no later rule denies it`;
+  if (matchedRule) return `${matchedRule.policy.name}, ${matchedRule.rule.path} ${allowed ? "allows" : "denies"} it`;
+  if (!endOfTier) return "no policy selects it";
+  const names = endOfTier.policies.map((p) => p.name).join(", ");
+  return allowed ? `no rule of ${names} matches, and tier ${endOfTier.tier.name} passes it` : `no rule of ${names} allows it`;
 }
 
 /** @throws {StatusError} if a pod has no IP address yet */
-export function reach({ from, to, protocol, port }: ReachQuery, objects: PolicyObjects): ReachResult {
+export function evaluateReachability({ from, to, protocol, port }: ReachQuery, objects: PolicyObjects): ReachResult {
   const graph = new Graph();
   const inherited = (namespace: string, account?: string) => {
     const labels = objects.namespaces.find((n) => n.metadata.name === namespace)?.metadata.labels;
     const found = objects.serviceAccounts.find((a) => a.metadata.namespace === namespace && a.metadata.name === account);
-    return [namespaceLabels(namespace, labels), ...(account ? [accountLabels(account, found?.metadata.labels)] : [])];
+    return [namespaceLabels(namespace, labels), ...(account ? [serviceAccountLabelsOf(account, found?.metadata.labels)] : [])];
   };
   const addPod = (pod: coreV1.Pod): string => {
     const { namespace } = pod.metadata;

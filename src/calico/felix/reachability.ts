@@ -6,12 +6,12 @@ import { parseAddress } from "../../api/rules/ip.ts";
 import { badRequest, isNotFound, StatusError } from "../../api/status.ts";
 import { type Collection, collection, endpointSlices, namespaces, networkPolicies, pods, serviceAccounts } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { collectionsOf, unpacked } from "../model/either-group.ts";
+import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
 import { protocols } from "./model/types.ts";
-import { type PolicyObjects, type ReachResult, reach } from "./reach.ts";
+import { evaluateReachability, type PolicyObjects, type ReachResult } from "./reach.ts";
 
 function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): number {
   if (/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535) return Number(port);
@@ -27,7 +27,7 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   const listCustom = async <T extends KubeObject>(plural: string, group = GROUP, version = VERSION): Promise<T[]> => {
     for (const of of collectionsOf(collection<T>(group, version, plural, "", "Cluster"))) {
       try {
-        return (await list(of)).map(unpacked);
+        return (await list(of)).map(withUnpackedMetadata);
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }
@@ -69,5 +69,5 @@ export async function reachability(api: ApiTransport, connection: Connection): P
   if (typeof to === "string" && !parseAddress(to)) throw badRequest(`${JSON.stringify(to)} is not an IP address`);
   const [source, target] = await Promise.all([find(from), typeof to === "string" ? to : find(to)]);
   const port = portOf(connection, typeof target === "string" ? undefined : target);
-  return reach({ from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port }, await policiesOf(api));
+  return evaluateReachability({ from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port }, await policiesOf(api));
 }

@@ -3,7 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection, keyOf, networkPolicies } from "../../client/resources.ts";
 import type { Logger } from "../../platform/log.ts";
-import { followObjects, type ObjectHandler } from "../model/either-group.ts";
+import { type ObjectHandler, watchCalicoObjects } from "../model/either-group.ts";
 import { type ClusterNetworkPolicy, clusterPolicyDefinition } from "../resources/cluster-policy.ts";
 import { type FelixConfiguration, felixConfigurations } from "../resources/felix.ts";
 import { policyDefinitions } from "../resources/policies.ts";
@@ -22,11 +22,11 @@ import { networkPolicy, networkPolicyName } from "./convert/kubernetes.ts";
 import type { Policy, Tier } from "./model/types.ts";
 
 export interface PolicySink {
-  policy(name: string, policy: Policy | undefined): void;
-  tier(name: string, tier: Tier | undefined): void;
-  hostEndpoint(key: string, endpoint: CalicoHostEndpoint | undefined): void;
-  networkSet(key: string, set: CalicoNetworkSet | undefined): void;
-  configuration(name: string, configuration: FelixConfiguration | undefined): void;
+  setPolicy(name: string, policy: Policy | undefined): void;
+  setTier(name: string, tier: Tier | undefined): void;
+  setHostEndpoint(key: string, endpoint: CalicoHostEndpoint | undefined): void;
+  setNetworkSet(key: string, set: CalicoNetworkSet | undefined): void;
+  setConfiguration(name: string, configuration: FelixConfiguration | undefined): void;
 }
 
 const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(({ spec: { group, versions, names, scope } }) =>
@@ -51,8 +51,8 @@ export class PolicySources {
   async start(): Promise<void> {
     const kubernetesPolicies = this.#informers.for(networkPolicies);
     const put = (p: Parameters<typeof networkPolicy>[0]) => this.#put(networkPolicyName(p), () => networkPolicy(p));
-    kubernetesPolicies.on({ add: put, update: (_, p) => put(p), delete: (p) => this.#sink.policy(networkPolicyName(p), undefined) });
-    const calico = followObjects(this.#informers, kinds, (of) => this.#follow(of));
+    kubernetesPolicies.on({ add: put, update: (_, p) => put(p), delete: (p) => this.#sink.setPolicy(networkPolicyName(p), undefined) });
+    const calico = watchCalicoObjects(this.#informers, kinds, (resource) => this.#handlerWithWarnings(resource));
     this.#informers.start();
     await Promise.all([kubernetesPolicies.synced, calico]);
   }
@@ -60,10 +60,10 @@ export class PolicySources {
   /** An invalid policy that passed validation is logged and ignored. */
   #put(name: string, read: () => Policy): void {
     try {
-      this.#sink.policy(name, read());
+      this.#sink.setPolicy(name, read());
     } catch (error) {
       this.#log.error("Ignoring invalid network policy", error, { policy: name });
-      this.#sink.policy(name, undefined);
+      this.#sink.setPolicy(name, undefined);
     }
   }
 
@@ -78,46 +78,49 @@ export class PolicySources {
     else this.#warnedFields.set(key, fields);
   }
 
-  #handlerOf(of: Collection): ObjectHandler {
+  #handlerOf(resource: Collection): ObjectHandler {
     const sink = this.#sink;
-    if (of.kind === "Tier")
-      return { put: (o) => sink.tier(o.metadata.name!, tierOf(o as CalicoTier)), remove: (o) => sink.tier(o.metadata.name!, undefined) };
-    if (of.kind === "FelixConfiguration")
-      return { put: (o) => sink.configuration(o.metadata.name!, o), remove: (o) => sink.configuration(o.metadata.name!, undefined) };
-    if (of.kind === "HostEndpoint") {
+    if (resource.kind === "Tier")
+      return {
+        put: (o) => sink.setTier(o.metadata.name!, tierOf(o as CalicoTier)),
+        remove: (o) => sink.setTier(o.metadata.name!, undefined),
+      };
+    if (resource.kind === "FelixConfiguration")
+      return { put: (o) => sink.setConfiguration(o.metadata.name!, o), remove: (o) => sink.setConfiguration(o.metadata.name!, undefined) };
+    if (resource.kind === "HostEndpoint") {
       const key = (o: KubeObject) => `HostEndpoint ${o.metadata.name}`;
       const put = (o: KubeObject) => {
         try {
           checkHostEndpoint(o as CalicoHostEndpoint);
         } catch (error) {
           this.#log.error("Ignoring invalid host endpoint", error, { name: o.metadata.name });
-          return sink.hostEndpoint(key(o), undefined);
+          return sink.setHostEndpoint(key(o), undefined);
         }
-        sink.hostEndpoint(key(o), o as CalicoHostEndpoint);
+        sink.setHostEndpoint(key(o), o as CalicoHostEndpoint);
       };
-      return { put, remove: (o) => sink.hostEndpoint(key(o), undefined) };
+      return { put, remove: (o) => sink.setHostEndpoint(key(o), undefined) };
     }
-    if (of.kind.endsWith("NetworkSet")) {
-      const key = (o: KubeObject) => `${of.kind} ${keyOf(o)}`;
-      return { put: (o) => sink.networkSet(key(o), o as CalicoNetworkSet), remove: (o) => sink.networkSet(key(o), undefined) };
+    if (resource.kind.endsWith("NetworkSet")) {
+      const key = (o: KubeObject) => `${resource.kind} ${keyOf(o)}`;
+      return { put: (o) => sink.setNetworkSet(key(o), o as CalicoNetworkSet), remove: (o) => sink.setNetworkSet(key(o), undefined) };
     }
-    if (of.kind === "ClusterNetworkPolicy")
+    if (resource.kind === "ClusterNetworkPolicy")
       return {
         put: (o) => this.#put(clusterPolicyName(o), () => clusterNetworkPolicy(o as ClusterNetworkPolicy)),
-        remove: (o) => sink.policy(clusterPolicyName(o), undefined),
+        remove: (o) => sink.setPolicy(clusterPolicyName(o), undefined),
       };
     return {
       put: (o) => this.#put(calicoPolicyName(o), () => calicoPolicy(o as CalicoPolicy)),
-      remove: (o) => sink.policy(calicoPolicyName(o), undefined),
+      remove: (o) => sink.setPolicy(calicoPolicyName(o), undefined),
     };
   }
 
-  #follow(of: Collection): ObjectHandler {
-    const { put, remove } = this.#handlerOf(of);
-    const take = (o: KubeObject) => {
-      void this.#warnUnsupported({ ...o, apiVersion: `${of.group}/${of.version}`, kind: of.kind });
+  #handlerWithWarnings(resource: Collection): ObjectHandler {
+    const { put, remove } = this.#handlerOf(resource);
+    const warnAndPut = (o: KubeObject) => {
+      void this.#warnUnsupported({ ...o, apiVersion: `${resource.group}/${resource.version}`, kind: resource.kind });
       put(o);
     };
-    return { put: take, remove };
+    return { put: warnAndPut, remove };
   }
 }

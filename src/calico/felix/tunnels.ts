@@ -8,18 +8,20 @@ import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { type IpPool, ipPools } from "../ipam/model/resources.ts";
 import { addressAnnotation } from "../model/annotations.ts";
-import { followObjects } from "../model/either-group.ts";
+import { watchCalicoObjects } from "../model/either-group.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { Tunnels } from "./rules/hosts.ts";
 
 export const VXLAN_PORT = 4789;
 
-export function tunnelsOf(all: readonly coreV1.Node[], pools: readonly IpPool[], felix: FelixSpec): Tunnels {
+export function tunnelsOf(allNodes: readonly coreV1.Node[], pools: readonly IpPool[], felix: FelixSpec): Tunnels {
   const uses = (mode: "vxlanMode" | "ipipMode") => pools.some(({ spec }) => spec[mode] === "Always" || spec[mode] === "CrossSubnet");
   const [vxlan, ipip] = [uses("vxlanMode"), uses("ipipMode")];
   return {
     peers:
-      vxlan || ipip ? all.flatMap((node) => ["IPv4Address", "IPv6Address"].flatMap((name) => addressAnnotation(node, name) ?? [])) : [],
+      vxlan || ipip
+        ? allNodes.flatMap((node) => ["IPv4Address", "IPv6Address"].flatMap((name) => addressAnnotation(node, name) ?? []))
+        : [],
     vxlanPort: vxlan ? (felix.vxlanPort ?? VXLAN_PORT) : undefined,
     ipip,
     wireguardPorts: [
@@ -38,7 +40,7 @@ export class TunnelWatch {
     this.#informers = new InformerFactory(transport, options);
     const handler = { add: changed, update: changed, delete: changed };
     this.#informers.for(nodes, { keep: ({ metadata }) => ({ metadata }) as coreV1.Node }).on(handler);
-    void followObjects(this.#informers, [ipPools], () => ({
+    void watchCalicoObjects(this.#informers, [ipPools], () => ({
       put: (pool) => {
         this.#pools.set(keyOf(pool), pool as IpPool);
         changed();

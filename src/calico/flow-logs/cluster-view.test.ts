@@ -37,8 +37,7 @@ async function start() {
   informers = new InformerFactory(api);
   const view = new ClusterView(informers, "n1", logger("test"));
   await view.start();
-  const flow = (source = WEB, destination = DB) =>
-    view.describe({ family: "IPv4", protocol: 6, source, destination, destinationPort: 5432 });
+  const flow = (source = WEB, destination = DB) => view.toFlow({ family: "IPv4", protocol: 6, source, destination, destinationPort: 5432 });
   return { api, create, flow, targetOf };
 }
 

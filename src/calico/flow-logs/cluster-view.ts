@@ -17,8 +17,8 @@ import { Graph } from "../felix/graph/graph.ts";
 import { type Flow as Connection, type Verdict, verdicts } from "../felix/graph/verdict.ts";
 import { type Member, type Policy, protocols } from "../felix/model/types.ts";
 import { PolicySources } from "../felix/sources.ts";
-import { followObjects } from "../model/either-group.ts";
-import { replacedBy, stagedKinds, stagedPolicy } from "./staged.ts";
+import { watchCalicoObjects } from "../model/either-group.ts";
+import { enforcedPolicyName, stagedKinds, stagedPolicy } from "./staged.ts";
 
 const protocolNames = new Map(Object.entries(protocols).map(([name, number]) => [number, name.toUpperCase()]));
 const dnsEnd = {
@@ -37,9 +37,9 @@ function workloadOf({ metadata: { name, labels, ownerReferences } }: coreV1.Pod)
 
 /** @param nameOf returns the name that flow logs show for a policy */
 function verdictOf(graph: Graph, connection: Connection, nameOf: (policy: Policy) => string) {
-  const decisionOf = ({ allowed, by, end }: Verdict = { allowed: true }) => {
-    const policies = by ? [by.policy] : end?.policies;
-    return policies && { allowed, policies: policies.map(nameOf), rule: by?.rule.path ?? "" };
+  const decisionOf = ({ allowed, matchedRule, endOfTier }: Verdict = { allowed: true }) => {
+    const policies = matchedRule ? [matchedRule.policy] : endOfTier?.policies;
+    return policies && { allowed, policies: policies.map(nameOf), rule: matchedRule?.rule.path ?? "" };
   };
   const { egress, ingress } = verdicts(graph, connection);
   return { allowed: (egress?.allowed ?? true) && (ingress?.allowed ?? true), egress: decisionOf(egress), ingress: decisionOf(ingress) };
@@ -49,10 +49,10 @@ export class ClusterView {
   readonly #informers: InformerFactory;
   readonly #nodeName: string;
   readonly #log: Logger;
-  readonly #enforced = new Graph();
+  readonly #enforcedGraph = new Graph();
   /** The graph with the staged policies applied. */
-  readonly #pending = new Graph();
-  readonly #graphs = [this.#enforced, this.#pending];
+  readonly #stagedGraph = new Graph();
+  readonly #graphs = [this.#enforcedGraph, this.#stagedGraph];
   readonly #endpoints: readonly Endpoints[];
   readonly #policies = new Map<string, Policy>();
   /** The staged policies, keyed by the name of the enforced policy that each would replace. `policy` is null for a staged deletion. */
@@ -74,19 +74,19 @@ export class ClusterView {
     const sources = new PolicySources(
       this.#informers,
       {
-        policy: (name, policy) => {
+        setPolicy: (name, policy) => {
           if (policy) this.#policies.set(name, policy);
           else this.#policies.delete(name);
           this.#updatePolicy(name);
         },
-        tier: (name, tier) => {
+        setTier: (name, tier) => {
           for (const graph of this.#graphs) graph.setTier(name, tier);
         },
-        hostEndpoint: (key, endpoint) => setMember(key, endpoint && hostEndpointMember(endpoint)),
-        networkSet: (key, set) => {
+        setHostEndpoint: (key, endpoint) => setMember(key, endpoint && hostEndpointMember(endpoint)),
+        setNetworkSet: (key, set) => {
           for (const endpoints of this.#endpoints) endpoints.setNetworkSet(key, set);
         },
-        configuration: () => {},
+        setConfiguration: () => {},
       },
       this.#log,
     );
@@ -101,16 +101,16 @@ export class ClusterView {
         this.#hostBackends = backends;
         for (const name of [...this.#policies.keys(), ...this.#staged.keys()]) this.#updatePolicy(name);
       }),
-      followObjects(this.#informers, stagedKinds, (of) => ({
-        put: (object) => this.#stage(of, object, true),
-        remove: (object) => this.#stage(of, object, false),
+      watchCalicoObjects(this.#informers, stagedKinds, (resource) => ({
+        put: (object) => this.#stage(resource, object, true),
+        remove: (object) => this.#stage(resource, object, false),
       })),
       sources.start(),
     ]);
   }
 
   #stage({ kind }: Collection, object: KubeObject, exists: boolean): void {
-    const [replaced, name] = [replacedBy(kind, object), `${kind} ${keyOf(object)}`];
+    const [replaced, name] = [enforcedPolicyName(kind, object), `${kind} ${keyOf(object)}`];
     this.#staged.delete(replaced);
     try {
       const policy = exists ? stagedPolicy(kind, object) : undefined;
@@ -125,8 +125,8 @@ export class ClusterView {
     const set = (graph: Graph, policy: Policy | null | undefined) =>
       graph.setPolicy(name, policy ? withHostBackends(policy, this.#hostBackends) : undefined);
     const [enforced, staged] = [this.#policies.get(name), this.#staged.get(name)];
-    set(this.#enforced, enforced);
-    set(this.#pending, staged ? staged.policy : enforced);
+    set(this.#enforcedGraph, enforced);
+    set(this.#stagedGraph, staged ? staged.policy : enforced);
   }
 
   /** Records a local pod's addresses before its status shows them. */
@@ -135,7 +135,7 @@ export class ClusterView {
   }
 
   #podAt(ip: string): coreV1.Pod | undefined {
-    const key = this.#enforced.keysAt(ip).findLast((k) => k.startsWith("pod "));
+    const key = this.#enforcedGraph.memberKeysAt(ip).findLast((k) => k.startsWith("pod "));
     return key === undefined ? undefined : this.#informers.for(pods).lister.get(key.slice("pod ".length));
   }
 
@@ -144,7 +144,7 @@ export class ClusterView {
   }
 
   /** Whether an address belongs to a known pod, node or DNS backend. A pod that has only just started may be unknown. */
-  knows(ip: string): boolean {
+  isKnownAddress(ip: string): boolean {
     return this.#podAt(ip) !== undefined || this.#nodeAt(ip) !== undefined || this.#hostBackends.some((backend) => backend.address === ip);
   }
 
@@ -158,14 +158,14 @@ export class ClusterView {
   }
 
   /** Returns undefined if another node records the connection, or if it involves no pod. */
-  describe(connection: Connection): Flow | undefined {
+  toFlow(connection: Connection): Flow | undefined {
     const { source, destination, protocol, destinationPort } = connection;
     const [from, to] = [this.#podAt(source), this.#podAt(destination)];
     if ((from ?? to)?.spec.nodeName !== this.#nodeName) return undefined;
     const dns = this.#hostBackends.find((o) => o.address === destination && o.protocol === protocol && o.targetPort === destinationPort);
-    const verdict = verdictOf(this.#enforced, connection, ({ name }) => name);
+    const verdict = verdictOf(this.#enforcedGraph, connection, ({ name }) => name);
     const staged =
-      this.#staged.size > 0 ? verdictOf(this.#pending, connection, ({ name }) => this.#staged.get(name)?.name ?? name) : verdict;
+      this.#staged.size > 0 ? verdictOf(this.#stagedGraph, connection, ({ name }) => this.#staged.get(name)?.name ?? name) : verdict;
     return create(FlowSchema, {
       source: this.#endAt(source, from),
       destination: dns ? { ...dnsEnd, ip: destination } : this.#endAt(destination, to),

@@ -12,7 +12,7 @@ export class FlowsOnDemand implements Component {
   readonly name = "flow-logs";
   readonly #options: RecorderOptions;
   #recorder: FlowRecorder | undefined;
-  #idle: Timer | undefined;
+  #idleTimer: Timer | undefined;
   #teardown: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -33,11 +33,11 @@ export class FlowsOnDemand implements Component {
     let recorder: FlowRecorder;
     try {
       recorder = this.#recorder ??= new FlowRecorder(this.#options);
-      this.#idle?.cancel();
-      this.#idle = this.#options.clock.after(IDLE_TIMEOUT, () => this.#end());
+      this.#idleTimer?.cancel();
+      this.#idleTimer = this.#options.clock.after(IDLE_TIMEOUT, () => this.#stopRecorder());
       await recorder.ready;
     } catch (error) {
-      this.#end();
+      this.#stopRecorder();
       const needs = "the kernel needs the modules nfnetlink_log and nft_log";
       throw new Error(`failed to record flows (${needs}): ${(error as Error).message}`, { cause: error });
     }
@@ -48,15 +48,15 @@ export class FlowsOnDemand implements Component {
     this.#recorder?.admit(pod, addresses);
   }
 
-  #end(): void {
-    this.#idle?.cancel();
+  #stopRecorder(): void {
+    this.#idleTimer?.cancel();
     if (this.#recorder) this.#teardown = this.#recorder.stop();
     this.#recorder = undefined;
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#end();
+    this.#stopRecorder();
     await this.#teardown;
   }
 }

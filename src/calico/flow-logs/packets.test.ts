@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { isIP } from "node:net";
-import { damaged } from "../../testing/damaged.ts";
+import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
 import { connectionOf } from "./packets.ts";
 
@@ -33,7 +33,7 @@ test(`a damaged packet opens no connection, or one between two addresses of its 
   let connections = 0;
   for (let i = 0; i < rounds(1000); i++)
     for (const packet of [ipv4("06", tcp("02")), ipv4("01", "08000000"), udp]) {
-      const flow = connectionOf(Buffer.from(damaged(packet, random)));
+      const flow = connectionOf(Buffer.from(corruptBytes(packet, random)));
       if (!flow) continue;
       connections++;
       expect(`IPv${isIP(flow.source)} IPv${isIP(flow.destination)}`).toBe(`${flow.family} ${flow.family}`);

@@ -2,7 +2,7 @@
 import { type Family, formatAddress } from "../../api/rules/ip.ts";
 import type { NftBase } from "../../network/table.ts";
 import type { Flow } from "../felix/graph/verdict.ts";
-import { protocols, withPorts } from "../felix/model/types.ts";
+import { protocols, protocolsWithPorts } from "../felix/model/types.ts";
 
 /**
  * A table that logs the first packet of each connection from or to a pod, and never drops a packet. Its chains run after
@@ -42,7 +42,10 @@ export function connectionOf(packet: Buffer): Flow | undefined {
     protocol,
     source: addressAt(packet, isV4 ? 12 : 8, family),
     destination: addressAt(packet, isV4 ? 16 : 24, family),
-    ...(withPorts.includes(protocol) && { sourcePort: packet.readUInt16BE(start), destinationPort: packet.readUInt16BE(start + 2) }),
+    ...(protocolsWithPorts.includes(protocol) && {
+      sourcePort: packet.readUInt16BE(start),
+      destinationPort: packet.readUInt16BE(start + 2),
+    }),
     ...(isIcmp && { icmp: { type: packet[start]!, code: packet[start + 1]! } }),
   };
 }

@@ -37,7 +37,7 @@ const READ_PERIOD = 100;
 const MAX_PER_READ = 500;
 /** A connection with an unknown address is buffered for this many milliseconds, in case its pod is not in the cache yet. */
 const UNKNOWN_DELAY = 2_000;
-const MAX_WAITING = 1_000;
+const MAX_UNRESOLVED = 1_000;
 /** Milliseconds between checks that the tables are still there. */
 const CHECK_PERIOD = 3000;
 
@@ -56,11 +56,11 @@ export class FlowRecorder {
   readonly #view: ClusterView;
   readonly #families: readonly (keyof typeof families)[];
   readonly #tables: readonly NftTable[];
-  readonly #started: number;
+  readonly #startedAt: number;
   readonly #flows: FlowLog;
   readonly #stopped = Promise.withResolvers<void>();
   #isStopped = false;
-  #waiting: Observation[] = [];
+  #unresolved: Observation[] = [];
   #readTimer: Timer | undefined;
   #checkTimer: Timer | undefined;
   #applying: Promise<void> = Promise.resolve();
@@ -74,8 +74,8 @@ export class FlowRecorder {
     this.#families = ipv4Only ? ["IPv4"] : ["IPv4", "IPv6"];
     const base = loggingBase(links, this.#packets.group, name);
     this.#tables = this.#families.map((family) => new NftTable({ family: families[family].ip, name }, base));
-    this.#started = clock.now();
-    this.#flows = new FlowLog(this.#started);
+    this.#startedAt = clock.now();
+    this.#flows = new FlowLog(this.#startedAt);
     this.ready = this.#start();
   }
 
@@ -123,23 +123,24 @@ export class FlowRecorder {
         // Skip closed connections. Conntrack keeps them for minutes, so their addresses may have been reassigned to other pods.
         if (!established || protocol === undefined || localAddresses.has(source)) continue;
         const connection = { family, protocol, source, sourcePort, destination: backend, destinationPort: backendPort };
-        this.#add({ connection, time: this.#started });
+        this.#add({ connection, time: this.#startedAt });
       }
   }
 
   #read(): void {
     const { clock, tableName, log } = this.#o;
     const time = clock.now();
-    const observations = this.#waiting.splice(0);
+    const observations = this.#unresolved.splice(0);
     try {
       this.#packets.read(MAX_PER_READ, (prefix, packet) => {
         const connection = prefix === tableName ? connectionOf(packet) : undefined;
         if (connection) observations.push({ connection, time });
       });
       for (const observation of observations) {
-        const isKnown = this.#view.knows(observation.connection.source) && this.#view.knows(observation.connection.destination);
-        if (isKnown || time - observation.time >= UNKNOWN_DELAY || this.#waiting.length >= MAX_WAITING) this.#add(observation);
-        else this.#waiting.push(observation);
+        const isKnown =
+          this.#view.isKnownAddress(observation.connection.source) && this.#view.isKnownAddress(observation.connection.destination);
+        if (isKnown || time - observation.time >= UNKNOWN_DELAY || this.#unresolved.length >= MAX_UNRESOLVED) this.#add(observation);
+        else this.#unresolved.push(observation);
       }
     } catch (error) {
       log.error("Failed to record flows", error);
@@ -148,7 +149,7 @@ export class FlowRecorder {
   }
 
   #add({ connection, time }: Observation): void {
-    const flow = this.#view.describe(connection);
+    const flow = this.#view.toFlow(connection);
     if (flow) this.#flows.add(flow, time);
   }
 
@@ -164,7 +165,7 @@ export class FlowRecorder {
     const state = {
       node,
       cursor,
-      started: BigInt(Math.floor(this.#started)),
+      started: BigInt(Math.floor(this.#startedAt)),
       dropped: BigInt(this.#packets.dropped),
       evicted: BigInt(evicted),
     };

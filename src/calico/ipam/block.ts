@@ -10,7 +10,7 @@ import {
   parseNetwork,
 } from "../../api/rules/ip.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import type { Attribute, BlockSpec } from "./model/resources.ts";
+import type { AllocationAttribute, BlockSpec } from "./model/resources.ts";
 
 /** The handle of addresses that Windows keeps for itself in each block of a node. */
 const WINDOWS_HANDLE = "windows-reserved-ipam-handle";
@@ -57,11 +57,11 @@ const nextSequenceNumber = (sequence: number | undefined) => {
   return current + (Number.isSafeInteger(current + 1) ? 1 : LARGE_INCREMENT);
 };
 
-const sameAttribute = (a: Attribute, b: Attribute) =>
+const sameAttribute = (a: AllocationAttribute, b: AllocationAttribute) =>
   a.handle_id === b.handle_id && a.releasedAt === b.releasedAt && JSON.stringify(a.secondary) === JSON.stringify(b.secondary);
 
 /** Throws if an address is not free. */
-export function allocate(block: BlockSpec, addresses: readonly Address[], owner: Attribute): BlockSpec {
+export function allocate(block: BlockSpec, addresses: readonly Address[], owner: AllocationAttribute): BlockSpec {
   const known = block.attributes.findIndex((attribute) => sameAttribute(attribute, owner));
   const index = known < 0 ? block.attributes.length : known;
   const allocations = [...block.allocations];
@@ -84,7 +84,7 @@ export function allocate(block: BlockSpec, addresses: readonly Address[], owner:
 
 export interface Allocation {
   address: Address;
-  attribute: Attribute;
+  attribute: AllocationAttribute;
 }
 
 export const allocationsOf = (block: BlockSpec): Allocation[] =>
@@ -120,7 +120,8 @@ export function release(block: BlockSpec, matches: (allocation: Allocation) => b
 
 /** Frees the addresses whose cooldown has passed, and drops unused attributes. */
 export function expireCooldowns(block: BlockSpec, cooldown: number, now: number): BlockSpec {
-  const hasCooledDown = ({ releasedAt }: Attribute) => releasedAt !== undefined && Date.parse(releasedAt) + cooldown * 1000 <= now;
+  const hasCooledDown = ({ releasedAt }: AllocationAttribute) =>
+    releasedAt !== undefined && Date.parse(releasedAt) + cooldown * 1000 <= now;
   const free = block.allocations.flatMap((index, ordinal) =>
     index !== null && hasCooledDown(block.attributes[index] ?? {}) ? [ordinal] : [],
   );

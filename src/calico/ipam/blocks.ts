@@ -41,27 +41,27 @@ export class Blocks {
   }
 
   /** Returns whether the node owns the block, and completes an interrupted claim. */
-  async confirm({ spec }: BlockAffinity): Promise<boolean> {
+  async confirmAffinity({ spec }: BlockAffinity): Promise<boolean> {
     const block = parseNetwork(spec.cidr);
     const found = await this.#store.find(ipamBlocks, blockName(block));
     if (found?.spec.affinity === this.affinityOf(spec.node) && (spec.state === "confirmed" || spec.state === "")) return true;
-    return this.claim(block, spec.node, false);
+    return this.claimAffinity(block, spec.node, false);
   }
 
   /** Returns false if another node claimed the block first. */
-  async claim(block: Network, node: string, windows: boolean): Promise<boolean> {
+  async claimAffinity(block: Network, node: string, windows: boolean): Promise<boolean> {
     const name = affinityName(node, block);
     const cidr = formatNetwork(block);
     const spec = { cidr, node, type: this.#type, state: "pending", deleted: false } as const;
     if (!(await this.#store.create(blockAffinities, name, spec, affinityLabels(node, this.#type, block))))
-      await this.#store.change(blockAffinities, name, (existing) =>
+      await this.#store.updateSpec(blockAffinities, name, (existing) =>
         existing.state === "confirmed" ? undefined : inState("pending")(existing),
       );
     const affinity = this.affinityOf(node);
     const created = newBlock(block, { affinity, now: this.#clock.now(), windows });
     if (!(await this.#store.create(ipamBlocks, blockName(block), created))) {
       // Update the block, so that a concurrent reclaim conflicts.
-      const found = await this.#store.change(ipamBlocks, blockName(block), (existing) =>
+      const found = await this.#store.updateSpec(ipamBlocks, blockName(block), (existing) =>
         existing.affinity === affinity ? { ...existing, affinityClaimTime: created.affinityClaimTime! } : undefined,
       );
       if (found?.spec.affinity !== affinity) {
@@ -70,7 +70,7 @@ export class Blocks {
         return false;
       }
     }
-    return (await this.#store.change(blockAffinities, name, inState("confirmed"))) !== undefined;
+    return (await this.#store.updateSpec(blockAffinities, name, inState("confirmed"))) !== undefined;
   }
 
   /** Releases an affinity. Allocated addresses stay. Returns false if `onlyEmpty` is set and the block is in use. */
@@ -81,14 +81,14 @@ export class Blocks {
     const block = await this.#store.find(ipamBlocks, blockId);
     const isOwn = block?.spec.affinity === affinity;
     if (isOwn && onlyEmpty && !isEmpty(block.spec)) return false;
-    const pendingDeletion = await this.#store.change(blockAffinities, name, inState("pendingDeletion"));
+    const pendingDeletion = await this.#store.updateSpec(blockAffinities, name, inState("pendingDeletion"));
     if (isOwn && !(isEmpty(block.spec) && (await this.#store.delete(ipamBlocks, block)))) {
       if (onlyEmpty) {
         // An address was allocated concurrently.
-        await this.#store.change(blockAffinities, name, inState("confirmed"));
+        await this.#store.updateSpec(blockAffinities, name, inState("confirmed"));
         return false;
       }
-      await this.#store.change(ipamBlocks, blockId, ({ affinity: currentAffinity, affinityClaimTime, ...existing }) =>
+      await this.#store.updateSpec(ipamBlocks, blockId, ({ affinity: currentAffinity, affinityClaimTime, ...existing }) =>
         currentAffinity === affinity ? existing : undefined,
       );
     }
@@ -97,7 +97,7 @@ export class Blocks {
   }
 
   /** Reclaims another node's empty block, for when the pools have no free one. */
-  async reclaim(existing: readonly IpamBlock[], pools: readonly Pool[], node: string): Promise<Network | undefined> {
+  async reclaimEmptyBlock(existing: readonly IpamBlock[], pools: readonly Pool[], node: string): Promise<Network | undefined> {
     for (const found of existing) {
       const { spec } = found;
       const block = parseNetwork(spec.cidr);

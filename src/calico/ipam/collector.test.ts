@@ -3,7 +3,7 @@ import { formatAddress } from "../../api/rules/ip.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { allocationsOf } from "./block.ts";
-import { Collector, Ipam } from "./mod.ts";
+import { Ipam, IpamGarbageCollector } from "./mod.ts";
 import { type BlockSpec, blockAffinities, ipamBlocks, ipPools } from "./model/resources.ts";
 
 test("addresses of deleted or readdressed pods and of deleted nodes are released by a second check after the grace period", async () => {
@@ -34,7 +34,7 @@ test("addresses of deleted or readdressed pods and of deleted nodes are released
     (await api.list<{ spec: BlockSpec }>(ipamBlocks)).items.flatMap(({ spec }) =>
       allocationsOf(spec).map(({ attribute }) => attribute.handle_id),
     );
-  const collector = new Collector(api, ipam, "n1");
+  const collector = new IpamGarbageCollector(api, ipam, "n1");
   expect(await collector.collect(0)).toBe(0);
   expect(await left()).toHaveLength(6);
   expect(await collector.collect(999, 1000)).toBe(0);

@@ -29,14 +29,14 @@ export function leaksOf(blocks: readonly BlockSpec[], node: string, nodePods: re
 }
 
 /** Returns the deleted nodes that still have allocations or affinities. */
-export function vanishedNodes(blocks: readonly BlockSpec[], affinityNodes: readonly string[], existing: ReadonlySet<string>): string[] {
+export function findDeletedNodes(blocks: readonly BlockSpec[], affinityNodes: readonly string[], existing: ReadonlySet<string>): string[] {
   const allocationNodes = blocks.flatMap((block) => allocationsOf(block).flatMap(({ attribute }) => attribute.secondary?.node ?? []));
   return [...new Set([...allocationNodes, ...affinityNodes])].filter((node) => !existing.has(node));
 }
 
 const keyOf = ({ block, allocation }: Leak) => `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
 
-export class Collector {
+export class IpamGarbageCollector {
   readonly #transport: ApiTransport;
   readonly #ipam: Ipam;
   readonly #node: string;
@@ -55,17 +55,17 @@ export class Collector {
    * @param grace milliseconds
    */
   async collect(now: number, grace = 0): Promise<number> {
-    const [blocks, nodePods, all, affinities] = await Promise.all([
+    const [blocks, nodePods, allNodes, affinities] = await Promise.all([
       resource(this.#transport, ipamBlocks).list(),
       resource(this.#transport, pods).list({ fieldSelector: `spec.nodeName=${this.#node}` }),
       resource(this.#transport, nodes).list(),
       resource(this.#transport, blockAffinities).list(),
     ]);
     const specs = blocks.items.map(({ spec }) => spec);
-    const deletedNodes = vanishedNodes(
+    const deletedNodes = findDeletedNodes(
       specs,
       affinities.items.filter(({ spec }) => spec.type !== "virtual").map(({ spec }) => spec.node),
-      new Set(all.items.map(({ metadata }) => metadata.name ?? "")),
+      new Set(allNodes.items.map(({ metadata }) => metadata.name ?? "")),
     );
     const found = [...leaksOf(specs, this.#node, nodePods.items), ...deletedNodes.flatMap((node) => leaksOf(specs, node, []))];
     const confirmed = found.filter((leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace);

@@ -18,28 +18,33 @@ export class Datastore {
     this.#transport = transport;
   }
 
-  async find<T>(of: Collection<T>, name: string): Promise<T | undefined> {
+  async find<T>(collection: Collection<T>, name: string): Promise<T | undefined> {
     try {
-      return await resource(this.#transport, of).get(name);
+      return await resource(this.#transport, collection).get(name);
     } catch (error) {
       if (isNotFound(error)) return undefined;
       throw error;
     }
   }
 
-  async list<T>(of: Collection<T>, labels: Readonly<Record<string, string>> = {}): Promise<readonly T[]> {
+  async list<T>(collection: Collection<T>, labels: Readonly<Record<string, string>> = {}): Promise<readonly T[]> {
     const labelSelector = Object.entries(labels)
       .map(([key, value]) => `${key}=${value}`)
       .join();
-    return (await resource(this.#transport, of).list(labelSelector ? { labelSelector } : {})).items;
+    return (await resource(this.#transport, collection).list(labelSelector ? { labelSelector } : {})).items;
   }
 
   /** Creates an object, and returns false if it already exists. */
-  async create<T extends KubeObject>(of: Collection<T>, name: string, spec: Spec<T>, labels?: Record<string, string>): Promise<boolean> {
-    const { group, version, kind } = of;
+  async create<T extends KubeObject>(
+    collection: Collection<T>,
+    name: string,
+    spec: Spec<T>,
+    labels?: Record<string, string>,
+  ): Promise<boolean> {
+    const { group, version, kind } = collection;
     const object = { apiVersion: `${group}/${version}`, kind, metadata: { name, ...(labels ? { labels } : {}) }, spec };
     try {
-      await resource(this.#transport, of).create(object as unknown as T & object);
+      await resource(this.#transport, collection).create(object as unknown as T & object);
       return true;
     } catch (error) {
       if (isAlreadyExists(error)) return false;
@@ -49,35 +54,35 @@ export class Datastore {
 
   /**
    * Updates a spec, and retries on conflicts. It sends a patch, so that unchanged 64-bit numbers are not rounded.
-   * @param change returns undefined to leave the object alone
+   * @param updateSpec returns undefined to leave the object alone
    * @returns undefined if the object does not exist
    */
-  async change<T extends KubeObject & { spec: object }>(
-    of: Collection<T>,
+  async updateSpec<T extends KubeObject & { spec: object }>(
+    collection: Collection<T>,
     name: string,
     change: (spec: T["spec"]) => T["spec"] | undefined,
   ): Promise<T | undefined> {
     for (let i = 0; i < RETRIES; i++) {
-      const found = await this.find(of, name);
+      const found = await this.find(collection, name);
       if (!found) return undefined;
       const next = change(found.spec);
       if (next === undefined || next === found.spec) return found;
       const { resourceVersion, uid } = found.metadata;
       const patch = { metadata: { resourceVersion, uid }, spec: mergePatch(found.spec, next) };
       try {
-        return await resource(this.#transport, of).patch(name, "merge", patch);
+        return await resource(this.#transport, collection).patch(name, "merge", patch);
       } catch (error) {
         if (!isConflict(error) && !isNotFound(error)) throw error;
       }
     }
-    throw new Error(`${of.kind} ${name}: too many update conflicts`);
+    throw new Error(`${collection.kind} ${name}: too many update conflicts`);
   }
 
   /** Returns false if the object has changed since it was read. */
-  async delete<T extends KubeObject>(of: Collection<T>, found: T): Promise<boolean> {
+  async delete<T extends KubeObject>(collection: Collection<T>, found: T): Promise<boolean> {
     const { name = "", uid, resourceVersion } = found.metadata;
     try {
-      await resource(this.#transport, of).delete(name, {
+      await resource(this.#transport, collection).delete(name, {
         preconditions: { ...(uid ? { uid } : {}), ...(resourceVersion ? { resourceVersion } : {}) },
       });
       return true;

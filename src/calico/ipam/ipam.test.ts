@@ -5,7 +5,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { seed, seeded } from "../../testing/seed.ts";
 import { allocationsOf } from "./block.ts";
-import { Ipam, type Request } from "./ipam.ts";
+import { type AssignRequest, Ipam } from "./ipam.ts";
 import {
   blockAffinities,
   type IpamConfiguration,
@@ -16,7 +16,7 @@ import {
   ipPools,
   ipReservations,
 } from "./model/resources.ts";
-import { shuffled } from "./testing.ts";
+import { reorderingTransport } from "./testing.ts";
 
 async function cluster(pools: Record<string, IpPool["spec"]>, count = 3) {
   const clock = new SimulatedClock();
@@ -25,7 +25,7 @@ async function cluster(pools: Record<string, IpPool["spec"]>, count = 3) {
   for (let i = 1; i <= count; i++) await api.create(nodes, { metadata: { name: `n${i}`, labels: { zone: i === 1 ? "a" : "b" } } });
   await api.create(namespaces, { metadata: { name: "red", labels: { color: "red" } } });
   const configure = (spec: Partial<IpamConfiguration["spec"]>) => api.create(ipamConfigurations, { metadata: { name: "default" }, spec });
-  const assign = (node: string, handle: string, more: Partial<Request> = {}) =>
+  const assign = (node: string, handle: string, more: Partial<AssignRequest> = {}) =>
     new Ipam(api, clock).assign({ family: "IPv4", node, handle, ...more }).then(formatAddress);
   return { api, clock, configure, assign, ipam: new Ipam(api, clock) };
 }
@@ -159,7 +159,7 @@ test("a node has as many blocks as maxBlocksPerHost says", async () => {
 test(`40 concurrent nodes with lost responses never get the same address (KUBUN_SEED=${seed})`, async () => {
   const { api, clock } = await cluster({ p: { cidr: "10.1.0.0/24", blockSize: 29 } }, 40);
   const random = seeded();
-  const wire = shuffled(api, random, 0.02);
+  const wire = reorderingTransport(api, random, 0.02);
   const owners = new Map<string, string>();
   const doubled: string[] = [];
   let [assigned, sequence] = [0, 0];

@@ -18,7 +18,8 @@ import { Blocks } from "./blocks.ts";
 import { Datastore } from "./datastore.ts";
 import { blockName, handleName } from "./model/names.ts";
 import {
-  type Attribute,
+  type AllocationAttribute,
+  type AllowedUse,
   type BlockSpec,
   type IpamConfiguration,
   type IpPool,
@@ -27,9 +28,8 @@ import {
   ipamHandles,
   ipPools,
   ipReservations,
-  type Use,
 } from "./model/resources.ts";
-import { blockOf, choosePools, freeBlock, isForLoadBalancers, type Pool, poolOf, selectsNode } from "./pools.ts";
+import { blockOf, choosePools, findFreeBlock, isForLoadBalancers, type Pool, poolOf, selectsNode } from "./pools.ts";
 
 type Configuration = Required<IpamConfiguration["spec"]>;
 
@@ -42,7 +42,7 @@ const MAX_CLAIM_ATTEMPTS = 100;
 /** The virtual node that owns the blocks of LoadBalancer addresses. */
 export const LOAD_BALANCER = "load-balancer";
 
-export interface Owner {
+export interface AllocationOwner {
   /** The handle by which the addresses are released. */
   handle: string;
   node: string;
@@ -50,23 +50,23 @@ export interface Owner {
   attributes?: Readonly<Record<string, string>>;
   /** The pod's namespace. */
   namespace?: string;
-  use?: Use;
+  use?: AllowedUse;
 }
 
-export interface Request extends Owner {
+export interface AssignRequest extends AllocationOwner {
   family: Family;
   /** Pool names or CIDRs. Defaults to the pools that select the node and the namespace. */
   pools?: readonly string[];
 }
 
-interface Cluster {
+interface ClusterState {
   configuration: Configuration;
   pools: readonly IpPool[];
   reserved: readonly Network[];
   nodeLabels: Readonly<Record<string, string>>;
 }
 
-const isVirtual = ({ use }: Owner): boolean => use === "LoadBalancer";
+const isVirtual = ({ use }: AllocationOwner): boolean => use === "LoadBalancer";
 
 export class Ipam {
   readonly #store: Datastore;
@@ -74,7 +74,7 @@ export class Ipam {
   readonly #virtualBlocks: Blocks;
   readonly #clock: Clock;
   /** Serializes assignments, which would otherwise conflict on the same block. */
-  #last: Promise<unknown> = Promise.resolve();
+  #queue: Promise<unknown> = Promise.resolve();
 
   constructor(transport: ApiTransport, clock: Clock = realClock) {
     this.#store = new Datastore(transport);
@@ -84,12 +84,12 @@ export class Ipam {
   }
 
   /** Assigns any free address, or throws. */
-  assign(request: Request): Promise<Address> {
+  assign(request: AssignRequest): Promise<Address> {
     return this.#serialized(() => this.#assign(request));
   }
 
   /** Assigns a specific address, even a reserved one, as upstream does. Throws if it is in no pool or in use. */
-  assignAddress(address: Address, owner: Owner): Promise<void> {
+  assignAddress(address: Address, owner: AllocationOwner): Promise<void> {
     return this.#serialized(() => this.#assignAddress(address, owner));
   }
 
@@ -117,15 +117,15 @@ export class Ipam {
   }
 
   /** Releases allocations, unless their attributes have changed. */
-  async releaseAllocations(block: Network, which: readonly { address: Address; attribute: Attribute }[]): Promise<void> {
-    const keys = new Set(which.map(({ address, attribute }) => `${address.value} ${JSON.stringify(attribute)}`));
+  async releaseAllocations(block: Network, allocations: readonly { address: Address; attribute: AllocationAttribute }[]): Promise<void> {
+    const keys = new Set(allocations.map(({ address, attribute }) => `${address.value} ${JSON.stringify(attribute)}`));
     await this.#release(block, (attribute, { value }) => keys.has(`${value} ${JSON.stringify(attribute)}`));
   }
 
   /** Claims an address's block for the node, unless it is outside all pools or belongs to another node. */
   async claimBlockOf(address: Address, node: string): Promise<void> {
     const pool = (await this.#store.list(ipPools)).map(poolOf).find(({ network }) => contains(network, address));
-    if (pool) await this.#blocks.claim(blockOf(pool, address.value), node, false);
+    if (pool) await this.#blocks.claimAffinity(blockOf(pool, address.value), node, false);
   }
 
   /** Releases a node's block affinities. Borrowed addresses in them stay allocated. */
@@ -144,17 +144,17 @@ export class Ipam {
     }
   }
 
-  #blocksOf(owner: Owner): Blocks {
+  #blocksOf(owner: AllocationOwner): Blocks {
     return isVirtual(owner) ? this.#virtualBlocks : this.#blocks;
   }
 
   #serialized<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work);
-    this.#last = result.catch(() => {});
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
     return result;
   }
 
-  async #cluster(owner: Owner): Promise<Cluster> {
+  async #loadClusterState(owner: AllocationOwner): Promise<ClusterState> {
     const [configuration, pools, reservations, node] = await Promise.all([
       this.#store.find(ipamConfigurations, "default"),
       this.#store.list(ipPools),
@@ -170,9 +170,9 @@ export class Ipam {
     return namespace === undefined ? undefined : ((await this.#store.find(namespaces, namespace))?.metadata.labels ?? {});
   }
 
-  async #assign(request: Request): Promise<Address> {
+  async #assign(request: AssignRequest): Promise<Address> {
     const { family, use = "Workload" } = request;
-    const [cluster, namespaceLabels] = await Promise.all([this.#cluster(request), this.#labelsOf(request.namespace)]);
+    const [cluster, namespaceLabels] = await Promise.all([this.#loadClusterState(request), this.#labelsOf(request.namespace)]);
     const { nodeLabels } = cluster;
     const pools = choosePools(cluster.pools, { family, requested: request.pools ?? [], nodeLabels, namespaceLabels, use });
     const affineBlocks = await this.#affineBlocks(request, cluster, pools);
@@ -197,13 +197,13 @@ export class Ipam {
   }
 
   /** Returns the node's blocks in these pools, and releases its empty blocks in pools whose nodeSelector no longer matches the node. */
-  async #affineBlocks(request: Request, { pools: all, nodeLabels }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
+  async #affineBlocks(request: AssignRequest, { pools: all, nodeLabels }: ClusterState, pools: readonly Pool[]): Promise<Network[]> {
     const blocks = this.#blocksOf(request);
     const found: Network[] = [];
     for (const affinity of await blocks.affinitiesOf(request.node, request.family)) {
       const block = parseNetwork(affinity.spec.cidr);
       if (pools.some(({ network }) => overlaps(network, block))) {
-        if (await blocks.confirm(affinity)) found.push(block);
+        if (await blocks.confirmAffinity(affinity)) found.push(block);
         continue;
       }
       const pool = all.find(({ spec }) => overlaps(parseNetwork(spec.cidr), block));
@@ -212,7 +212,7 @@ export class Ipam {
     return found;
   }
 
-  async #claimAndAllocate(request: Request, cluster: Cluster, pools: readonly Pool[]): Promise<Address | undefined> {
+  async #claimAndAllocate(request: AssignRequest, cluster: ClusterState, pools: readonly Pool[]): Promise<Address | undefined> {
     const blocks = this.#blocksOf(request);
     const failedClaims: Network[] = [];
     for (let i = 0; i < MAX_CLAIM_ATTEMPTS; i++) {
@@ -220,18 +220,19 @@ export class Ipam {
       const taken = [...existing.map(({ spec }) => parseNetwork(spec.cidr)), ...failedClaims];
       const block =
         pools
-          .map((pool) => freeBlock(pool, request.node, [...taken, ...blockReservations(cluster.reserved, pool)]))
-          .find((found) => found) ?? (await blocks.reclaim(existing, pools, request.node));
+          .map((pool) => findFreeBlock(pool, request.node, [...taken, ...blockReservations(cluster.reserved, pool)]))
+          .find((found) => found) ?? (await blocks.reclaimEmptyBlock(existing, pools, request.node));
       if (!block) return undefined;
       const windows = cluster.nodeLabels["kubernetes.io/os"] === "windows";
-      const address = (await blocks.claim(block, request.node, windows)) && (await this.#allocateAny(block, request, cluster, true));
+      const address =
+        (await blocks.claimAffinity(block, request.node, windows)) && (await this.#allocateAny(block, request, cluster, true));
       if (address) return address;
       failedClaims.push(block);
     }
     return undefined;
   }
 
-  async #borrow(request: Request, cluster: Cluster, pools: readonly Pool[]): Promise<Address | undefined> {
+  async #borrow(request: AssignRequest, cluster: ClusterState, pools: readonly Pool[]): Promise<Address | undefined> {
     for (const { spec } of await this.#store.list(ipamBlocks)) {
       const block = parseNetwork(spec.cidr);
       if (!pools.some(({ network }) => overlaps(network, block))) continue;
@@ -242,12 +243,17 @@ export class Ipam {
     return undefined;
   }
 
-  #afterCooldown(block: BlockSpec, { configuration }: Pick<Cluster, "configuration">): BlockSpec {
+  #afterCooldown(block: BlockSpec, { configuration }: Pick<ClusterState, "configuration">): BlockSpec {
     return expireCooldowns(block, configuration.ipCooldownSeconds, this.#clock.now());
   }
 
   /** Allocates a block's next free address. With `requireAffinity`, the block must still be affine to the node. */
-  async #allocateAny(block: Network, owner: Owner, cluster: Cluster, requireAffinity: boolean): Promise<Address | undefined> {
+  async #allocateAny(
+    block: Network,
+    owner: AllocationOwner,
+    cluster: ClusterState,
+    requireAffinity: boolean,
+  ): Promise<Address | undefined> {
     return this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
       if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
@@ -258,7 +264,7 @@ export class Ipam {
 
   async #allocate(
     block: Network,
-    owner: Owner,
+    owner: AllocationOwner,
     choose: (spec: BlockSpec) => { address: Address; from: BlockSpec } | undefined,
   ): Promise<Address | undefined> {
     const { handle, node, attributes } = owner;
@@ -269,7 +275,7 @@ export class Ipam {
     await this.#updateHandle(handle, block, 1);
     let address: Address | undefined;
     try {
-      const changed = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
+      const changed = await this.#store.updateSpec(ipamBlocks, blockName(block), (spec) => {
         address = undefined;
         const chosen = choose(spec);
         const next = chosen && allocate(chosen.from, [chosen.address], { handle_id: handle, secondary });
@@ -283,16 +289,16 @@ export class Ipam {
     return address;
   }
 
-  async #assignAddress(address: Address, owner: Owner): Promise<void> {
+  async #assignAddress(address: Address, owner: AllocationOwner): Promise<void> {
     const text = formatAddress(address);
-    const cluster = await this.#cluster(owner);
+    const cluster = await this.#loadClusterState(owner);
     const found = cluster.pools.find(({ spec }) => !spec.disabled && overlaps(parseNetwork(spec.cidr), asNetwork(address)));
     if (!found) throw new Error(`the provided IP address ${text} is not in a configured pool`);
     if (!(found.spec.allowedUses ?? ["Workload", "Tunnel"]).includes(owner.use ?? "Workload"))
       throw new Error(`the pool ${found.metadata.name} of ${text} does not allow the use ${owner.use ?? "Workload"}`);
     const block = blockOf(poolOf(found), address.value);
     const requireAffinity = cluster.configuration.strictAffinity;
-    if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claim(block, owner.node, false);
+    if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claimAffinity(block, owner.node, false);
     const allocated = await this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
       if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
@@ -302,16 +308,16 @@ export class Ipam {
     if (!allocated) throw new Error(`${text} cannot be assigned: its block has just been removed, try again`);
   }
 
-  async #release(block: Network, which: (attribute: Attribute, address: Address) => boolean): Promise<void> {
+  async #release(block: Network, shouldRelease: (attribute: AllocationAttribute, address: Address) => boolean): Promise<void> {
     const configuration = await this.#store.find(ipamConfigurations, "default");
     const cooldown = configuration?.spec.ipCooldownSeconds ?? defaults.ipCooldownSeconds;
     let releasedByHandle = new Map<string, number>();
-    const updated = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
+    const updated = await this.#store.updateSpec(ipamBlocks, blockName(block), (spec) => {
       releasedByHandle = new Map();
       return release(
         spec,
         ({ address, attribute }) => {
-          if (!which(attribute, address)) return false;
+          if (!shouldRelease(attribute, address)) return false;
           const handle = attribute.handle_id ?? "";
           releasedByHandle.set(handle, (releasedByHandle.get(handle) ?? 0) + 1);
           return true;
@@ -326,17 +332,17 @@ export class Ipam {
   }
 
   /** Adjusts a handle's address count for a block. */
-  async #updateHandle(handle: string, block: Network, by: number): Promise<void> {
+  async #updateHandle(handle: string, block: Network, delta: number): Promise<void> {
     const [name, cidr] = [handleName(handle), formatNetwork(block)];
     for (;;) {
-      const found = await this.#store.change(ipamHandles, name, (spec) => {
-        const count = (spec.block[cidr] ?? 0) + by;
+      const found = await this.#store.updateSpec(ipamHandles, name, (spec) => {
+        const count = (spec.block[cidr] ?? 0) + delta;
         const { [cidr]: _, ...others } = spec.block;
         return { ...spec, block: count > 0 ? { ...others, [cidr]: count } : others };
       });
       if (found && Object.keys(found.spec.block).length === 0) await this.#store.delete(ipamHandles, found);
-      if (found || by < 0) return;
-      if (await this.#store.create(ipamHandles, name, { handleID: handle, block: { [cidr]: by }, deleted: false })) return;
+      if (found || delta < 0) return;
+      if (await this.#store.create(ipamHandles, name, { handleID: handle, block: { [cidr]: delta }, deleted: false })) return;
     }
   }
 }

@@ -13,7 +13,7 @@ import {
 import { Buffer } from "../../platform/buffer.ts";
 import { matches } from "../felix/model/selector.ts";
 import { parseSelector } from "../felix/model/selector-text.ts";
-import type { IpPool, Use } from "./model/resources.ts";
+import type { AllowedUse, IpPool } from "./model/resources.ts";
 
 const defaultSize = { IPv4: 26, IPv6: 122 } as const;
 
@@ -31,7 +31,7 @@ export interface PoolRequest {
   nodeLabels: Readonly<Record<string, string>>;
   /** Undefined unless the request is for a pod. */
   namespaceLabels?: Readonly<Record<string, string>> | undefined;
-  use: Use;
+  use: AllowedUse;
 }
 
 export function poolOf({ metadata, spec }: IpPool): Pool {
@@ -44,7 +44,7 @@ const selects = (selector: string | undefined, labels: Readonly<Record<string, s
 
 export const selectsNode = ({ spec }: IpPool, labels: Readonly<Record<string, string>>): boolean => selects(spec.nodeSelector, labels);
 
-const allows = ({ spec }: IpPool, use: Use) => (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
+const allows = ({ spec }: IpPool, use: AllowedUse) => (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
 const enabledOf = (pools: readonly IpPool[], family: Family) =>
   pools.filter(({ spec }) => !spec.disabled && parseNetwork(spec.cidr).family === family);
 
@@ -85,7 +85,7 @@ function startOf(node: string, blocks: bigint): bigint {
 }
 
 /** Returns the first block from the node's start index that overlaps none of `taken`, or undefined if the pool is full. */
-export function freeBlock({ network, blockSize }: Pool, node: string, taken: readonly Network[]): Network | undefined {
+export function findFreeBlock({ network, blockSize }: Pool, node: string, taken: readonly Network[]): Network | undefined {
   const blocks = addressCount(network) / (1n << BigInt(addressBits(network.family) - blockSize));
   const names = new Set(taken.filter((t) => t.prefix === blockSize).map(formatNetwork));
   const others = taken.filter((t) => t.prefix !== blockSize);

@@ -14,7 +14,7 @@ import { allocationsOf } from "./block.ts";
 import { handleName } from "./model/names.ts";
 import type { IpamBlock, IpamHandle, IpPool } from "./model/resources.ts";
 
-export interface Use {
+export interface Utilization {
   grouping: "IP Pool" | "Block";
   cidr: string;
   total: bigint;
@@ -33,8 +33,8 @@ function coveredBy(network: Network, others: readonly Network[]): bigint {
 }
 
 /** Returns the utilization of each pool, followed by that of its blocks. */
-export function utilization(pools: readonly IpPool[], blocks: readonly IpamBlock[], reserved: readonly Network[]): Use[] {
-  const useOf = (grouping: Use["grouping"], network: Network, used: number): Use => ({
+export function utilization(pools: readonly IpPool[], blocks: readonly IpamBlock[], reserved: readonly Network[]): Utilization[] {
+  const useOf = (grouping: Utilization["grouping"], network: Network, used: number): Utilization => ({
     ...{ grouping, cidr: formatNetwork(network), total: addressCount(network), used: BigInt(used) },
     reserved: coveredBy(network, reserved),
   });
@@ -66,7 +66,7 @@ export interface Findings {
   /** Addresses that are allocated to pods that do not use them. */
   leaked: string[];
   /** Pod addresses that are within a pool but not allocated. */
-  unknown: string[];
+  unallocated: string[];
   /** Handles without an address. */
   emptyHandles: string[];
   /** Handles that blocks refer to, but that do not exist. */
@@ -91,7 +91,7 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
       .filter(({ attribute }) => attribute.secondary?.pod)
       .map(({ address }) => formatAddress(address))
       .filter((ip) => !used.has(ip)),
-    unknown: [...used].filter((ip) => isPooled(ip) && !allocatedIps.has(ip)),
+    unallocated: [...used].filter((ip) => isPooled(ip) && !allocatedIps.has(ip)),
     emptyHandles: [...existing].filter((name) => !referencedHandles.has(name)),
     missingHandles: [...referencedHandles].filter((name) => !existing.has(name)),
   };

@@ -6,9 +6,9 @@ import { namespaces } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { ipPools } from "../ipam/model/resources.ts";
-import { followServed } from "../model/served-kinds.ts";
+import { watchServedKinds } from "../model/served-kinds.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
-import { type AssignmentContext, isClaimed } from "./load-balancers.ts";
+import { type AssignmentContext, isManagedByCalico } from "./load-balancers.ts";
 
 export function assignmentContext(informers: InformerFactory, { metadata }: coreV1.Service): AssignmentContext {
   const configuration = informers.for(kubeControllersConfigurations).lister.get("default");
@@ -33,9 +33,9 @@ export class LoadBalancerClaims {
     const informers = this.#informers;
     const handler = { add: changed, update: changed, delete: changed };
     informers.for(namespaces).on(handler);
-    const crdsSynced = followServed(informers, kinds, {
-      served: (kind) => informers.for(kind as typeof ipPools).on(handler),
-      gone: (kind) => void informers.drop(kind).then(changed),
+    const crdsSynced = watchServedKinds(informers, kinds, {
+      onServed: (kind) => informers.for(kind as typeof ipPools).on(handler),
+      onRemoved: (kind) => void informers.drop(kind).then(changed),
     });
     informers.start();
     await crdsSynced;
@@ -43,7 +43,7 @@ export class LoadBalancerClaims {
   }
 
   has(service: coreV1.Service): boolean {
-    return kinds.every((kind) => this.#informers.has(kind)) && isClaimed(service, assignmentContext(this.#informers, service));
+    return kinds.every((kind) => this.#informers.has(kind)) && isManagedByCalico(service, assignmentContext(this.#informers, service));
   }
 
   stop(): Promise<void> {

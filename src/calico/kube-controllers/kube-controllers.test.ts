@@ -6,7 +6,7 @@ import { builtin, type Collection, coreEvents, nodes, resource, services } from 
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { blockAffinities, ipamBlocks, ipamHandles, ipPools } from "../ipam/model/resources.ts";
-import { allDefinitions } from "../resources/all.ts";
+import { calicoCrds } from "../resources/all.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
 import { hostEndpoints } from "./context.ts";
 import { KubeControllers } from "./kube-controllers.ts";
@@ -15,7 +15,7 @@ import { handleOf } from "./load-balancers.ts";
 async function cluster() {
   const api = new MemoryApi();
   const status = { conditions: [{ type: "Established", status: "True" }] };
-  for (const { metadata } of allDefinitions)
+  for (const { metadata } of calicoCrds)
     await api.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), { metadata, status });
   const run = async (): Promise<AsyncDisposable> => {
     const controllers = new KubeControllers({ transport: api });

@@ -7,12 +7,19 @@ import { isNotFound } from "../../api/status.ts";
 import { referenceTo } from "../../client/events.ts";
 import { keyOf, namespaces, services, splitKey } from "../../client/resources.ts";
 import { ExponentialLimiter, WorkQueue } from "../../client/workqueue.ts";
-import { Ipam, LOAD_BALANCER, type Owner } from "../ipam/mod.ts";
+import { type AllocationOwner, Ipam, LOAD_BALANCER } from "../ipam/mod.ts";
 import { type IpamBlock, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
 import { assignmentContext } from "./claims.ts";
 import type { Context } from "./context.ts";
-import { type AddressRequest, handleOf, holdersIn, type LoadBalancerPlan, nextIngress, planLoadBalancer } from "./load-balancers.ts";
+import {
+  type AddressRequest,
+  handleOf,
+  type LoadBalancerPlan,
+  nextIngress,
+  planLoadBalancer,
+  serviceAllocationsIn,
+} from "./load-balancers.ts";
 
 const BY_SERVICE = "service";
 /** The queue key for releasing the blocks of deleted pools. It cannot collide with a Service's key, which has a slash. */
@@ -31,7 +38,7 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   const allServices = informers.for(services);
   const blocks = informers
     .for(ipamBlocks, { keep: withoutPods })
-    .addIndex(BY_SERVICE, ({ spec }) => [...new Set(holdersIn(spec).map(({ service }) => service))]);
+    .addIndex(BY_SERVICE, ({ spec }) => [...new Set(serviceAllocationsIn(spec).map(({ service }) => service))]);
   /** Services that could not get an address. */
   const waiting = new Set<string>();
 
@@ -41,7 +48,7 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   const allocate = async (service: coreV1.Service, request: AddressRequest): Promise<Address> => {
     const { name = "", namespace = "" } = service.metadata;
     const attributes = { service: name, namespace, type: "LoadBalancer", timestamp: new Date(clock.now()).toISOString() };
-    const owner: Owner = { handle: handleOf(service), node: LOAD_BALANCER, use: "LoadBalancer", attributes };
+    const owner: AllocationOwner = { handle: handleOf(service), node: LOAD_BALANCER, use: "LoadBalancer", attributes };
     if (!("address" in request)) return ipam.assign({ ...owner, ...request });
     await ipam.assignAddress(request.address, owner);
     return request.address;
@@ -75,14 +82,16 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   const reconcile = async (key: string): Promise<void> => {
     if (key === BLOCKS) return ipam.releaseLoadBalancerBlocks();
     waiting.delete(key);
-    const holders = blocks.lister.byIndex(BY_SERVICE, key).flatMap(({ spec }) => holdersIn(spec).filter(({ service }) => service === key));
-    if (holders.length === 0 && allServices.lister.get(key)?.spec?.type !== "LoadBalancer") return;
+    const allocations = blocks.lister
+      .byIndex(BY_SERVICE, key)
+      .flatMap(({ spec }) => serviceAllocationsIn(spec).filter(({ service }) => service === key));
+    if (allocations.length === 0 && allServices.lister.get(key)?.spec?.type !== "LoadBalancer") return;
     // Bypass the cache, so that a stale version cannot cause a release.
     const service = await transport
       .get<coreV1.Service>({ ...services, ...splitKey(key) })
       .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
     // Release the addresses of a deleted Service, which may have been recreated with the same name.
-    for (const { handle } of holders) if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);
+    for (const { handle } of allocations) if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);
     if (service) await sync(service);
   };
 
@@ -92,8 +101,10 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   const queueAll = (namespace?: string): void => {
     for (const service of allServices.lister.list(namespace)) if (service.spec?.type === "LoadBalancer") queueService(service);
   };
-  const queueHolders = (before: IpamBlock | undefined, after: IpamBlock | undefined): void => {
-    const [old, current] = [before, after].map((block) => new Set(block && holdersIn(block.spec).map((h) => `${h.service} ${h.address}`)));
+  const queueChangedServices = (before: IpamBlock | undefined, after: IpamBlock | undefined): void => {
+    const [old, current] = [before, after].map(
+      (block) => new Set(block && serviceAllocationsIn(block.spec).map((h) => `${h.service} ${h.address}`)),
+    );
     for (const entry of old!.symmetricDifference(current!)) queue.add(entry.split(" ")[0]!);
     if (old!.isSubsetOf(current!)) return;
     for (const key of [...waiting, BLOCKS]) queue.add(key);
@@ -103,7 +114,11 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     queue.add(BLOCKS);
   };
   allServices.on({ add: queueService, update: queueService, delete: queueService });
-  blocks.on({ add: (block) => queueHolders(undefined, block), update: queueHolders, delete: (block) => queueHolders(block, undefined) });
+  blocks.on({
+    add: (block) => queueChangedServices(undefined, block),
+    update: queueChangedServices,
+    delete: (block) => queueChangedServices(block, undefined),
+  });
   informers.for(ipPools).on({ add: changed, update: changed, delete: changed });
   informers.for(kubeControllersConfigurations).on({ add: changed, update: changed, delete: changed });
   informers.for(namespaces).on({ add: ({ metadata }) => queueAll(metadata.name), update: ({ metadata }) => queueAll(metadata.name) });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import type { IpPool } from "../ipam/model/resources.ts";
-import { type AssignmentContext, isClaimed, planLoadBalancer } from "./load-balancers.ts";
+import { type AssignmentContext, isManagedByCalico, planLoadBalancer } from "./load-balancers.ts";
 
 const pool = (name: string, cidr: string, overrides: Partial<IpPool["spec"]> = {}): IpPool => ({
   metadata: { name },
@@ -32,7 +32,7 @@ function outcome({ annotations = {}, spec, held = [], ingress = held, ...overrid
   const addresses = held.map((ip) => parseAddress(ip)!);
   const { isManaged, keep, assign, problem } = planLoadBalancer(service, addresses, context);
   // Otherwise both controllers, or neither, would serve a new Service.
-  if (ingress.length === 0 && !problem) expect(isClaimed(service, context)).toBe(assign.length > 0);
+  if (ingress.length === 0 && !problem) expect(isManagedByCalico(service, context)).toBe(assign.length > 0);
   return [
     ...(isManaged ? [] : ["unmanaged"]),
     ...keep.map((address) => `keep ${formatAddress(address)}`),

@@ -23,7 +23,7 @@ export const handleOf = ({ metadata: { name, namespace, uid } }: coreV1.Service)
   `lb-${digestOf(`${name}-${namespace}-${uid}`.toLowerCase())}`;
 
 /** Returns the addresses in a block that are allocated to Services, each with its Service's "namespace/name". */
-export const holdersIn = (block: BlockSpec): { service: string; handle: string; address: string }[] =>
+export const serviceAllocationsIn = (block: BlockSpec): { service: string; handle: string; address: string }[] =>
   allocationsOf(block).flatMap(({ address, attribute: { handle_id: handle, secondary = {} } }) =>
     handle && secondary.service
       ? [{ service: `${secondary.namespace}/${secondary.service}`, handle, address: formatAddress(address) }]
@@ -40,17 +40,17 @@ const automaticPoolNames = (family: Family, { pools, namespaceLabels }: Assignme
   automaticPools(usablePools(pools), { family, nodeLabels: {}, namespaceLabels, use: "LoadBalancer" }).map(({ name }) => name);
 
 /** Whether a Service selects Calico, has no preference, or selects another implementation. */
-function choiceOf({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "calico" | "open" | "other" {
+function requestedImplementation({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "calico" | "unspecified" | "other" {
   if (spec?.type !== "LoadBalancer" || (spec.loadBalancerClass ?? CLASS) !== CLASS) return "other";
   if (spec.loadBalancerClass || [IPS_ANNOTATION, ...Object.values(poolAnnotations)].some((key) => metadata.annotations?.[key]))
     return "calico";
-  return assignIPs === "AllServices" ? "open" : "other";
+  return assignIPs === "AllServices" ? "unspecified" : "other";
 }
 
 /** Whether Calico assigns this Service's addresses, so that other LoadBalancer controllers must skip the Service. */
-export function isClaimed(service: coreV1.Service, context: AssignmentContext): boolean {
-  const choice = choiceOf(service, context.assignIPs);
-  if (choice !== "open") return choice === "calico" && usablePools(context.pools).length > 0;
+export function isManagedByCalico(service: coreV1.Service, context: AssignmentContext): boolean {
+  const choice = requestedImplementation(service, context.assignIPs);
+  if (choice !== "unspecified") return choice === "calico" && usablePools(context.pools).length > 0;
   return ingressOf(service).length === 0 && familiesOf(service).some((family) => automaticPoolNames(family, context).length > 0);
 }
 
@@ -112,7 +112,7 @@ function requestedPools(service: coreV1.Service, family: Family, pools: readonly
  */
 export function planLoadBalancer(service: coreV1.Service, allocated: readonly Address[], context: AssignmentContext): LoadBalancerPlan {
   const pools = usablePools(context.pools);
-  const choice = choiceOf(service, context.assignIPs);
+  const choice = requestedImplementation(service, context.assignIPs);
   const unmanaged: LoadBalancerPlan = { isManaged: false, keep: [], assign: [] };
   if (choice === "calico" && pools.length === 0) return { ...unmanaged, problem: "no IPPool has allowedUses: [LoadBalancer]" };
   const isAllocated = (address: Address) => allocated.some(({ family, value }) => family === address.family && value === address.value);
@@ -121,7 +121,7 @@ export function planLoadBalancer(service: coreV1.Service, allocated: readonly Ad
     return !address || !(isAllocated(address) || pools.some((pool) => poolContains(pool, address)));
   };
   // Leave another controller's address alone. Upstream overwrites it, and the two controllers then fight over the status.
-  if (choice === "other" || pools.length === 0 || (choice === "open" && ingressOf(service).some(isForeign))) return unmanaged;
+  if (choice === "other" || pools.length === 0 || (choice === "unspecified" && ingressOf(service).some(isForeign))) return unmanaged;
 
   const addresses = requestedAddresses(service, pools);
   if (addresses)

@@ -16,8 +16,8 @@ export async function addressesOf(link: string, preferred?: string): Promise<Hos
   const [listed] = await new IpRoute().list<ListedAddresses>("ip", [`address show dev ${link}`]);
   const all = (listed!.rows[0]?.addr_info ?? []).filter(({ scope }) => scope === "global");
   all.sort((a, b) => Number(b.local === preferred) - Number(a.local === preferred));
-  const of = (family: "inet" | "inet6") => all.filter((a) => a.family === family).map((a) => `${a.local}/${a.prefixlen}`)[0];
-  const [v4, v6] = [of("inet"), of("inet6")];
+  const firstAddress = (family: "inet" | "inet6") => all.filter((a) => a.family === family).map((a) => `${a.local}/${a.prefixlen}`)[0];
+  const [v4, v6] = [firstAddress("inet"), firstAddress("inet6")];
   if (!v4 && !v6) throw new Error(`the interface ${link}, which leads to the other hosts, has no address`);
   return { ...(v4 ? { IPv4: v4 } : {}), ...(v6 ? { IPv6: v6 } : {}) };
 }

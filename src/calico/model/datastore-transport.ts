@@ -39,8 +39,8 @@ const isUnavailable = (error: unknown): boolean => error instanceof StatusError 
 /** The translation of one request: the rewritten target, and converters for the request and response objects. */
 interface Route<T> {
   target: T;
-  sent(object: object): object;
-  received<O>(object: O): O;
+  convertRequest(object: object): object;
+  convertResponse<O>(object: O): O;
 }
 
 const identity = <O>(object: O): O => object;
@@ -60,11 +60,11 @@ function swapCrdName<O>(received: O): O {
 }
 
 function routeToV1<T extends Target>(target: T): Route<T> {
-  if (target.group !== CALICO_V3_GROUP) return { target, sent: identity, received: swapCrdName };
+  if (target.group !== CALICO_V3_GROUP) return { target, convertRequest: identity, convertResponse: swapCrdName };
   const next: T = { ...target, group: CALICO_V1_GROUP, version: "v1", resource: nameInCalicoGroup(CALICO_V1_GROUP, target.resource) };
   // The v1 CRD of CalicoNodeStatus has no status subresource.
   if (target.resource === "caliconodestatuses") delete next.subresource;
-  return { target: next, sent: (object) => convertToCalicoGroup(CALICO_V1_GROUP, object as KubeObject), received: fromV1 };
+  return { target: next, convertRequest: (object) => convertToCalicoGroup(CALICO_V1_GROUP, object as KubeObject), convertResponse: fromV1 };
 }
 
 /** @param group upstream's CALICO_API_GROUP. If it is unset, the group is detected through API discovery on first use. */
@@ -74,29 +74,29 @@ export function datastoreTransport(api: ApiTransport, group = process.env.CALICO
   async function routeOf<T extends Target>(target: T): Promise<Route<T>> {
     const isAffected = target.group === CALICO_V3_GROUP || target.resource === "customresourcedefinitions";
     if (isAffected) isV1 ??= await storesInV1(api);
-    return isAffected && isV1 ? routeToV1(target) : { target, sent: identity, received: identity };
+    return isAffected && isV1 ? routeToV1(target) : { target, convertRequest: identity, convertResponse: identity };
   }
   const routed = async <T extends Target, O>(target: T, request: (route: Route<T>) => Promise<O>): Promise<O> => {
     const route = await routeOf(target);
-    return route.received(await request(route));
+    return route.convertResponse(await request(route));
   };
   return {
     ...(api.host ? { host: api.host } : {}),
     get: (target, options) => routed(target, (r) => api.get(r.target, options)),
-    create: (target, object, options) => routed(target, (r) => api.create(r.target, r.sent(object), options)),
-    update: (target, object, options) => routed(target, (r) => api.update(r.target, r.sent(object), options)),
+    create: (target, object, options) => routed(target, (r) => api.create(r.target, r.convertRequest(object), options)),
+    update: (target, object, options) => routed(target, (r) => api.update(r.target, r.convertRequest(object), options)),
     patch: (target, type, patch, options) => routed(target, (r) => api.patch(r.target, type, patch, options)),
     delete: (target, options) => routed(target, (r) => api.delete(r.target, options)),
     deleteCollection: async (target, options) => api.deleteCollection((await routeOf(target)).target, options),
     async list<T>(target: Target, options?: object): Promise<KubeList<T>> {
       const route = await routeOf(target);
       const list = await api.list<T>(route.target, options);
-      return { ...list, items: list.items.map((item) => route.received(item)) };
+      return { ...list, items: list.items.map((item) => route.convertResponse(item)) };
     },
     async *watch<T>(target: Target, options: object, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
       const route = await routeOf(target);
       for await (const event of api.watch<T>(route.target, options, signal))
-        yield event.type === "BOOKMARK" ? event : { ...event, object: route.received(event.object) };
+        yield event.type === "BOOKMARK" ? event : { ...event, object: route.convertResponse(event.object) };
     },
     raw: (path) => api.raw(path),
   };

@@ -3,7 +3,7 @@ import { InformerFactory } from "../../client/informer.ts";
 import { builtin, type Collection, collection } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { untilTrue } from "../../testing/until.ts";
-import { collectionsOf, followObjects } from "./either-group.ts";
+import { collectionsOf, watchCalicoObjects } from "./either-group.ts";
 
 const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 const [v3, v1] = collectionsOf(collection("projectcalico.org", "v3", "tiers", "Tier", "Cluster")) as [Collection, Collection];
@@ -20,7 +20,7 @@ test("objects come from v1 while only it has a CRD, and one that both groups hav
 
   const seen: string[] = [];
   await using informers = new InformerFactory(api);
-  const synced = followObjects(informers, [v3], () => ({
+  const synced = watchCalicoObjects(informers, [v3], () => ({
     put: ({ metadata }) => seen.push(`${metadata.name} ${metadata.labels?.from}`),
     remove: ({ metadata }) => seen.push(`-${metadata.name}`),
   }));

@@ -3,7 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { CALICO_V1_GROUP, CALICO_V3_GROUP, nameInCalicoGroup, unpackMetadata } from "../../api/rules/calico-groups.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, keyOf } from "../../client/resources.ts";
-import { followServed } from "./served-kinds.ts";
+import { watchServedKinds } from "./served-kinds.ts";
 
 export interface ObjectHandler {
   put(object: KubeObject): void;
@@ -17,12 +17,12 @@ export const collectionsOf = <T>(kind: Collection<T>): Collection<T>[] =>
     : [kind];
 
 /** Restores the labels that upstream's clients pack into an annotation of v1 objects. */
-export const unpacked = <T extends KubeObject>(object: T): T => {
+export const withUnpackedMetadata = <T extends KubeObject>(object: T): T => {
   const metadata = unpackMetadata(object.metadata);
   return metadata === object.metadata ? object : { ...object, metadata };
 };
 
-class KindFollower {
+class KindWatcher {
   readonly candidates: readonly Collection[];
   readonly #informers: InformerFactory;
   readonly #handler: ObjectHandler;
@@ -37,15 +37,15 @@ class KindFollower {
   }
 
   /** Switches to the preferred served API group. Old objects are kept until the new informer has synced, so policies stay enforced. */
-  async choose(served: ReadonlySet<Collection>): Promise<void> {
-    const [before, source] = [this.#source, this.candidates.find((of) => served.has(of))];
+  async selectApiGroup(served: ReadonlySet<Collection>): Promise<void> {
+    const [before, source] = [this.#source, this.candidates.find((candidate) => served.has(candidate))];
     if (source === before) return;
     this.#source = source;
     if (before) void this.#informers.drop(before);
     const informer = source && this.#informers.for(source);
     const put = (object: KubeObject): void => {
       this.#known.set(keyOf(object), object);
-      this.#handler.put(unpacked(object));
+      this.#handler.put(withUnpackedMetadata(object));
     };
     informer?.on({ add: put, update: (_, object) => put(object), delete: (object) => this.#remove(object) });
     await informer?.synced;
@@ -60,27 +60,27 @@ class KindFollower {
 }
 
 /** Resolves when the handlers have received all existing objects. The caller must start `informers`. */
-export async function followObjects(
+export async function watchCalicoObjects(
   informers: InformerFactory,
   kinds: readonly Collection[],
   handlerOf: (kind: Collection) => ObjectHandler,
 ): Promise<void> {
-  const followers = kinds.map((kind) => new KindFollower(informers, kind, handlerOf(kind)));
+  const watchers = kinds.map((kind) => new KindWatcher(informers, kind, handlerOf(kind)));
   const served = new Set<Collection>();
-  const choose = () => Promise.all(followers.map((follower) => follower.choose(served)));
-  let isListed = false;
-  const changed = (): void => void (isListed && choose());
-  const candidates = followers.flatMap((follower) => follower.candidates);
-  await followServed(informers, candidates, {
-    served: (of) => {
-      served.add(of);
+  const choose = () => Promise.all(watchers.map((watcher) => watcher.selectApiGroup(served)));
+  let crdsSynced = false;
+  const changed = (): void => void (crdsSynced && choose());
+  const candidates = watchers.flatMap((watcher) => watcher.candidates);
+  await watchServedKinds(informers, candidates, {
+    onServed: (candidate) => {
+      served.add(candidate);
       changed();
     },
-    gone: (of) => {
-      served.delete(of);
+    onRemoved: (candidate) => {
+      served.delete(candidate);
       changed();
     },
   });
-  isListed = true;
+  crdsSynced = true;
   await choose();
 }

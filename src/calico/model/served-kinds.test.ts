@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { InformerFactory } from "../../client/informer.ts";
 import { builtin, collection } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { followServed } from "./served-kinds.ts";
+import { watchServedKinds } from "./served-kinds.ts";
 
 const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 const [tiers, pools] = [
@@ -22,9 +22,9 @@ test("kinds are reported while their CRDs are established, from one watch that k
   await api.create(definitions, define("pools.example.org", "False"));
   await api.create(definitions, define("others.example.org", "True"));
   await using informers = new InformerFactory(api);
-  const synced = followServed(informers, [tiers, pools], {
-    served: ({ kind }) => void events.push(kind),
-    gone: ({ kind }) => void events.push(`no ${kind}`),
+  const synced = watchServedKinds(informers, [tiers, pools], {
+    onServed: ({ kind }) => void events.push(kind),
+    onRemoved: ({ kind }) => void events.push(`no ${kind}`),
   });
   informers.start();
   await synced;

@@ -3,7 +3,7 @@ import type * as apiextensionsV1 from "../../api/gen/apiextensions/v1.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { builtin, type Collection } from "../../client/resources.ts";
 
-const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
+const crds = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 
 const isServed = ({ status }: apiextensionsV1.CustomResourceDefinition): boolean =>
   status?.conditions?.some((c) => c.type === "Established" && c.status === "True") ?? false;
@@ -13,13 +13,13 @@ const withoutSchemas = ({ metadata, status }: apiextensionsV1.CustomResourceDefi
   ({ metadata, status: { conditions: status?.conditions ?? [] } }) as unknown as apiextensionsV1.CustomResourceDefinition;
 
 /**
- * Calls `served` when a kind's CRD is established, and `gone` when it is deleted. Resolves after the initial sync, for
+ * Calls `onServed` when a kind's CRD is established, and `onRemoved` when it is deleted. Resolves after the initial sync, for
  * which the caller must start `informers`.
  */
-export function followServed<K extends Collection>(
+export function watchServedKinds<K extends Collection>(
   informers: InformerFactory,
   kinds: readonly K[],
-  { served, gone }: { served(kind: K): void; gone(kind: K): void },
+  { onServed, onRemoved }: { onServed(kind: K): void; onRemoved(kind: K): void },
 ): Promise<void> {
   const byName = new Map(kinds.map((kind) => [`${kind.resource}.${kind.group}`, kind]));
   const known = new Set<K>();
@@ -27,15 +27,15 @@ export function followServed<K extends Collection>(
     const kind = byName.get(definition.metadata.name!);
     if (!kind || known.has(kind) || !isServed(definition)) return;
     known.add(kind);
-    served(kind);
+    onServed(kind);
   };
-  const informer = informers.for(definitions, { keep: withoutSchemas });
+  const informer = informers.for(crds, { keep: withoutSchemas });
   informer.on({
     add: onDefinition,
     update: (_, definition) => onDefinition(definition),
     delete: ({ metadata }) => {
       const kind = byName.get(metadata.name!);
-      if (kind && known.delete(kind)) gone(kind);
+      if (kind && known.delete(kind)) onRemoved(kind);
     },
   });
   return informer.synced;

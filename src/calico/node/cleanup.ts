@@ -19,7 +19,7 @@ export async function cleanup({ protocol, links, tables }: CleanupOptions): Prom
   ]);
   const calicoRoutes = routes!.rows.filter((route) => route.protocol === String(protocol));
   const devicesToRemove = devices!.rows.filter(({ ifname = "" }) => links.includes(ifname));
-  await ip.must("ip", [
+  await ip.applyOrThrow("ip", [
     ...calicoRoutes.map(({ type = "unicast", dst, table = "main" }) => `route del ${type} ${dst} protocol ${protocol} table ${table}`),
     // tunl0 is the ipip module's fallback device and cannot be deleted, so flush its addresses and set it down.
     ...devicesToRemove.flatMap(({ ifname }) =>

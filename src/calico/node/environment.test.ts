@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { checkEnvironment, detect, felixEnvironment } from "./environment.ts";
+import { autodetectAddress, checkEnvironment, felixEnvironment } from "./environment.ts";
 
 test("the variables of calico.yaml are accepted, and those of missing features are rejected by name", () => {
   const env = {
@@ -32,5 +32,5 @@ test.each([
     { link: "eth0", address: "192.0.2.1" },
     { link: "eth1", address: "198.51.100.1" },
   ];
-  expect(detect(method, all, ["198.51.100.1"])?.link).toBe(link);
+  expect(autodetectAddress(method, all, ["198.51.100.1"])?.link).toBe(link);
 });

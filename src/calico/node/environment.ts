@@ -1,6 +1,6 @@
 // Parses and validates calico-node's environment variables, as its DaemonSet sets them.
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { type FelixSpec, usableFields } from "../resources/felix.ts";
+import { type FelixSpec, withoutInvalidFields } from "../resources/felix.ts";
 import { felixFields } from "../resources/felix-schema.ts";
 import { isIgnored, isUnsupported } from "../resources/schema.ts";
 
@@ -62,7 +62,7 @@ export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: 
     }
     const value = parseValue(schema.type, text);
     if (value === 0 && field.includes("MTU")) continue;
-    if (value === undefined || !(field in usableFields({ [field]: value }))) throw new Error(`${name}=${text} is not valid`);
+    if (value === undefined || !(field in withoutInvalidFields({ [field]: value }))) throw new Error(`${name}=${text} is not valid`);
     if (isUnsupported(schema, value)) throw new Error(`${name}=${text}: ${schema.description}`);
     spec[field] = value;
   }
@@ -83,7 +83,7 @@ const VIRTUAL_INTERFACES =
  * The address that IP_AUTODETECTION_METHOD chooses, for the methods that need only the host's addresses.
  * @param internal the Node's InternalIPs
  */
-export function detect(method: string, all: readonly HostAddress[], internal: readonly string[]): HostAddress | undefined {
+export function autodetectAddress(method: string, all: readonly HostAddress[], internal: readonly string[]): HostAddress | undefined {
   const at = method.indexOf("=");
   const [name, list] = at < 0 ? [method, []] : [method.slice(0, at), method.slice(at + 1).split(",")];
   const isNamed = ({ link }: HostAddress) => list.some((pattern) => new RegExp(pattern.trim()).test(link));

@@ -8,12 +8,12 @@ import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { BgpNode, ClusterSource } from "../bgp/mod.ts";
-import { Collector, Ipam } from "../ipam/mod.ts";
+import { Ipam, IpamGarbageCollector } from "../ipam/mod.ts";
 import { Overlay, type OverlayOptions } from "../overlay/overlay.ts";
 import { kubeControllersConfigurations, leakGracePeriod } from "../resources/kube-controllers.ts";
 import type { ReportClass } from "../resources/node-status.ts";
-import { Publisher } from "./publisher.ts";
-import { Reporter } from "./reporter.ts";
+import { NodeAddressPublisher } from "./publisher.ts";
+import { NodeStatusReporter } from "./reporter.ts";
 
 export interface CalicoNodeOptions {
   transport: ApiTransport;
@@ -23,7 +23,7 @@ export interface CalicoNodeOptions {
   /** One of the uplink's IPv4 addresses. The first by default. */
   address?: string | undefined;
   /** A host address that is inside an IPPool. The node claims the address's IPAM block, so that other hosts get a route to it. */
-  announced?: string | undefined;
+  advertisedHostAddress?: string | undefined;
   /** The control socket's path, or "" for none. */
   controlSocket: string;
   /** The rtm_protocol that identifies the BGP speaker's kernel routes. */
@@ -46,11 +46,11 @@ export class CalicoNode implements Component {
   readonly #bgp: BgpNode;
   readonly #ipam: Ipam;
   readonly #overlay: Overlay;
-  readonly #reporter: Reporter;
-  readonly #publisher: Publisher;
-  readonly #end = new AbortController();
-  #collecting: Promise<void> = Promise.resolve();
-  #problem: string | undefined = "waiting for the node to be registered";
+  readonly #reporter: NodeStatusReporter;
+  readonly #publisher: NodeAddressPublisher;
+  readonly #abort = new AbortController();
+  #gcLoop: Promise<void> = Promise.resolve();
+  #notReadyReason: string | undefined = "waiting for the node to be registered";
 
   constructor(options: CalicoNodeOptions) {
     this.#o = options;
@@ -68,23 +68,24 @@ export class CalicoNode implements Component {
       source: new ClusterSource({ transport, namespace: NAMESPACE }),
     });
     const report = (classes: readonly ReportClass[]) => this.#bgp.report(classes);
-    this.#reporter = new Reporter({ transport, nodeName, report, clock: this.#clock, log: this.#log });
+    this.#reporter = new NodeStatusReporter({ transport, nodeName, report, clock: this.#clock, log: this.#log });
     // Claim the block for each new Node object, because deleting a Node releases its blocks.
-    const registered = async () => options.announced && this.#ipam.claimBlockOf(parseAddress(options.announced)!, nodeName);
-    this.#publisher = new Publisher({ ...options, registered, clock: this.#clock, log: this.#log });
+    const onNodeRegistered = async () =>
+      options.advertisedHostAddress && this.#ipam.claimBlockOf(parseAddress(options.advertisedHostAddress)!, nodeName);
+    this.#publisher = new NodeAddressPublisher({ ...options, onNodeRegistered, clock: this.#clock, log: this.#log });
   }
 
   async start(): Promise<void> {
     await this.#publisher.start();
-    if (this.#end.signal.aborted) return;
+    if (this.#abort.signal.aborted) return;
     await Promise.all([this.#bgp.start(), this.#overlay.start()]);
-    this.#problem = undefined;
+    this.#notReadyReason = undefined;
     this.#reporter.start();
-    this.#collecting = this.#collect();
+    this.#gcLoop = this.#runIpamGc();
   }
 
   notReady(): string | undefined {
-    return this.#publisher.problem ?? this.#problem ?? this.#overlay.notReady() ?? this.#bgp.notReady();
+    return this.#publisher.problem ?? this.#notReadyReason ?? this.#overlay.notReady() ?? this.#bgp.notReady();
   }
 
   /** The pods' MTU. */
@@ -98,10 +99,10 @@ export class CalicoNode implements Component {
 
   /** Routes and devices stay in place. */
   async stop(): Promise<void> {
-    this.#end.abort();
-    this.#problem = "stopped";
+    this.#abort.abort();
+    this.#notReadyReason = "stopped";
     await Promise.all([this.#bgp.stop(), this.#overlay.stop(), this.#reporter.stop(), this.#publisher.stop()]);
-    await this.#collecting;
+    await this.#gcLoop;
   }
 
   async #leakGracePeriod(): Promise<number | undefined> {
@@ -114,10 +115,10 @@ export class CalicoNode implements Component {
     }
   }
 
-  async #collect(): Promise<void> {
+  async #runIpamGc(): Promise<void> {
     const { transport, nodeName } = this.#o;
-    const collector = new Collector(transport, this.#ipam, nodeName);
-    const { signal } = this.#end;
+    const collector = new IpamGarbageCollector(transport, this.#ipam, nodeName);
+    const { signal } = this.#abort;
     let grace: number | undefined;
     while (!signal.aborted) {
       await wait(this.#clock, Math.min(GC_INTERVAL, Math.max(grace || GC_INTERVAL, MIN_GC_INTERVAL)), signal);

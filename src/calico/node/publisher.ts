@@ -9,28 +9,28 @@ import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { addressesOf, annotate, listInterfaces } from "../model/annotations.ts";
 
-export interface PublisherOptions {
+export interface NodeAddressPublisherOptions {
   transport: ApiTransport;
   nodeName: string;
   uplink: string;
   address?: string | undefined;
   /** Called for each new Node object of this name, and again if it throws. */
-  registered(): Promise<unknown>;
+  onNodeRegistered(): Promise<unknown>;
   clock: Clock;
   log: Logger;
 }
 
-export class Publisher {
-  readonly #o: PublisherOptions;
+export class NodeAddressPublisher {
+  readonly #o: NodeAddressPublisherOptions;
   readonly #informer: Informer<coreV1.Node>;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   readonly #published = Promise.withResolvers<void>();
   #resync: Resync | undefined;
   #unwatch: (() => Promise<void>) | undefined;
   #uid: string | undefined;
   #problem: string | undefined;
 
-  constructor(options: PublisherOptions) {
+  constructor(options: NodeAddressPublisherOptions) {
     this.#o = options;
     this.#informer = new Informer(options.transport, nodes, { clock: options.clock, fieldSelector: `metadata.name=${options.nodeName}` });
   }
@@ -43,29 +43,29 @@ export class Publisher {
   async start(): Promise<void> {
     const { clock, uplink } = this.#o;
     await addressesOf(uplink);
-    if (this.#end.signal.aborted) return;
+    if (this.#abort.signal.aborted) return;
     const options = { clock, changed: () => false, failed: () => this.#problem !== undefined, period: Number.POSITIVE_INFINITY };
-    const resync = new Resync(options, () => this.#sync(), this.#end.signal);
+    const resync = new Resync(options, () => this.#sync(), this.#abort.signal);
     this.#resync = resync;
-    this.#unwatch = watchAddresses(() => resync.now());
-    this.#informer.on({ add: () => resync.now(), update: () => resync.now() });
+    this.#unwatch = watchAddresses(() => resync.requestSync());
+    this.#informer.on({ add: () => resync.requestSync(), update: () => resync.requestSync() });
     this.#informer.start();
     await this.#published.promise;
   }
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     this.#published.resolve();
-    await Promise.all([this.#informer.stop(), this.#unwatch?.(), this.#resync?.ended]);
+    await Promise.all([this.#informer.stop(), this.#unwatch?.(), this.#resync?.stopped]);
   }
 
   async #sync(): Promise<void> {
-    const { transport, nodeName, uplink, address, registered, log } = this.#o;
+    const { transport, nodeName, uplink, address, onNodeRegistered, log } = this.#o;
     const node = this.#informer.lister.get(nodeName);
     if (!node) return;
     try {
       const [{ IPv4 = null, IPv6 = null }, interfaces] = await Promise.all([addressesOf(uplink, address), listInterfaces()]);
-      if (node.metadata.uid !== this.#uid) await registered();
+      if (node.metadata.uid !== this.#uid) await onNodeRegistered();
       this.#uid = node.metadata.uid;
       await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6 });
       // Resolve first: BGP does not need the interfaces, and must be able to start while the API server is down.

@@ -3,7 +3,7 @@ import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type ReportClass } from "../resources/node-status.ts";
-import { Reporter } from "./reporter.ts";
+import { NodeStatusReporter } from "./reporter.ts";
 
 test("a node periodically updates its own CalicoNodeStatuses, and no others", async () => {
   const clock = new SimulatedClock();
@@ -13,7 +13,7 @@ test("a node periodically updates its own CalicoNodeStatuses, and no others", as
     requests.push(classes.join());
     return {};
   };
-  const reporter = new Reporter({ transport: api, nodeName: "n1", report, clock, log: logger("test") });
+  const reporter = new NodeStatusReporter({ transport: api, nodeName: "n1", report, clock, log: logger("test") });
   const make = (name: string, node: string, updatePeriodSeconds: number) =>
     api.create(calicoNodeStatuses, { metadata: { name }, spec: { node, classes: ["BGP"], updatePeriodSeconds } });
   await make("often", "n1", 10);

@@ -7,7 +7,7 @@ import type { Logger } from "../../platform/log.ts";
 import type { Clock, Timer } from "../../platform/time/clock.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type NodeReport, type ReportClass } from "../resources/node-status.ts";
 
-export interface ReporterOptions {
+export interface NodeStatusReporterOptions {
   transport: ApiTransport;
   nodeName: string;
   /** Returns undefined while the speaker is not running. */
@@ -16,12 +16,12 @@ export interface ReporterOptions {
   log: Logger;
 }
 
-export class Reporter {
-  readonly #o: ReporterOptions;
+export class NodeStatusReporter {
+  readonly #o: NodeStatusReporterOptions;
   readonly #informer: Informer<CalicoNodeStatus>;
   readonly #timers = new Map<string, Timer>();
 
-  constructor(options: ReporterOptions) {
+  constructor(options: NodeStatusReporterOptions) {
     this.#o = options;
     this.#informer = new Informer(options.transport, calicoNodeStatuses, { clock: options.clock, log: options.log });
     const put = (object: CalicoNodeStatus) => void this.#updateStatus(object);

@@ -7,7 +7,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedAddresses } from "../../network/kernel/addresses.ts";
 import { ipPools } from "../ipam/model/resources.ts";
-import { detect, type Environment, type HostAddress } from "./environment.ts";
+import { autodetectAddress, type Environment, type HostAddress } from "./environment.ts";
 
 const CAN_REACH = "can-reach=";
 
@@ -19,7 +19,7 @@ async function sourceFor(destination: string): Promise<string | undefined> {
 }
 
 /** Returns the host address that $IP or $IP_AUTODETECTION_METHOD selects, or undefined if both are unset. Throws if none matches. */
-export async function chosenAddress({ IP, IP_AUTODETECTION_METHOD }: Environment, node: coreV1.Node): Promise<HostAddress | undefined> {
+export async function selectNodeAddress({ IP, IP_AUTODETECTION_METHOD }: Environment, node: coreV1.Node): Promise<HostAddress | undefined> {
   if (!IP && !IP_AUTODETECTION_METHOD) return undefined;
   const method = IP_AUTODETECTION_METHOD || "first-found";
   const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
@@ -35,7 +35,9 @@ export async function chosenAddress({ IP, IP_AUTODETECTION_METHOD }: Environment
   const found = isGiven
     ? withAddress(IP)
     : (publishedAddress ??
-      (method.startsWith(CAN_REACH) ? withAddress(await sourceFor(method.slice(CAN_REACH.length))) : detect(method, all, internal)));
+      (method.startsWith(CAN_REACH)
+        ? withAddress(await sourceFor(method.slice(CAN_REACH.length)))
+        : autodetectAddress(method, all, internal)));
   if (!found) throw new Error(`no IPv4 address of this host matches ${isGiven ? `IP=${IP}` : `IP_AUTODETECTION_METHOD=${method}`}`);
   return found;
 }

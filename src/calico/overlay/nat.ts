@@ -21,18 +21,20 @@ export function natBase({ family, pools, excluded = [], portRange, address }: Na
   const translated = familyPools.filter(({ natOutgoing }) => natOutgoing).map(({ network }) => network);
   if (translated.length === 0) return undefined;
   const ip = family === "IPv4" ? "ip" : "ip6";
-  const inside = [...familyPools.map(({ network }) => network), ...excluded.filter((n) => n.family === family)];
+  const exemptDestinations = [...familyPools.map(({ network }) => network), ...excluded.filter((n) => n.family === family)];
   const outgoing = `${ip} saddr ${setOf(translated)} ${ip} daddr != @inside`;
   const ports = portRange?.replace(":", "-");
-  const to = (range = "") =>
+  const natAction = (range = "") =>
     address ? `snat to ${family === "IPv6" ? `[${address}]` : address}${range}` : `masquerade${range ? ` to ${range}` : ""}`;
   return {
-    sets: { inside: `{ type ${family === "IPv4" ? "ipv4_addr" : "ipv6_addr"}; flags interval; auto-merge; elements = ${setOf(inside)}; }` },
+    sets: {
+      inside: `{ type ${family === "IPv4" ? "ipv4_addr" : "ipv6_addr"}; flags interval; auto-merge; elements = ${setOf(exemptDestinations)}; }`,
+    },
     chains: [
       {
         name: "outgoing",
         hook: "nat hook postrouting priority srcnat + 1",
-        rules: [...(ports ? [`${outgoing} meta l4proto { tcp, udp } ${to(`:${ports}`)}`] : []), `${outgoing} ${to()}`],
+        rules: [...(ports ? [`${outgoing} meta l4proto { tcp, udp } ${natAction(`:${ports}`)}`] : []), `${outgoing} ${natAction()}`],
       },
     ],
   };

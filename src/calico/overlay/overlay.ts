@@ -22,7 +22,14 @@ import { isForLoadBalancers } from "../ipam/pools.ts";
 import { addressAnnotation, annotate } from "../model/annotations.ts";
 import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
 import { NatTables } from "./nat-tables.ts";
-import { encapsulatedPools, isOn, type NodeNetwork, type OverlayHost, type OverlayPool, overlayRoutes } from "./routes.ts";
+import {
+  encapsulatedPools,
+  isEncapsulationEnabled,
+  type NodeNetwork,
+  type OverlayHost,
+  type OverlayPool,
+  overlayRoutes,
+} from "./routes.ts";
 import { WireGuard, type WireGuardNames, type WireGuardSettings, wireguardSettings } from "./wireguard.ts";
 
 export interface OverlayOptions {
@@ -48,8 +55,8 @@ export interface OverlayOptions {
 /** Marks routes (rtm_protocol), as upstream's Felix does. */
 const PROTOCOL = "80";
 const families: readonly Family[] = ["IPv4", "IPv6"];
-const PORT = 4789;
-const PERIOD = 90_000;
+const VXLAN_PORT = 4789;
+const RESYNC_PERIOD = 90_000;
 /** The encapsulation overhead in bytes. */
 const overhead = { IPv4: 50, IPv6: 70, ipip: 20 } as const;
 
@@ -80,11 +87,11 @@ export class Overlay {
   readonly #informers: InformerFactory;
   readonly #nat: NatTables;
   readonly #wireguard: Record<Family, WireGuard>;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   #events: RouteEvents | undefined;
   #resync: Resync | undefined;
   /** Families with no overlay state. They are skipped, because every new pod triggers a resync. */
-  readonly #clean = new Set<Family>();
+  readonly #unusedFamilies = new Set<Family>();
   #pools: OverlayPool[] = [];
   /** The pools from which pods get addresses. */
   #podPools: Network[] = [];
@@ -101,22 +108,26 @@ export class Overlay {
 
   /** Resolves after the first sync. */
   async start(): Promise<void> {
-    const resync = () => this.#resync?.now();
-    for (const of of [nodes, ipPools, felixConfigurations])
-      this.#informers.for(of as typeof nodes).on({ add: resync, update: resync, delete: resync });
+    const resync = () => this.#resync?.requestSync();
+    for (const kind of [nodes, ipPools, felixConfigurations])
+      this.#informers.for(kind as typeof nodes).on({ add: resync, update: resync, delete: resync });
     this.#informers.start();
     await this.#informers.synced();
-    if (this.#end.signal.aborted) return;
+    if (this.#abort.signal.aborted) return;
     const { clock } = this.#o;
     const events = new RouteEvents();
     this.#events = events;
-    const changed = () => (events.changed() && (this.#clean.size < families.length || this.#encrypts)) || this.#nat.changed();
+    const changed = () => (events.changed() && (this.#unusedFamilies.size < families.length || this.#encrypts)) || this.#nat.changed();
     const first = Promise.withResolvers<void>();
     const sync = async () => {
       await this.#sync();
       first.resolve();
     };
-    this.#resync = new Resync({ clock, changed, failed: () => this.#problem !== undefined, period: PERIOD }, sync, this.#end.signal);
+    this.#resync = new Resync(
+      { clock, changed, failed: () => this.#problem !== undefined, period: RESYNC_PERIOD },
+      sync,
+      this.#abort.signal,
+    );
     await first.promise;
   }
 
@@ -126,14 +137,16 @@ export class Overlay {
 
   /** The pods' MTU: the lowest of all paths to other hosts. */
   get mtu(): number {
-    const tunnelMtus = encapsulatedPools(this.#pools).map(({ network, vxlan }) => this.#mtuOf(isOn(vxlan) ? network.family : "ipip"));
+    const tunnelMtus = encapsulatedPools(this.#pools).map(({ network, vxlan }) =>
+      this.#mtuOf(isEncapsulationEnabled(vxlan) ? network.family : "ipip"),
+    );
     return Math.min(this.#o.uplinkMtu, ...tunnelMtus, ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []));
   }
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     await this.#informers.stop();
-    await this.#resync?.ended;
+    await this.#resync?.stopped;
     this.#events?.[Symbol.dispose]();
     this.#events = undefined;
   }
@@ -200,7 +213,7 @@ export class Overlay {
       return [];
     }
     if (!this.#informers.has(ipamBlocks)) {
-      const resync = () => this.#resync?.now();
+      const resync = () => this.#resync?.requestSync();
       const informer = this.#informers.for(ipamBlocks);
       informer.on({ add: (_, initial) => initial || resync(), update: resync, delete: resync });
       informer.start();
@@ -233,20 +246,22 @@ export class Overlay {
   async #syncTunnels(family: Family, all: readonly NodeNetwork[], problems: string[]): Promise<string[]> {
     const { links, uplink, nodeName } = this.#o;
     const familyPools = encapsulatedPools(this.#pools).filter(({ network }) => network.family === family);
-    if (familyPools.length > 0) this.#clean.delete(family);
-    else if (this.#clean.has(family)) return [];
+    if (familyPools.length > 0) this.#unusedFamilies.delete(family);
+    else if (this.#unusedFamilies.has(family)) return [];
     const { self, hosts } = this.#hosts(family);
     const changes: string[] = [];
-    const usesVxlan = familyPools.some(({ vxlan }) => isOn(vxlan));
+    const usesVxlan = familyPools.some(({ vxlan }) => isEncapsulationEnabled(vxlan));
     const localHost = hosts.find(({ name }) => name === nodeName);
     if (usesVxlan && localHost) changes.push(...(await this.#syncVxlanDevice(family, localHost, familyPools)));
     const ipip =
-      family === "IPv4" && familyPools.some((pool) => isOn(pool.ipip)) ? await this.#syncIpipDevice(localHost, problems) : undefined;
+      family === "IPv4" && familyPools.some((pool) => isEncapsulationEnabled(pool.ipip))
+        ? await this.#syncIpipDevice(localHost, problems)
+        : undefined;
     const nodeNetworks = all.filter(({ network }) => network.family === family);
     const encapsulation = self
       ? overlayRoutes({
           family,
-          self: { name: nodeName, within: self },
+          self: { name: nodeName, subnet: self },
           hosts,
           pools: familyPools,
           nodeNetworks,
@@ -274,7 +289,7 @@ export class Overlay {
       changes.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
       await this.#releaseVxlanAddress(family);
     }
-    if (familyPools.length === 0 && problems.length === 0) this.#clean.add(family);
+    if (familyPools.length === 0 && problems.length === 0) this.#unusedFamilies.add(family);
     return changes;
   }
 
@@ -283,7 +298,7 @@ export class Overlay {
     const { ipam, nodeName, transport, links, uplink, vni } = this.#o;
     const names = annotationsOf[family];
     const handle = `${names.handle}-${nodeName}`;
-    const inVxlan = pools.filter(({ vxlan }) => isOn(vxlan)).map(({ network }) => network);
+    const inVxlan = pools.filter(({ vxlan }) => isEncapsulationEnabled(vxlan)).map(({ network }) => network);
     // If the API server is down, fall back to the tunnel address in the cached Node, so that the device can still be repaired.
     const assigned = await ipam
       .addressesOf(handle)
@@ -303,14 +318,14 @@ export class Overlay {
       mac,
       mtu: this.#mtuOf(family),
       vni: vxlanVNI ?? vni,
-      port: vxlanPort ?? PORT,
+      port: vxlanPort ?? VXLAN_PORT,
       gbp: false,
       learning: false,
       link: uplink,
       local: formatAddress(localHost.address),
     };
     const { commands } = deviceChanges(device, hostNetwork(address), found!.rows[0]);
-    await this.#ip.must("ip", commands);
+    await this.#ip.applyOrThrow("ip", commands);
     const node = this.#informers.for(nodes).lister.get(nodeName)!;
     await annotate(transport, node, { [names.address]: formatAddress(address), [names.mac]: mac });
     return commands;
@@ -331,7 +346,7 @@ export class Overlay {
     if (!localHost) return undefined;
     const [found] = await this.#ip.list<{ mtu: number }>("ip", [`link show dev ${name}`]);
     if (found!.failed === undefined) {
-      if (found!.rows[0]?.mtu !== this.#mtuOf("ipip")) await this.#ip.must("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
+      if (found!.rows[0]?.mtu !== this.#mtuOf("ipip")) await this.#ip.applyOrThrow("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
       return name;
     }
     const [created] = await this.#ip.apply("ip", [

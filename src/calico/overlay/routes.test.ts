@@ -15,7 +15,7 @@ const nodeNetworks = [1, 2, 3].map((n) => ({ network: parseNetwork(`10.1.${n}.0/
 /** Returns the overlay's routes as lines such as "10.1.2.0/26 via 192.0.2.2 dev eth0". */
 const routes = (modes: { vxlan?: Encapsulation; ipip?: Encapsulation }, overrides: Partial<Parameters<typeof overlayRoutes>[0]> = {}) =>
   overlayRoutes({
-    ...{ family: "IPv4", self: { name: "n1", within: parseNetwork("192.0.2.1/24") }, hosts, nodeNetworks },
+    ...{ family: "IPv4", self: { name: "n1", subnet: parseNetwork("192.0.2.1/24") }, hosts, nodeNetworks },
     pools: [{ network: parseNetwork("10.1.0.0/16"), vxlan: "Never", ipip: "Never", ...modes }],
     links: { uplink: "eth0", vxlan: "vxlan.calico", ipip: "tunl0" },
     ...overrides,

@@ -25,10 +25,10 @@ export interface NodeNetwork {
 }
 
 /** The input from which the overlay routes of one IP family are computed. */
-export interface Overlay {
+export interface OverlayTopology {
   family: Family;
   /** This host, and the network that its address is in. */
-  self: { name: string; within: Network };
+  self: { name: string; subnet: Network };
   hosts: readonly OverlayHost[];
   pools: readonly OverlayPool[];
   nodeNetworks: readonly NodeNetwork[];
@@ -36,11 +36,11 @@ export interface Overlay {
   links: { uplink: string; vxlan: string; ipip?: string };
 }
 
-export const isOn = (mode: Encapsulation) => mode === "Always" || mode === "CrossSubnet";
+export const isEncapsulationEnabled = (mode: Encapsulation) => mode === "Always" || mode === "CrossSubnet";
 
 /** Returns the pools that use VXLAN or IPIP. Routes to unencapsulated pools come from BGP. */
 export const encapsulatedPools = (pools: readonly OverlayPool[]): OverlayPool[] =>
-  pools.filter(({ vxlan, ipip }) => isOn(vxlan) || isOn(ipip));
+  pools.filter(({ vxlan, ipip }) => isEncapsulationEnabled(vxlan) || isEncapsulationEnabled(ipip));
 
 export interface OverlayRoutes {
   routes: Route[];
@@ -49,7 +49,7 @@ export interface OverlayRoutes {
   problems: string[];
 }
 
-export function overlayRoutes({ self, hosts, pools, nodeNetworks, links }: Overlay): OverlayRoutes {
+export function overlayRoutes({ self, hosts, pools, nodeNetworks, links }: OverlayTopology): OverlayRoutes {
   const known = new Map(hosts.map((host) => [host.name, host]));
   const found: OverlayRoutes = { routes: [], vteps: [], problems: [] };
   const vteps = new Map<string, Vtep>();
@@ -58,7 +58,7 @@ export function overlayRoutes({ self, hosts, pools, nodeNetworks, links }: Overl
     const host = known.get(name);
     if (!pool || !host || name === self.name) continue;
     const via = formatAddress(host.address);
-    const isSameSubnet = contains(self.within, host.address);
+    const isSameSubnet = contains(self.subnet, host.address);
     const encapsulates = (mode: Encapsulation) => mode === "Always" || (mode === "CrossSubnet" && !isSameSubnet);
     if (encapsulates(pool.vxlan)) {
       if (!host.vtep) {

@@ -1,7 +1,7 @@
 // Computes the routing table that sends traffic between nodes through WireGuard. It is consulted before the main table.
 import { type Address, addressBits, formatAddress, formatNetwork, type Network, overlaps } from "../../api/rules/ip.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
-import { KEY } from "../../network/wireguard/keys.ts";
+import { WIREGUARD_KEY_PATTERN } from "../../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../../network/wireguard/messages.ts";
 import type { NodeNetwork } from "./routes.ts";
 
@@ -26,23 +26,23 @@ export interface WireGuardNetwork {
 }
 
 /** The route type for each CIDR. "unicast" routes through the WireGuard device, and "throw" continues the lookup in the main table. */
-export type Table = Map<string, "unicast" | "throw" | "unreachable">;
+export type RouteTable = Map<string, "unicast" | "throw" | "unreachable">;
 
 export interface WireGuardPlan {
   peers: WireGuardPeer[];
-  table: Table;
+  table: RouteTable;
   problems: string[];
 }
 
 /** Computes the peers and routes. Pods on a node with no public key are unreachable, whereas upstream Felix sends to them unencrypted. */
 export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepalive }: WireGuardNetwork): WireGuardPlan {
-  const table: Table = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
+  const table: RouteTable = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
   const plan: WireGuardPlan = { peers: [], table, problems: [] };
   const byHost = Map.groupBy(nodeNetworks, ({ host }) => host);
   const byKey = Map.groupBy(hosts, ({ publicKey }) => publicKey);
   for (const { name, address, publicKey = "" } of hosts) {
     const cidrs = [...new Set((byHost.get(name) ?? []).map(({ network }) => formatNetwork(network)))];
-    const isPeer = name !== self && KEY.test(publicKey) && byKey.get(publicKey)!.length === 1;
+    const isPeer = name !== self && WIREGUARD_KEY_PATTERN.test(publicKey) && byKey.get(publicKey)!.length === 1;
     for (const cidr of cidrs) table.set(cidr, name === self ? "throw" : isPeer ? "unicast" : "unreachable");
     if (isPeer)
       plan.peers.push({
@@ -67,7 +67,7 @@ export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepaliv
 const cidrOf = ({ dst }: ListedRoute): string => (dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`);
 
 /** Returns the `ip` commands that sync a routing table. */
-export function tableChanges(id: number, device: string, desired: Table, found: readonly ListedRoute[]): string[] {
+export function tableChanges(id: number, device: string, desired: RouteTable, found: readonly ListedRoute[]): string[] {
   const current = new Map(found.map((route) => [cidrOf(route), route]));
   const isUpToDate = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
   return [

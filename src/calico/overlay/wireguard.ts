@@ -15,7 +15,7 @@ import type { Ipam } from "../ipam/mod.ts";
 import { addressAnnotation, annotate } from "../model/annotations.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { NodeNetwork } from "./routes.ts";
-import { type Table, tableChanges, type WireGuardHost, wireguardPlan } from "./wireguard-routes.ts";
+import { type RouteTable, tableChanges, type WireGuardHost, wireguardPlan } from "./wireguard-routes.ts";
 
 export interface WireGuardNames {
   links: Readonly<Record<Family, string>>;
@@ -93,7 +93,7 @@ async function syncRule(family: Family, table: number, priority: number | undefi
 async function syncTable(
   family: Family,
   { table, links }: Omit<WireGuardNames, "keyFile">,
-  desired: Table,
+  desired: RouteTable,
   problems: string[],
 ): Promise<string[]> {
   const ip = new IpRoute();
@@ -152,9 +152,9 @@ export class WireGuard {
     const nodeNetworks = [...blocks, ...nodeAddresses].filter(({ network }) => pools.some((pool) => overlaps(pool, network)));
     const plan = wireguardPlan({ self: nodeName, hosts, pools, nodeNetworks, ...settings });
     problems.push(...plan.problems);
-    const done: string[] = [];
+    const changes: string[] = [];
     try {
-      done.push(
+      changes.push(
         ...(await this.#syncDevice(
           settings,
           plan.peers,
@@ -169,9 +169,9 @@ export class WireGuard {
       if (!link!.rows[0]?.flags.includes("UP"))
         for (const [cidr, type] of plan.table) if (type === "unicast") plan.table.set(cidr, "unreachable");
     }
-    done.push(...(await syncTable(this.#family, this.#options, plan.table, problems)));
+    changes.push(...(await syncTable(this.#family, this.#options, plan.table, problems)));
     await syncRule(this.#family, table, settings.rulePriority);
-    return done;
+    return changes;
   }
 
   async disable(localNode: core.Node | undefined): Promise<void> {
@@ -206,8 +206,8 @@ export class WireGuard {
         attributes: { type: names.type },
       }));
     const privateKey = loadPrivateKey(keyFile);
-    const done = await this.#device.sync({ privateKey, port, mtu, peers, subnets: [hostNetwork(address)] });
+    const changes = await this.#device.sync({ privateKey, port, mtu, peers, subnets: [hostNetwork(address)] });
     if (localNode) await annotate(transport, localNode, { [names.key]: publicKeyOf(privateKey), [names.address]: formatAddress(address) });
-    return done;
+    return changes;
   }
 }

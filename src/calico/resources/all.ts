@@ -8,7 +8,7 @@ import { nodeStatusDefinition } from "./node-status.ts";
 import { policyDefinitions, stagedDefinitions } from "./policies.ts";
 
 /** The CRDs of all kinds that kubun's Calico supports. */
-export const allDefinitions = [
+export const calicoCrds = [
   ...policyDefinitions,
   ...stagedDefinitions,
   clusterPolicyDefinition,

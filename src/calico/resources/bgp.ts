@@ -1,6 +1,17 @@
 // The CRDs of the BGP resources.
 
-import { checks, definition, flag, ignored, integer as number, object, type Schema, list as shared, text, unsupported } from "./schema.ts";
+import {
+  celValidations,
+  clusterScopedCrd,
+  flag,
+  ignored,
+  integer as number,
+  object,
+  type Schema,
+  list as shared,
+  text,
+  unsupported,
+} from "./schema.ts";
 
 const list = (items: Schema, maxItems = 500): Schema => shared(items, { maxItems });
 
@@ -15,7 +26,7 @@ const password = object({
   secretKeyRef: object({ name: text(), key: text(), optional: flag }, { required: ["key"] }),
 });
 
-const excludes = (a: string, b: string): [string, string] => [
+const mutuallyExclusive = (a: string, b: string): [string, string] => [
   `!has(self.${a}) || size(self.${a}) == 0 || !has(self.${b}) || size(self.${b}) == 0`,
   `${a} and ${b} cannot both be set`,
 ];
@@ -41,7 +52,7 @@ const configuration = object(
     ...ignored(text(), "logSeverityScreen"),
     ...ignored(list(text()), "ignoredInterfaces"),
   },
-  checks(needsMesh("nodeMeshPassword"), needsMesh("nodeMeshMaxRestartTime")),
+  celValidations(needsMesh("nodeMeshPassword"), needsMesh("nodeMeshMaxRestartTime")),
 );
 
 const peer = object(
@@ -63,9 +74,9 @@ const peer = object(
       reversePeering: text({ enum: ["Auto", "Manual"] }),
     },
   },
-  checks(
-    excludes("node", "nodeSelector"),
-    excludes("peerIP", "peerSelector"),
+  celValidations(
+    mutuallyExclusive("node", "nodeSelector"),
+    mutuallyExclusive("peerIP", "peerSelector"),
     ["!has(self.peerSelector) || size(self.peerSelector) == 0 || !has(self.asNumber)", "asNumber must be empty when peerSelector is set"],
     [
       "!has(self.keepOriginalNextHop) || !self.keepOriginalNextHop || !has(self.nextHopMode)",
@@ -107,7 +118,7 @@ const rules = (bits: 32 | 128) =>
       },
       {
         required: ["action"],
-        ...checks(
+        ...celValidations(
           ["has(self.cidr) == has(self.matchOperator)", "cidr and matchOperator must both be set or both be empty"],
           ["!has(self.prefixLength) || has(self.cidr)", "cidr is required when prefixLength is set"],
           [
@@ -140,5 +151,5 @@ const bfd = object({
 const kinds = { BGPConfiguration: configuration, BGPPeer: peer, BGPFilter: filter, BFDConfiguration: bfd };
 
 export const bgpDefinitions = Object.entries(kinds).map(([kind, spec]) =>
-  definition(kind, spec, kind === "BGPConfiguration" ? { optionalSpec: true, shortNames: ["bgpconfig", "bgpconfigs"] } : {}),
+  clusterScopedCrd(kind, spec, kind === "BGPConfiguration" ? { optionalSpec: true, shortNames: ["bgpconfig", "bgpconfigs"] } : {}),
 );

@@ -1,7 +1,7 @@
 // The ClusterInformation CRD. Calico's tools read it first, to check that the datastore is ready.
-import { definition, flag, object, text } from "./schema.ts";
+import { clusterScopedCrd, flag, object, text } from "./schema.ts";
 
-export const clusterInformationDefinition = definition(
+export const clusterInformationDefinition = clusterScopedCrd(
   "ClusterInformation",
   object({
     clusterGUID: text(),

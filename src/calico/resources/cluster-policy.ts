@@ -1,7 +1,7 @@
 // ClusterNetworkPolicy, the successor of AdminNetworkPolicy: the standard channel of policy.networking.k8s.io/v1alpha2.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { checks, definition, integer, list, mapOf, object, type Schema, text } from "./schema.ts";
+import { celValidations, clusterScopedCrd, integer, list, mapOf, object, type Schema, text } from "./schema.ts";
 
 interface NamespacedPods {
   namespaceSelector?: metaV1.LabelSelector;
@@ -55,29 +55,29 @@ const exactlyOne = { minProperties: 1, maxProperties: 1 };
 const listLimits = { minItems: 1, maxItems: 25 };
 
 const pods = object({ namespaceSelector: selector, podSelector: selector }, { required: ["podSelector"] });
-const networks = list({ ...text({ maxLength: 43 }), ...checks(["isCIDR(self)", "Invalid CIDR format provided"]) }, listLimits);
+const networks = list({ ...text({ maxLength: 43 }), ...celValidations(["isCIDR(self)", "Invalid CIDR format provided"]) }, listLimits);
 
 const port = integer(1, 65_535);
 const range = object(
   { start: port, end: port },
-  { required: ["start", "end"], ...checks(["self.start < self.end", "Start port must be less than End port"]) },
+  { required: ["start", "end"], ...celValidations(["self.start < self.end", "Start port must be less than End port"]) },
 );
 const withPort = object({ destinationPort: object({ number: port, range }, exactlyOne) }, { minProperties: 1 });
 const protocols = list(object({ tcp: withPort, udp: withPort, sctp: withPort, destinationNamedPort: text() }, exactlyOne), listLimits);
 
-const rules = (end: "from" | "to", peer: Schema) =>
+const rules = (peersField: "from" | "to", peer: Schema) =>
   list(
     object(
       {
         ...{ name: text({ maxLength: 100 }), action: text({ enum: ["Accept", "Deny", "Pass"] }), protocols },
-        [end]: list(object(peer as Record<string, Schema>, exactlyOne), listLimits),
+        [peersField]: list(object(peer as Record<string, Schema>, exactlyOne), listLimits),
       },
-      { required: ["action", end] },
+      { required: ["action", peersField] },
     ),
     { maxItems: 25 },
   );
 
-export const clusterPolicyDefinition = definition(
+export const clusterPolicyDefinition = clusterScopedCrd(
   "ClusterNetworkPolicy",
   object(
     {

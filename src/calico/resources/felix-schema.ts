@@ -1,5 +1,5 @@
 // Every field of Calico 3.32's FelixConfiguration, grouped by whether kubun supports, rejects or ignores it.
-import { definition, flag, ignored, integer, intOrText, list, mapOf, object, type Schema, text, unsupported } from "./schema.ts";
+import { clusterScopedCrd, flag, ignored, integer, intOrString, list, mapOf, object, type Schema, text, unsupported } from "./schema.ts";
 
 const words = (all: string): string[] => all.split(/\s+/);
 
@@ -21,7 +21,7 @@ const supported = {
   ...{ allowIPIPPacketsFromWorkloads: flag, allowVXLANPacketsFromWorkloads: flag },
   natOutgoingAddress: text({ pattern: "^[0-9]+(\\.[0-9]+){3}$" }),
   natOutgoingExclusions: text({ enum: ["IPPoolsOnly", "IPPoolsAndHostIPs"] }),
-  natPortRange: intOrText("^[0-9]{1,5}(:[0-9]{1,5})?$"),
+  natPortRange: intOrString("^[0-9]{1,5}(:[0-9]{1,5})?$"),
   ...{ vxlanPort: port, vxlanVNI: integer(1, 0xffffff), vxlanMTU: mtu, vxlanMTUV6: mtu, ipipMTU: mtu },
 };
 
@@ -107,8 +107,8 @@ const tuning = {
   ),
   ...ignored(list(text()), "bpfDSROptoutCIDRs", "bpfExcludeCIDRsFromNAT", "bpfForceTrackPacketsFromIfaces", "externalNodesList"),
   ...ignored(mapOf(text()), "bpfConntrackTimeouts", "bpfLogFilters"),
-  ...ignored(intOrText("^.*"), "bpfPSNATPorts", "istioDSCPMark"),
-  ...ignored(list(intOrText("^.*")), "kubeNodePortRanges"),
+  ...ignored(intOrString("^.*"), "bpfPSNATPorts", "istioDSCPMark"),
+  ...ignored(list(intOrString("^.*")), "kubeNodePortRanges"),
   ...ignored(list(object({ name: text(), timeout: text() })), "healthTimeoutOverrides"),
   ...ignored(range, "routeTableRange"),
   ...ignored(list(range), "routeTableRanges"),
@@ -116,4 +116,4 @@ const tuning = {
 
 export const felixFields: Readonly<Record<string, Schema>> = { ...supported, ...wireguard, ...flowLogs, ...rejected, ...tuning };
 
-export const felixDefinition = definition("FelixConfiguration", object(felixFields), { optionalSpec: true });
+export const felixDefinition = clusterScopedCrd("FelixConfiguration", object(felixFields), { optionalSpec: true });

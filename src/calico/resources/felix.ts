@@ -76,7 +76,7 @@ const validators: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixS
 };
 
 /** Returns the spec without its invalid fields, so that their defaults apply. */
-export function usableFields(spec: FelixSpec = {}): FelixSpec {
+export function withoutInvalidFields(spec: FelixSpec = {}): FelixSpec {
   const all = { ...spec, ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}) };
   return Object.fromEntries(Object.entries(all).filter(([name, value]) => validators[name as keyof FelixSpec]?.(value as never) ?? true));
 }
@@ -84,5 +84,5 @@ export function usableFields(spec: FelixSpec = {}): FelixSpec {
 /** Merges the default configuration with the node's own. */
 export function felixSpecFor(all: Iterable<FelixConfiguration>, node: string): FelixSpec {
   const specs = new Map([...all].map(({ metadata, spec }) => [metadata.name, spec]));
-  return { ...usableFields(specs.get("default")), ...usableFields(specs.get(`node.${node}`)) };
+  return { ...withoutInvalidFields(specs.get("default")), ...withoutInvalidFields(specs.get(`node.${node}`)) };
 }

@@ -1,10 +1,11 @@
 // The CRDs of the IPAM resources.
-import { checks, conditions, definition, flag, ignored, integer, list, mapOf, object, text } from "./schema.ts";
+import { celValidations, clusterScopedCrd, conditions, flag, ignored, integer, list, mapOf, object, text } from "./schema.ts";
 
 const cidr = text({ format: "cidr", maxLength: 48 });
 const selector = text({ maxLength: 1024 });
 const mode = text({ enum: ["Never", "Always", "CrossSubnet"] });
-const immutable = (what: string) => checks(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
+const immutable = (what: string) =>
+  celValidations(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
 const isOff = (field: string) => `!has(self.${field}) || self.${field} == 'Never'`;
 const loadBalancerRule = (rule: string, message: string): [string, string] => [
   `!has(self.allowedUses) || !('LoadBalancer' in self.allowedUses) || (${rule})`,
@@ -22,7 +23,7 @@ const pool = object(
   },
   {
     required: ["cidr"],
-    ...checks(
+    ...celValidations(
       [`${isOff("ipipMode")} || ${isOff("vxlanMode")}`, "ipipMode and vxlanMode cannot both be enabled"],
       [`cidr(self.cidr).ip().family() != 6 || ${isOff("ipipMode")}`, "IPIP is not supported on IPv6 pools"],
       ["cidr(self.cidr) == cidr(self.cidr).masked()", "cidr must be the first address of its network"],
@@ -88,16 +89,16 @@ const reservation = object({ reservedCIDRs: list(cidr, { "x-kubernetes-list-type
 const column = (name: string, field: string) => ({ name, type: "string", jsonPath: `.spec.${field}` });
 
 export const ipamDefinitions = [
-  definition("IPPool", pool, {
+  clusterScopedCrd("IPPool", pool, {
     status: object(ignored(conditions, "conditions")),
     columns: [column("CIDR", "cidr"), column("Selector", "nodeSelector")],
   }),
-  definition("IPReservation", reservation),
-  definition("IPAMConfiguration", configuration),
-  definition("IPAMBlock", block, { columns: [column("Affinity", "affinity")] }),
-  definition("BlockAffinity", affinity, {
+  clusterScopedCrd("IPReservation", reservation),
+  clusterScopedCrd("IPAMConfiguration", configuration),
+  clusterScopedCrd("IPAMBlock", block, { columns: [column("Affinity", "affinity")] }),
+  clusterScopedCrd("BlockAffinity", affinity, {
     plural: "blockaffinities",
     columns: [column("Node", "node"), column("CIDR", "cidr"), column("State", "state")],
   }),
-  definition("IPAMHandle", handle),
+  clusterScopedCrd("IPAMHandle", handle),
 ];

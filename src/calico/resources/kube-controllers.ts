@@ -2,7 +2,7 @@
 import { parseDuration } from "../../api/codec/time.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
-import { definition, ignored, integer, list, mapOf, object, text } from "./schema.ts";
+import { clusterScopedCrd, ignored, integer, list, mapOf, object, text } from "./schema.ts";
 
 export interface HostEndpointTemplate {
   generateName?: string;
@@ -59,7 +59,7 @@ const spec = object({
   ...ignored(integer(0, 65_535), "debugProfilePort", "prometheusMetricsPort"),
 });
 
-export const kubeControllersDefinition = definition("KubeControllersConfiguration", spec, {
+export const kubeControllersDefinition = clusterScopedCrd("KubeControllersConfiguration", spec, {
   optionalSpec: true,
   shortNames: ["kcc"],
   // Written by upstream's calico-kube-controllers.

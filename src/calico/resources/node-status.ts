@@ -1,7 +1,7 @@
 // CalicoNodeStatus, with which a user requests a node's BGP status.
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
-import { definition, integer, list, object, text } from "./schema.ts";
+import { clusterScopedCrd, integer, list, object, text } from "./schema.ts";
 
 type PeerType = "NodeMesh" | "NodePeer" | "GlobalPeer";
 
@@ -70,7 +70,7 @@ const routes = list(
 );
 const count = integer(0);
 
-export const nodeStatusDefinition = definition(
+export const nodeStatusDefinition = clusterScopedCrd(
   "CalicoNodeStatus",
   object(
     {

@@ -1,6 +1,6 @@
 // The CRDs of the policy resources.
 import { selector as labelSelector } from "./cluster-policy.ts";
-import { conditions, ignored, inBothGroups, intOrText, type Schema, unsupported } from "./schema.ts";
+import { alsoServedAsV1Annotations, conditions, ignored, intOrString, type Schema, unsupported } from "./schema.ts";
 
 const text = (overrides: Schema = {}): Schema => ({ type: "string", ...overrides });
 const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
@@ -21,22 +21,22 @@ const BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])";
 const IPV4 = `${BYTE}(\\.${BYTE}){3}(/(3[0-2]|[12]?[0-9]))?`;
 const IPV6 = "[0-9a-fA-F]{0,4}:[0-9a-fA-F:.]*(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?";
 const net = text({ pattern: `^(${IPV4}|${IPV6})$` });
-const ports = list(intOrText("^([0-9]{1,5}(:[0-9]{1,5})?|[-a-zA-Z0-9_.]{1,128})$"), 50);
-const protocol = intOrText("^(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)$");
+const ports = list(intOrString("^([0-9]{1,5}(:[0-9]{1,5})?|[-a-zA-Z0-9_.]{1,128})$"), 50);
+const protocol = intOrString("^(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)$");
 const byte = (maximum: number): Schema => ({ type: "integer", minimum: 0, maximum });
 
-const check = (rule: string, message: string, reason = "FieldValueInvalid"): Schema => ({ rule, message, reason });
-const checks = (...rules: Schema[]): Schema => ({ "x-kubernetes-validations": rules });
+const celRule = (rule: string, message: string, reason = "FieldValueInvalid"): Schema => ({ rule, message, reason });
+const celValidations = (...rules: Schema[]): Schema => ({ "x-kubernetes-validations": rules });
 
 const icmp = object(
   { type: byte(254), code: byte(255) },
-  checks(check("!has(self.code) || has(self.type)", "ICMP code specified without an ICMP type")),
+  celValidations(celRule("!has(self.code) || has(self.type)", "ICMP code specified without an ICMP type")),
 );
 
 const NOT_GLOBAL = "global() can only be used in an EntityRule namespaceSelector";
-const notGlobal = (field: string) => check(`!has(self.${field}) || !self.${field}.contains('global(')`, NOT_GLOBAL);
+const notGlobal = (field: string) => celRule(`!has(self.${field}) || !self.${field}.contains('global(')`, NOT_GLOBAL);
 const withoutServices = (fields: readonly string[], what: string) =>
-  check(
+  celRule(
     `!has(self.services) || !(${fields.map((f) => `has(self.${f})`).join(" || ")})`,
     `cannot specify ${what} and Services on the same rule`,
     "FieldValueForbidden",
@@ -54,7 +54,7 @@ const entity = object(
     ports,
     notPorts: ports,
   },
-  checks(
+  celValidations(
     notGlobal("selector"),
     withoutServices(["namespaceSelector"], "NamespaceSelector"),
     withoutServices(["serviceAccounts"], "ServiceAccounts"),
@@ -67,7 +67,7 @@ const entity = object(
 /** Compares the protocol, which is a name or a number. A mixed list or a conversion would exceed the CEL cost limit. */
 const isOneOf = (...values: (string | number)[]) => `(${values.map((v) => `self.protocol == ${JSON.stringify(v)}`).join(" || ")})`;
 const havePorts = ["source", "destination"]
-  .map((end) => `(has(self.${end}) && (has(self.${end}.ports) || has(self.${end}.notPorts)))`)
+  .map((side) => `(has(self.${side}) && (has(self.${side}.ports) || has(self.${side}.notPorts)))`)
   .join(" || ");
 
 const rules = list(
@@ -86,20 +86,20 @@ const rules = list(
     },
     {
       required: ["action"],
-      ...checks(
-        check(
+      ...celValidations(
+        celRule(
           `!has(self.icmp) || (has(self.protocol) && ${isOneOf("ICMP", "ICMPv6", 1, 58)})`,
           "ICMP fields require protocol to be ICMP or ICMPv6",
         ),
-        check(
+        celRule(
           `!(${havePorts}) || (has(self.protocol) && ${isOneOf("TCP", "UDP", "SCTP", "UDPLite", 6, 17, 132, 136)})`,
           "rules that specify ports must set protocol to TCP, UDP, SCTP or UDPLite",
         ),
-        check(
+        celRule(
           `!has(self.protocol) || !has(self.ipVersion) || self.ipVersion == 4 || !${isOneOf("ICMP", 1)}`,
           "protocol ICMP requires ipVersion 4",
         ),
-        check(
+        celRule(
           `!has(self.protocol) || !has(self.ipVersion) || self.ipVersion == 6 || !${isOneOf("ICMPv6", 58)}`,
           "protocol ICMPv6 requires ipVersion 6",
         ),
@@ -122,18 +122,18 @@ const policy = {
 
 const isSet = (field: string) => `(has(self.${field}) && self.${field})`;
 const hostChecks = [
-  check(`!(${isSet("doNotTrack")} && ${isSet("preDNAT")})`, "preDNAT and doNotTrack cannot both be true", "FieldValueForbidden"),
-  check(
+  celRule(`!(${isSet("doNotTrack")} && ${isSet("preDNAT")})`, "preDNAT and doNotTrack cannot both be true", "FieldValueForbidden"),
+  celRule(
     `!${isSet("preDNAT")} || !has(self.egress) || size(self.egress) == 0`,
     "preDNAT policy cannot have any egress rules",
     "FieldValueForbidden",
   ),
-  check(
+  celRule(
     `!${isSet("preDNAT")} || !has(self.types) || !('Egress' in self.types)`,
     "preDNAT policy cannot have 'Egress' type",
     "FieldValueForbidden",
   ),
-  check(
+  celRule(
     `${isSet("applyOnForward")} || !(${isSet("doNotTrack")} || ${isSet("preDNAT")})`,
     "applyOnForward must be true if either preDNAT or doNotTrack is true",
   ),
@@ -141,7 +141,7 @@ const hostChecks = [
 
 const networks = object({ nets: list(net, undefined, "set") });
 
-interface Row {
+interface CrdSpec {
   kind: string;
   plural: string;
   scope: "Namespaced" | "Cluster";
@@ -159,7 +159,7 @@ const policyColumns = [
 ];
 
 const namespacedPolicy = (overrides: Record<string, Schema> = {}): Schema =>
-  object({ ...policy, ...overrides }, checks(notGlobal("selector"), notGlobal("serviceAccountSelector")));
+  object({ ...policy, ...overrides }, celValidations(notGlobal("selector"), notGlobal("serviceAccountSelector")));
 
 const globalPolicy = (overrides: Record<string, Schema> = {}): Schema =>
   object(
@@ -171,10 +171,10 @@ const globalPolicy = (overrides: Record<string, Schema> = {}): Schema =>
       applyOnForward: { type: "boolean" },
       ...overrides,
     },
-    checks(...hostChecks, notGlobal("selector"), notGlobal("serviceAccountSelector"), notGlobal("namespaceSelector")),
+    celValidations(...hostChecks, notGlobal("selector"), notGlobal("serviceAccountSelector"), notGlobal("namespaceSelector")),
   );
 
-const rows: readonly Row[] = [
+const rows: readonly CrdSpec[] = [
   {
     kind: "NetworkPolicy",
     plural: "networkpolicies",
@@ -211,8 +211,8 @@ const rows: readonly Row[] = [
       },
       {
         required: ["node"],
-        ...checks(
-          check(
+        ...celValidations(
+          celRule(
             "has(self.interfaceName) || (has(self.expectedIPs) && size(self.expectedIPs) > 0)",
             "spec.interfaceName or spec.expectedIPs is required",
           ),
@@ -230,8 +230,8 @@ const rows: readonly Row[] = [
     plural: "tiers",
     scope: "Cluster",
     spec: object({ order: { type: "number" }, defaultAction: text({ enum: ["Pass", "Deny"], default: "Deny" }) }),
-    rules: checks(
-      check(
+    rules: celValidations(
+      celRule(
         "self.metadata.name != 'default' || (self.spec.defaultAction == 'Deny' && has(self.spec.order) && self.spec.order == 1000000.0)",
         "the 'default' tier must have default action 'Deny' and order 1000000",
       ),
@@ -243,10 +243,10 @@ const rows: readonly Row[] = [
 
 const staged = { stagedAction: text({ enum: ["Set", "Delete", "Learn", "Ignore"], default: "Set" }) };
 
-const kubernetesRules = (end: "from" | "to"): Schema =>
+const kubernetesRules = (side: "from" | "to"): Schema =>
   list(
     object({
-      [end]: list(
+      [side]: list(
         object({
           ipBlock: object({ cidr: net, except: list(net) }, { required: ["cidr"] }),
           namespaceSelector: labelSelector,
@@ -256,14 +256,14 @@ const kubernetesRules = (end: "from" | "to"): Schema =>
       ports: list(
         object({
           protocol: text({ enum: ["TCP", "UDP", "SCTP"] }),
-          port: intOrText("^[-a-z0-9]{1,15}$"),
+          port: intOrString("^[-a-z0-9]{1,15}$"),
           endPort: { type: "integer", minimum: 1, maximum: 65_535 },
         }),
       ),
     }),
   );
 
-const stagedRows: readonly Row[] = [
+const stagedRows: readonly CrdSpec[] = [
   {
     kind: "StagedNetworkPolicy",
     plural: "stagednetworkpolicies",
@@ -298,10 +298,10 @@ const stagedRows: readonly Row[] = [
 export const GROUP = "projectcalico.org";
 export const VERSION = "v3";
 
-const definitionOf = ({ kind, plural, scope, spec, rules, status, shortNames, columns = [] }: Row) => ({
+const definitionOf = ({ kind, plural, scope, spec, rules, status, shortNames, columns = [] }: CrdSpec) => ({
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
-  metadata: { name: `${plural}.${GROUP}`, annotations: inBothGroups },
+  metadata: { name: `${plural}.${GROUP}`, annotations: alsoServedAsV1Annotations },
   spec: {
     group: GROUP,
     scope,

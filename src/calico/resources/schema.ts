@@ -22,11 +22,11 @@ export const list = (items: Schema, overrides: Schema = {}): Schema => ({
   "x-kubernetes-list-type": "atomic",
   ...overrides,
 });
-export const checks = (...rules: [rule: string, message: string][]): Schema => ({
+export const celValidations = (...rules: [rule: string, message: string][]): Schema => ({
   "x-kubernetes-validations": rules.map(([rule, message]) => ({ rule, message })),
 });
 
-export const intOrText = (pattern: string): Schema => ({
+export const intOrString = (pattern: string): Schema => ({
   "x-kubernetes-int-or-string": true,
   anyOf: [{ type: "integer" }, { type: "string" }],
   pattern,
@@ -55,7 +55,7 @@ export function unsupported(feature: string, schema: Schema, ...values: readonly
     ...schema,
     ...(isText ? { maxLength: 1024 } : {}),
     description: message,
-    ...checks([tests.join(" || ") || "false", message]),
+    ...celValidations([tests.join(" || ") || "false", message]),
   };
   supportedValues.set(field, values);
   return field;
@@ -68,12 +68,12 @@ export const isUnsupported = (schema: object, value: unknown): boolean =>
   supportedValues.get(schema)?.every((allowed) => String(allowed).toLowerCase() !== String(value).toLowerCase()) ?? false;
 
 /** Whether a field has no effect beyond its default, so that no code reads it. */
-export const isInert = (schema: object): boolean => isIgnored(schema) || supportedValues.has(schema);
+export const isIgnoredOrUnsupported = (schema: object): boolean => isIgnored(schema) || supportedValues.has(schema);
 
 const GROUP = "projectcalico.org";
 
 /** CRD annotations that make kubun's API server also serve the kind under crd.projectcalico.org/v1. */
-export const inBothGroups: Readonly<Record<string, string>> = { [ALSO_SERVED_AS_ANNOTATION]: CRD_V1 };
+export const alsoServedAsV1Annotations: Readonly<Record<string, string>> = { [ALSO_SERVED_AS_ANNOTATION]: CRD_V1 };
 
 export interface Column {
   name: string;
@@ -81,7 +81,7 @@ export interface Column {
   jsonPath: string;
 }
 
-export interface DefinitionOptions {
+export interface CrdOptions {
   plural?: string;
   status?: Schema;
   columns?: readonly Column[];
@@ -94,9 +94,9 @@ export interface DefinitionOptions {
 }
 
 /** Builds the CRD of a cluster-scoped kind. */
-export function definition(kind: string, spec: Schema, options: DefinitionOptions = {}) {
+export function clusterScopedCrd(kind: string, spec: Schema, options: CrdOptions = {}) {
   const singular = kind.toLowerCase();
-  const { plural = `${singular}s`, status, columns = [], optionalSpec = false, annotations = inBothGroups } = options;
+  const { plural = `${singular}s`, status, columns = [], optionalSpec = false, annotations = alsoServedAsV1Annotations } = options;
   const { group = GROUP, version = "v3", shortNames } = options;
   const properties = { apiVersion: text(), kind: text(), metadata: { type: "object" }, spec, ...(status ? { status } : {}) };
   return {

@@ -1,6 +1,6 @@
 // Finds the fields of an object that kubun does not implement. kubun's CRDs reject or warn of them, but upstream's accept them.
 import type { KubeObject } from "../../api/object.ts";
-import { allDefinitions } from "./all.ts";
+import { calicoCrds } from "./all.ts";
 import { isIgnored, isUnsupported } from "./schema.ts";
 
 interface Schema {
@@ -10,7 +10,7 @@ interface Schema {
 }
 
 const schemas = new Map(
-  allDefinitions.map(({ spec }) => [
+  calicoCrds.map(({ spec }) => [
     `${spec.group}/${spec.names.kind}`,
     (spec.versions[0]!.schema.openAPIV3Schema as Schema).properties!.spec!,
   ]),

@@ -4,7 +4,7 @@ import { CRD_V1 } from "../../api/rules/calico-groups.ts";
 import { seeded } from "../../testing/seed.ts";
 import { arbitraryPolicy } from "../felix/testing/random.ts";
 
-export interface Generated {
+export interface GeneratedObject {
   apiVersion: string;
   kind: string;
   metadata: { name: string; namespace?: string; labels?: Record<string, string> };
@@ -17,7 +17,7 @@ export const workloads = [
   { namespace: "blue", name: "web", address: "10.7.1.1", http: 81 },
   { namespace: "blue", name: "db", address: "10.7.1.2", http: 80 },
 ] as const;
-export const OUTSIDE = "198.51.100.7";
+export const EXTERNAL_IP = "198.51.100.7";
 export const teams = ["red", "blue"] as const;
 
 const nets = ["10.7.0.0/24", "10.7.1.1/32", "10.0.0.0/8", "198.51.100.0/24"];
@@ -30,13 +30,18 @@ const kubernetesPolicy = arbitraryPolicy({
   ports: [{ port: 80 }, { port: "http" }, { port: 80, endPort: 81, protocol: "UDP" }],
 });
 
-export function generate(seed: number): Generated[] {
+export function generatePolicyObjects(seed: number): GeneratedObject[] {
   const random = seeded(seed);
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;
   const maybe = (chance: number, fields: () => object): object => (random() < chance ? fields() : {});
   const randomList = <T>(min: number, max: number, make: (i: number) => T): T[] =>
     Array.from({ length: min + Math.floor(random() * (max - min + 1)) }, (_, i) => make(i));
-  const object = (kind: string, metadata: Generated["metadata"], spec: object): Generated => ({ apiVersion: CRD_V1, kind, metadata, spec });
+  const object = (kind: string, metadata: GeneratedObject["metadata"], spec: object): GeneratedObject => ({
+    apiVersion: CRD_V1,
+    kind,
+    metadata,
+    spec,
+  });
 
   const peer = () => ({
     ...maybe(0.4, () => ({ selector: pick(selectors) })),

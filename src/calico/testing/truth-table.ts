@@ -9,7 +9,7 @@ import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { Felix } from "../felix/mod.ts";
 import { install } from "../install.ts";
-import { type Generated, generate, OUTSIDE, teams, workloads } from "./generate.ts";
+import { EXTERNAL_IP, type GeneratedObject, generatePolicyObjects, teams, workloads } from "./generate.ts";
 import type { Target } from "./probe.ts";
 
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
@@ -40,22 +40,22 @@ async function startProbe() {
   return { pid: child.pid, enter: ["nsenter", "--net", `--target=${child.pid}`], reaches };
 }
 
-const ends = [
+const endpoints = [
   ...workloads.map(({ namespace, name, address }) => ({
     ...{ name: `${namespace}/${name}`, address },
     link: `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`,
   })),
-  { name: "outside", address: OUTSIDE, link: "uplink" },
+  { name: "outside", address: EXTERNAL_IP, link: "uplink" },
 ];
 const targetsOf = (from: string): Target[] =>
-  ends.flatMap(({ address }) =>
+  endpoints.flatMap(({ address }) =>
     address === from ? [] : (["tcp", "udp"] as const).flatMap((protocol) => [80, 81].map((port) => [protocol, address, port] as const)),
   );
 
 async function buildHost(enter: readonly string[]) {
   await sh(enter, "ip link set lo up; ip address add 192.0.2.1/32 dev lo; echo 1 > /proc/sys/net/ipv4/ip_forward");
   const probes = await Promise.all(
-    ends.map(async ({ address, link }) => {
+    endpoints.map(async ({ address, link }) => {
       const probe = await startProbe();
       const pair = `ip link add ${link} address ${MAC} type veth peer name eth0 netns ${probe.pid}`;
       await sh(enter, `${pair}; ip link set ${link} up; ip route replace ${address} dev ${link}`);
@@ -66,7 +66,7 @@ async function buildHost(enter: readonly string[]) {
   );
   return {
     table: async (timeout: number) =>
-      (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(ends[i]!.address), timeout)))).flat(),
+      (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(endpoints[i]!.address), timeout)))).flat(),
     async hasOnly(marker: number) {
       const open = await probes[0]!.reaches(markers.map((port) => ["tcp", workloads[1].address, port]));
       return markers.every((port, i) => open[i] === (port === marker));
@@ -74,8 +74,8 @@ async function buildHost(enter: readonly string[]) {
   };
 }
 
-const second = await startProbe();
-const [theirs, ours] = await Promise.all([buildHost([]), buildHost(second.enter)]);
+const kubunNetns = await startProbe();
+const [upstreamHost, kubunHost] = await Promise.all([buildHost([]), buildHost(kubunNetns.enter)]);
 
 await using api = await startApiServer();
 const transport = new HttpTransport({ server: api.server, ca: api.ca, cert: api.admin.cert, key: api.admin.key });
@@ -91,16 +91,16 @@ for (const { namespace, name, address: ip, http } of workloads) {
   await transport.patch({ ...pods, namespace, name, subresource: "status" }, "merge", { status });
 }
 
-function targetOf({ apiVersion, kind, metadata: { namespace } }: Generated) {
+function targetOf({ apiVersion, kind, metadata: { namespace } }: GeneratedObject) {
   const [group, version] = apiVersion.split("/") as [string, string];
   return { group, version, resource: `${kind.toLowerCase().replace(/y$/, "ie")}s`, ...(namespace ? { namespace } : {}) };
 }
-const create = (object: Generated) => transport.create(targetOf(object), object, { fieldValidation: "Strict" });
+const create = (object: GeneratedObject) => transport.create(targetOf(object), object, { fieldValidation: "Strict" });
 const tier = (name: string, spec: object) => create({ apiVersion: CRD_V1, kind: "Tier", metadata: { name }, spec });
 await tier("default", { order: 1_000_000, defaultAction: "Deny" });
 await tier("marker", { order: 1, defaultAction: "Pass" });
 
-function markerPolicy(port: number): Generated {
+function markerPolicy(port: number): GeneratedObject {
   const rules = [
     { action: "Allow", protocol: "TCP", destination: { ports: [port] } },
     { action: "Deny", protocol: "TCP", destination: { ports: markers } },
@@ -127,28 +127,28 @@ const felix = new Felix({
   podNetworks: [],
   bridge: "cali*",
   ipv4Only: true,
-  commandPrefix: second.enter,
+  commandPrefix: kubunNetns.enter,
 });
 
-async function within(timeout: number, holds: () => Promise<boolean>): Promise<boolean> {
-  for (const end = performance.now() + timeout; !(await holds()); await Bun.sleep(50))
+async function pollUntil(timeout: number, condition: () => Promise<boolean>): Promise<boolean> {
+  for (const end = performance.now() + timeout; !(await condition()); await Bun.sleep(50))
     if (performance.now() > end || upstream.exitCode !== null) return false;
   return true;
 }
 
-const cells = ends.flatMap(({ name, address }) => targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`));
+const cells = endpoints.flatMap(({ name, address }) => targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`));
 const result = { differences: [] as object[], tables: [] as string[] };
 try {
   await felix.start();
   for (let i = 0; i < Number(cases); i++) {
     const marker = markers[i % markers.length]!;
-    const objects = [...generate(Number(seed) + i), markerPolicy(marker)];
+    const objects = [...generatePolicyObjects(Number(seed) + i), markerPolicy(marker)];
     for (const object of objects) await create(object);
-    const synced = await Promise.all([theirs, ours].map((host) => within(SYNC_TIMEOUT, () => host.hasOnly(marker))));
+    const synced = await Promise.all([upstreamHost, kubunHost].map((host) => pollUntil(SYNC_TIMEOUT, () => host.hasOnly(marker))));
     if (synced.includes(false)) throw new Error(`${synced[0] ? "kubun's" : "upstream's"} Felix did not enforce the policies`);
     let [a, b]: [boolean[], boolean[]] = [[], []];
     for (const timeout of probeTimeouts) {
-      [a, b] = await Promise.all([theirs.table(timeout), ours.table(timeout)]);
+      [a, b] = await Promise.all([upstreamHost.table(timeout), kubunHost.table(timeout)]);
       if (Bun.deepEquals(a, b)) break;
     }
     const differing = cells.flatMap((cell, k) => (a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`]));

@@ -1,10 +1,10 @@
 // An add-on: a part of a cluster that `--disable` can leave out.
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
-import type { ControlPlane, PlaneStart } from "../control-plane/single.ts";
+import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/single.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
 
-export interface PlaneContext extends PlaneStart {
+export interface ControlPlaneContext extends ControlPlaneStartOptions {
   plane: ControlPlane;
   /** The API, with administrator credentials. */
   api: ApiTransport;
@@ -15,13 +15,13 @@ export interface PlaneContext extends PlaneStart {
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
   /** The components of this process that `status` lists. */
-  shown: readonly Component[];
+  statusComponents: readonly Component[];
   /** Adds a component to the cluster, which stops it on shutdown and lists it in `status`. */
-  adopt(component: Component): void;
-  /** Like `adopt`, but `status` does not list the component. */
-  keep(component: Component): void;
+  addComponent(component: Component): void;
+  /** Like `addComponent`, but `status` does not list the component. */
+  addHiddenComponent(component: Component): void;
   /** Runs idempotent writes to the API. If the API refuses one, resolves to false and retries in the background. */
-  setup(name: string, work: () => Promise<unknown>): Promise<boolean>;
+  runSetupTask(name: string, work: () => Promise<unknown>): Promise<boolean>;
 }
 
 export interface NodeContext {
@@ -36,11 +36,11 @@ export interface NodeContext {
 /** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
 export interface Addon {
   /** Runs once the API server is serving, while the first node starts. */
-  withControlPlane?(context: PlaneContext): Promise<unknown> | undefined;
+  onApiServerReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** Runs in the control plane's process, once this machine's nodes are Ready. */
-  afterNodes?(context: PlaneContext): Promise<unknown> | undefined;
+  onNodesReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** A component that every node runs. */
-  onEveryNode?(context: NodeContext): Promise<Component>;
+  createNodeComponent?(context: NodeContext): Promise<Component>;
   /** Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay. */
   uninstall?(api: ApiTransport): Promise<unknown>;
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { createOnce, removeClass } from "./classes.ts";
+import { createClassOnce, removeClass } from "./classes.ts";
 import { publishDns, removeDns } from "./dns.ts";
 
 const classes = { group: "storage.k8s.io", version: "v1", resource: "storageclasses" };
@@ -26,7 +26,7 @@ async function newApi(): Promise<MemoryApi> {
 }
 
 const publish = (api: MemoryApi, port: number) => publishDns(api, "10.96.0.10", { host: "10.244.0.1", port });
-const start = (api: MemoryApi, port: number) => Promise.all([publish(api, port), createOnce(api, "StorageClass")]);
+const start = (api: MemoryApi, port: number) => Promise.all([publish(api, port), createClassOnce(api, "StorageClass")]);
 const classesOf = async (api: MemoryApi) =>
   (await api.list<KubeObject>(classes)).items.map(({ metadata }) => [metadata.name, metadata.annotations]);
 

@@ -2,7 +2,7 @@
 // created once: it is not restored if a user edits or deletes it.
 import type { ApiTransport } from "../../client/transport.ts";
 import { PROVISIONER } from "../../provisioner/settings.ts";
-import { type AddonObject, createIfMissing, dnsSliceTarget, find, kubeSystem } from "./objects.ts";
+import { type AddonObject, createIfMissing, dnsSliceTarget, getIfExists, kubeSystem } from "./objects.ts";
 
 type Kind = "StorageClass" | "RuntimeClass";
 
@@ -12,7 +12,7 @@ const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 /** An annotation of kube-system: "true" once the class was created, "false" once its add-on removed it. */
 const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-created`;
 /** Earlier versions recorded the creation of both classes in this annotation on the DNS server's EndpointSlice. */
-const BOTH_CREATED = "kubun.dev/classes-created";
+const LEGACY_CREATED_ANNOTATION = "kubun.dev/classes-created";
 
 const runtimeClass: AddonObject = {
   target: { group: "node.k8s.io", version: "v1", resource: "runtimeclasses", name: "bun" },
@@ -38,7 +38,7 @@ const record = (api: ApiTransport, kind: Kind, created: boolean): Promise<unknow
 async function wasCreated(api: ApiTransport, kind: Kind): Promise<boolean> {
   const recorded = (await api.get(kubeSystem)).metadata.annotations?.[createdKey(kind)];
   if (recorded !== undefined) return recorded === "true";
-  if (!(await find(api, dnsSliceTarget))?.metadata.annotations?.[BOTH_CREATED]) return false;
+  if (!(await getIfExists(api, dnsSliceTarget))?.metadata.annotations?.[LEGACY_CREATED_ANNOTATION]) return false;
   await record(api, kind, true);
   return true;
 }
@@ -48,7 +48,7 @@ async function hasDefaultClass(api: ApiTransport): Promise<boolean> {
   return items.some((item) => item.metadata.annotations?.[DEFAULT_CLASS] === "true");
 }
 
-export async function createOnce(api: ApiTransport, kind: Kind): Promise<void> {
+export async function createClassOnce(api: ApiTransport, kind: Kind): Promise<void> {
   if (await wasCreated(api, kind)) return;
   await createIfMissing(api, kind === "RuntimeClass" ? runtimeClass : storageClass(!(await hasDefaultClass(api))));
   await record(api, kind, true);
@@ -58,7 +58,7 @@ export async function createOnce(api: ApiTransport, kind: Kind): Promise<void> {
 export async function removeClass(api: ApiTransport, kind: Kind): Promise<void> {
   if (!(await wasCreated(api, kind))) return;
   const { target, object } = kind === "RuntimeClass" ? runtimeClass : storageClass(false);
-  const live = await find(api, target);
+  const live = await getIfExists(api, target);
   if (live && live.provisioner === object.provisioner && live.handler === object.handler) await api.delete(target);
   await record(api, kind, false);
 }

@@ -5,15 +5,15 @@ import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { DnsProcess } from "../dns/process.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { DNS, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY, MANAGER } from "../model/dns-slice.ts";
+import { DNS_SERVICE_NAME, DNS_SLICE_MANAGER, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
 import { apiAccess } from "../processes/api-access.ts";
-import type { PlaneContext } from "./addon.ts";
+import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
-import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
+import { type AddonObject, createIfMissing, dnsSliceTarget, getIfExists, type UnstructuredObject } from "./objects.ts";
 
-const dnsLabels = { "k8s-app": DNS, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
+const dnsLabels = { "k8s-app": DNS_SERVICE_NAME, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
 
-const serviceRef = { namespace: "kube-system", name: DNS };
+const serviceRef = { namespace: "kube-system", name: DNS_SERVICE_NAME };
 const serviceTarget = { group: "", version: "v1", resource: "services", ...serviceRef };
 
 const dnsService = (clusterIP: string): AddonObject => ({
@@ -28,7 +28,7 @@ const dnsService = (clusterIP: string): AddonObject => ({
 });
 
 /** Creates or updates the EndpointSlice, because the DNS server's port changes with every start. */
-async function writeSlice(api: ApiTransport, { target, object }: AddonObject, live: Body | undefined): Promise<void> {
+async function writeSlice(api: ApiTransport, { target, object }: AddonObject, live: UnstructuredObject | undefined): Promise<void> {
   if (live === undefined) return createIfMissing(api, { target, object });
   const { endpoints, ports } = object;
   if (JSON.stringify([live.endpoints, live.ports]) !== JSON.stringify([endpoints, ports]))
@@ -37,12 +37,12 @@ async function writeSlice(api: ApiTransport, { target, object }: AddonObject, li
 
 /** Points the Service at the DNS server. */
 export async function publishDns(api: ApiTransport, clusterIP: string, endpoint: DnsEndpoint): Promise<void> {
-  const slice = { target: dnsSliceTarget, object: { ...dnsSlice(DNS, endpoint, true) } };
-  await Promise.all([writeSlice(api, slice, await find(api, slice.target)), createIfMissing(api, dnsService(clusterIP))]);
+  const slice = { target: dnsSliceTarget, object: { ...dnsSlice(DNS_SERVICE_NAME, endpoint, true) } };
+  await Promise.all([writeSlice(api, slice, await getIfExists(api, slice.target)), createIfMissing(api, dnsService(clusterIP))]);
 }
 
-export async function startDns(context: PlaneContext, host: string): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
+export async function startDns(context: ControlPlaneContext, host: string): Promise<void> {
+  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } = context;
   const certificate = renewal.issue(plane.pki, { name: "coredns-client", commonName: "system:coredns" });
   const dns = new DnsProcess({
     dir,
@@ -52,27 +52,29 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
     ip: host,
     domain: cluster.clusterDomain,
   });
-  adopt(dns);
-  await progress.run(DNS, async () => {
+  addComponent(dns);
+  await progress.run(DNS_SERVICE_NAME, async () => {
     await dns.start();
     const port = Number(new URL(dns.address).port);
     if (roleOf(cluster) === "first")
-      await setup("dns-service", () => publishDns(api, nthAddressInCidr(cluster.serviceCidr, 10), { host, port }));
-    await plane.machine?.serveDns({ host, port });
+      await runSetupTask("dns-service", () => publishDns(api, nthAddressInCidr(cluster.serviceCidr, 10), { host, port }));
+    await plane.machine?.publishDnsEndpoint({ host, port });
   });
 }
 
 /** Starts DNS on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the cluster can reach it. */
-export async function startJoinedDns(context: PlaneContext, machineAddress: string): Promise<void> {
+export async function startJoinedDns(context: ControlPlaneContext, machineAddress: string): Promise<void> {
   await startDns(context, (await bridgeAddress(context)) ?? machineAddress);
 }
 
 /** Frees the Service's name and cluster IP for another DNS server. A Service with a selector belongs to the user, and stays. */
 export async function removeDns(api: ApiTransport): Promise<void> {
   const { name: _, ...slices } = dnsSliceTarget;
-  const { items } = await api.list(slices, { labelSelector: `${SERVICE_NAME_LABEL}=${DNS},${MANAGED_BY}=${MANAGER}` });
+  const { items } = await api.list(slices, {
+    labelSelector: `${SERVICE_NAME_LABEL}=${DNS_SERVICE_NAME},${MANAGED_BY_LABEL}=${DNS_SLICE_MANAGER}`,
+  });
   if (items.length === 0) return;
-  const service = await find(api, serviceTarget);
+  const service = await getIfExists(api, serviceTarget);
   if (service && !(service.spec as { selector?: object }).selector) await api.delete(serviceTarget);
   for (const { metadata } of items) await api.delete({ ...slices, name: metadata.name! });
 }

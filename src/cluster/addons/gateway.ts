@@ -4,17 +4,17 @@ import { isNotFound } from "../../api/status.ts";
 import { type Collection, resource, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { gatewayClasses } from "../../gateway/model/api.ts";
-import { probe } from "../../gateway/model/host-ports.ts";
+import { tryBind } from "../../gateway/model/host-ports.ts";
 import { CLASS_NAME, CONTROLLER, ingressClasses, SERVICE_LABEL } from "../../gateway/model/ownership.ts";
 import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts";
 import { OnDemandGateway } from "../gateway/on-demand.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
-import type { PlaneContext } from "./addon.ts";
+import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
 
-export async function startGateway(context: PlaneContext, nodeIp: string, overrides: Partial<GatewaySettings> = {}): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
+export async function startGateway(context: ControlPlaneContext, nodeIp: string, overrides: Partial<GatewaySettings> = {}): Promise<void> {
+  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } = context;
   const settings = { ...withDefaults(gatewayOptions, cluster), ...overrides, ...(cluster.isolateNodes && { ingressAddress: [nodeIp] }) };
   const gateway = new OnDemandGateway({
     dir,
@@ -32,9 +32,10 @@ export async function startGateway(context: PlaneContext, nodeIp: string, overri
         renewal.issue(plane.pki, { name: "gateway-client", commonName: "system:kubun-gateway" }),
       ),
   });
-  adopt(gateway);
+  addComponent(gateway);
   const start = async () => {
-    if (settings.gatewayApi) await setup("gateway-api-crds", async () => (await import("../../gateway/crds/mod.ts")).installCrds(api));
+    if (settings.gatewayApi)
+      await runSetupTask("gateway-api-crds", async () => (await import("../../gateway/crds/mod.ts")).installCrds(api));
     await gateway.start();
   };
   await progress.run(gateway.name, start, () => gateway.address);
@@ -44,11 +45,12 @@ export async function startGateway(context: PlaneContext, nodeIp: string, overri
  * Starts the gateway on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the
  * cluster can reach it.
  */
-export async function startJoinedGateway(context: PlaneContext): Promise<void> {
+export async function startJoinedGateway(context: ControlPlaneContext): Promise<void> {
   const { cluster } = context;
   // The setting is cluster-wide, so it may list addresses of other machines.
   const ingressAddress: string[] = [];
-  for (const address of withDefaults(gatewayOptions, cluster).ingressAddress) if (!(await probe(address, 0))) ingressAddress.push(address);
+  for (const address of withDefaults(gatewayOptions, cluster).ingressAddress)
+    if (!(await tryBind(address, 0))) ingressAddress.push(address);
   await startGateway(context, (await bridgeAddress(context)) ?? firstNodeAddress(cluster), { ingressAddress, gatewayApi: false });
 }
 

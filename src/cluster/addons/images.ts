@@ -9,29 +9,29 @@ import { nodeHome, nodeName } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { AddonProcess } from "../processes/addon-process.ts";
 import { fetchSettings } from "../tokens/published.ts";
-import type { PlaneContext } from "./addon.ts";
-import { announce } from "./registry-hosting.ts";
+import type { ControlPlaneContext } from "./addon.ts";
+import { publishRegistryHosting } from "./registry-hosting.ts";
 
 const FIRST_PORT = 5000;
 
 /** Whether this machine created the cluster. Defaults to true if the published settings can't be read, because joining needs them. */
-const isFirstMachine = ({ api, cluster }: PlaneContext): Promise<boolean> =>
+const isFirstMachine = ({ api, cluster }: ControlPlaneContext): Promise<boolean> =>
   fetchSettings(api).then(
     ({ firstNode }) => firstNode === nodeName(cluster, 0),
     () => true,
   );
 
-export async function startImageSync(context: PlaneContext): Promise<void> {
-  const { api, dir, cluster, keep } = context;
+export async function startImageSync(context: ControlPlaneContext): Promise<void> {
+  const { api, dir, cluster, addHiddenComponent } = context;
   // An external runtime may hold unrelated images, which must not be copied to other nodes.
   if (context.runtimeSocket === undefined || !(await isFirstMachine(context))) return;
   const sync = new ImageSync(api, dir.path, nodeName(cluster, 0));
-  keep(sync);
+  addHiddenComponent(sync);
   await sync.start();
 }
 
 /** Chooses the registry's port. A saved port is reused after a restart, because image references such as localhost:5000/app contain it. */
-async function portOf({ dir, cluster, hostPorts }: PlaneContext): Promise<number> {
+async function portOf({ dir, cluster, hostPorts }: ControlPlaneContext): Promise<number> {
   const fixedPort = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
   const portsInUse = new Set(listeners().map(({ port }) => port));
   let port = fixedPort || FIRST_PORT;
@@ -42,8 +42,8 @@ async function portOf({ dir, cluster, hostPorts }: PlaneContext): Promise<number
   return port;
 }
 
-export async function startRegistry(context: PlaneContext, nodeIp: string): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, runtimeSocket, renewal, progress, adopt, setup } = context;
+export async function startRegistry(context: ControlPlaneContext, nodeIp: string): Promise<void> {
+  const { verbosity, dir, cluster, plane, api, runtimeSocket, renewal, progress, addComponent, runSetupTask } = context;
   if (!(await isFirstMachine(context))) return;
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
@@ -54,15 +54,15 @@ export async function startRegistry(context: PlaneContext, nodeIp: string): Prom
     certFile: renewal.issue(plane.pki, { name: "registry", commonName: "kubun-registry", hosts: [nodeIp] }).path,
   };
   const registry = new AddonProcess({ name: "registry", dir, runDir: cluster.runDir, settings, verbosity });
-  adopt(registry);
+  addComponent(registry);
   const start = () =>
     registry.start().catch((error: Error) => {
       throw /failed to listen/.test(error.message) ? new SpecError(`${error.message}: choose another port with {registry.port}`) : error;
     });
   await progress.run(registry.name, start, () => `localhost:${settings.port}`);
   writeDurable(dir.file("registry/port"), String(settings.port));
-  await setup("registry-hosting", async () => {
-    if (await announce(api, settings.port)) return;
+  await runSetupTask("registry-hosting", async () => {
+    if (await publishRegistryHosting(api, settings.port)) return;
     logger("registry").warn(
       "The ConfigMap kube-public/local-registry-hosting is the user's; tools and joined nodes will not find the registry",
     );

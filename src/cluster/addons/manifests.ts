@@ -11,7 +11,7 @@ import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { remedy } from "../model/remedy.ts";
-import type { PlaneContext } from "./addon.ts";
+import type { ControlPlaneContext } from "./addon.ts";
 
 const log = logger("manifests");
 
@@ -81,7 +81,7 @@ export class Manifests implements Component {
   async sync(retries: boolean): Promise<void> {
     await this.#scan();
     const due = [...this.#files.values()].flatMap(({ pending }) =>
-      [...pending].filter(([, refusal]) => retries || refusal === undefined).map(([object]) => ({ object, pending })),
+      [...pending].filter(([, applyError]) => retries || applyError === undefined).map(([object]) => ({ object, pending })),
     );
     for (const { object, pending } of due.sort((a, b) => (applyOrder[a.object.kind!] ?? 0) - (applyOrder[b.object.kind!] ?? 0))) {
       if (this.#stopped.signal.aborted) return;
@@ -144,11 +144,11 @@ export class Manifests implements Component {
   }
 }
 
-export async function startManifests({ dir, api, progress, adopt }: PlaneContext, path: string): Promise<void> {
+export async function startManifests({ dir, api, progress, addComponent }: ControlPlaneContext, path: string): Promise<void> {
   const manifests = new Manifests(resolve(dir.path, path), api);
   const { name } = manifests;
   const started = performance.now();
-  adopt(manifests);
+  addComponent(manifests);
   progress.step({ name, state: "starting", note: "", took: 0 });
   await manifests.start();
   const problem = manifests.notReady();

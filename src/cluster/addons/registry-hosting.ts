@@ -1,7 +1,7 @@
 // The ConfigMap by which tools such as Tilt find a cluster's registry (KEP-1755). Nodes on other machines learn its port there too.
 import { isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type AddonObject, type Body, createIfMissing, find, type NamedTarget } from "./objects.ts";
+import { type AddonObject, createIfMissing, getIfExists, type NamedTarget, type UnstructuredObject } from "./objects.ts";
 
 const KEY = "localRegistryHosting.v1";
 /** Marks the ConfigMap as created by kubun rather than by the user. The value is the registry's port. */
@@ -25,14 +25,15 @@ const permissions = [
   }),
 ];
 
-const portOf = (live: Body | undefined): number | undefined => Number(live?.metadata.annotations?.[PORT_ANNOTATION]) || undefined;
+const portOf = (live: UnstructuredObject | undefined): number | undefined =>
+  Number(live?.metadata.annotations?.[PORT_ANNOTATION]) || undefined;
 
 /** The port of the cluster's own registry, if it has one. */
-export const announcedPort = async (api: ApiTransport): Promise<number | undefined> => portOf(await find(api, configMap));
+export const publishedRegistryPort = async (api: ApiTransport): Promise<number | undefined> => portOf(await getIfExists(api, configMap));
 
 /** Publishes the registry's port. Resolves to false, and changes nothing, if the user has a ConfigMap of that name. */
-export async function announce(api: ApiTransport, port: number): Promise<boolean> {
-  const live = await find(api, configMap);
+export async function publishRegistryHosting(api: ApiTransport, port: number): Promise<boolean> {
+  const live = await getIfExists(api, configMap);
   if (live && portOf(live) === undefined) return false;
   for (const object of permissions) await createIfMissing(api, object);
   const metadata = { ...hosting, annotations: { [PORT_ANNOTATION]: String(port) } };
@@ -42,8 +43,8 @@ export async function announce(api: ApiTransport, port: number): Promise<boolean
   return true;
 }
 
-export async function withdraw(api: ApiTransport): Promise<void> {
-  if ((await announcedPort(api)) === undefined) return;
+export async function removeRegistryHosting(api: ApiTransport): Promise<void> {
+  if ((await publishedRegistryPort(api)) === undefined) return;
   for (const target of [...permissions.map((object) => object.target), configMap])
     await api.delete(target).catch((error: unknown) => isNotFound(error) || Promise.reject(error));
 }

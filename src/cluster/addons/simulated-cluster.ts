@@ -4,21 +4,21 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { CLASS_NAME, CONTROLLER, ingressFilter } from "../../gateway/model/ownership.ts";
 import { Simulation, type SimulationOptions } from "../../simulation/mod.ts";
-import { type ClusterSpec, isEnabled } from "../model/spec.ts";
-import { createOnce } from "./classes.ts";
+import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
+import { createClassOnce } from "./classes.ts";
 
 const ownClass: networking.IngressClass = { metadata: { name: CLASS_NAME }, spec: { controller: CONTROLLER } };
 
 /** Creates the default StorageClass and RuntimeClass, unless the spec disables them. */
 export const createClasses = (spec: ClusterSpec, api: ApiTransport): Promise<unknown> =>
   Promise.all([
-    isEnabled(spec, "provisioner") && createOnce(api, "StorageClass"),
-    isEnabled(spec, "runtime-class") && createOnce(api, "RuntimeClass"),
+    isAddonEnabled(spec, "provisioner") && createClassOnce(api, "StorageClass"),
+    isAddonEnabled(spec, "runtime-class") && createClassOnce(api, "RuntimeClass"),
   ]);
 
-export const simulationOf = (spec: ClusterSpec, options: SimulationOptions): Simulation =>
+export const createSimulation = (spec: ClusterSpec, options: SimulationOptions): Simulation =>
   new Simulation({
     ...featuresOf(spec),
-    ingressFilter: isEnabled(spec, "gateway") ? (classes) => ingressFilter([ownClass, ...classes]) : undefined,
+    ingressFilter: isAddonEnabled(spec, "gateway") ? (classes) => ingressFilter([ownClass, ...classes]) : undefined,
     ...options,
   });

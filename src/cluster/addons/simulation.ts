@@ -1,15 +1,15 @@
 // The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are scheduled to them.
-import type { PlaneContext } from "./addon.ts";
-import { createClasses, simulationOf } from "./simulated-cluster.ts";
+import type { ControlPlaneContext } from "./addon.ts";
+import { createClasses, createSimulation } from "./simulated-cluster.ts";
 
 const STEP = "simulated nodes";
 
-export async function startSimulation({ cluster, plane, api, progress, adopt, setup }: PlaneContext): Promise<void> {
+export async function startSimulation({ cluster, plane, api, progress, addComponent, runSetupTask }: ControlPlaneContext): Promise<void> {
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
-  const succeeded = await setup(STEP, async () => {
+  const succeeded = await runSetupTask(STEP, async () => {
     await createClasses(cluster, api);
-    const simulation = simulationOf(cluster, {
+    const simulation = createSimulation(cluster, {
       transport: api,
       clock: plane.clock,
       simulatedNodes: cluster.simulatedNodes,
@@ -20,7 +20,7 @@ export async function startSimulation({ cluster, plane, api, progress, adopt, se
       await simulation.stop();
       throw error;
     });
-    adopt(simulation);
+    addComponent(simulation);
   });
   if (succeeded) progress.step({ name: STEP, state: "ready", note: "", took: performance.now() - started });
 }

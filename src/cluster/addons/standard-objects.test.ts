@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { configMaps, namespaces, nodes, services } from "../../client/resources.ts";
-import { configurationOfConfigMap, defaultConfiguration } from "../../dns/configuration.ts";
+import { defaultConfiguration, loadFromConfigMap } from "../../dns/configuration.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { find } from "./objects.ts";
+import { getIfExists } from "./objects.ts";
 import { createDnsObjects, createMetricsServices, labelControlPlane, removeCorefile, removeMetricsServices } from "./standard-objects.ts";
 
 const NAMESPACE = "kube-system";
@@ -39,7 +39,7 @@ test("an existing cluster gets the objects, and what a user removes afterwards s
   await api.patch(node, "merge", { metadata: { labels: { [ROLE]: null } } });
   await api.patch(dns, "merge", { spec: { ports: [{ name: "dns", protocol: "UDP", port: 53 }] } });
   await start(api);
-  expect([await find(api, corefile), await find(api, scheduler), await portsOf(api)]).toEqual([undefined, undefined, [53]]);
+  expect([await getIfExists(api, corefile), await getIfExists(api, scheduler), await portsOf(api)]).toEqual([undefined, undefined, [53]]);
   expect((await api.get<coreV1.Node>(node)).metadata.labels?.[ROLE]).toBeUndefined();
 });
 
@@ -58,16 +58,16 @@ test("disabling the add-ons removes their unchanged objects, and enabling them b
   const api = await oldCluster();
   await start(api);
   await Promise.all([removeCorefile(api), removeMetricsServices(api)]);
-  expect([await find(api, corefile), await find(api, scheduler)]).toEqual([undefined, undefined]);
+  expect([await getIfExists(api, corefile), await getIfExists(api, scheduler)]).toEqual([undefined, undefined]);
   await start(api);
-  expect([await find(api, corefile), await find(api, scheduler)]).not.toContain(undefined);
+  expect([await getIfExists(api, corefile), await getIfExists(api, scheduler)]).not.toContain(undefined);
 });
 
 test("the default Corefile configures what the server does without one", () => {
   const file = "/etc/resolv.conf";
-  const { servers, notes } = configurationOfConfigMap({ Corefile: defaultCorefile("cluster.local") }, "cluster.local", file);
+  const { servers, warnings } = loadFromConfigMap({ Corefile: defaultCorefile("cluster.local") }, "cluster.local", file);
   const [usual] = defaultConfiguration({ ttl: 5, pods: "insecure", cacheTtl: 30 }, { file }).servers;
   // A Corefile has no setting for the TTL of stale answers.
   expect(servers).toEqual([{ ...usual!, cache: { ...usual!.cache, stale: { ...usual!.cache.stale!, answerTtl: 0 } } }]);
-  expect(notes).toEqual([]);
+  expect(warnings).toEqual([]);
 });

@@ -9,7 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { type AddonObject, createIfMissing, find, kubeSystem, once, undoOnce } from "./objects.ts";
+import { type AddonObject, createIfMissing, getIfExists, kubeSystem, runOnce, undoOnce } from "./objects.ts";
 
 const NAMESPACE = "kube-system";
 const ROLE = "node-role.kubernetes.io/control-plane";
@@ -20,14 +20,14 @@ const SERVICES_CREATED = "kubun.dev/metrics-services-created";
 /** Adds the control plane role label to a Node, because NodeRestriction does not let the kubelet set it. */
 export function labelControlPlane(api: ApiTransport, name: string): Promise<void> {
   const node = { ...nodes, name };
-  return once(api, node, ROLE_LABELED, async () => {
+  return runOnce(api, node, ROLE_LABELED, async () => {
     if ((await api.get(node)).metadata.labels?.[ROLE] === undefined)
       await api.patch(node, "merge", { metadata: { labels: { [ROLE]: "" } } });
   });
 }
 
 /** Reapplies the role label if the Node is deleted and registers again. A label that the user has removed stays removed. */
-export function keepRoleLabel(api: ApiTransport, name: string): Component {
+export function roleLabelReconciler(api: ApiTransport, name: string): Component {
   const informer = new Informer<coreV1.Node>(api, nodes, { fieldSelector: `metadata.name=${name}` });
   const label = ({ metadata }: coreV1.Node): void => {
     if (metadata.annotations?.[ROLE_LABELED]) return;
@@ -55,7 +55,7 @@ const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
 /** Adds the metrics port, which earlier versions left out of the Service. A Service with a selector belongs to the user. */
 async function addDnsMetricsPort(api: ApiTransport): Promise<void> {
   const target = { ...services, namespace: NAMESPACE, name: "kube-dns" };
-  const service = (await find(api, target)) as coreV1.Service | undefined;
+  const service = (await getIfExists(api, target)) as coreV1.Service | undefined;
   const { selector, ports } = service?.spec ?? {};
   const port = { name: "metrics", protocol: "TCP", port: metricsPorts["kube-dns"] };
   if (selector || !ports || ports.some(({ name, port: number }) => name === port.name || number === port.port)) return;
@@ -65,7 +65,7 @@ async function addDnsMetricsPort(api: ApiTransport): Promise<void> {
 export function createDnsObjects(api: ApiTransport, domain: string): Promise<void> {
   const metadata = { namespace: NAMESPACE, name: "coredns", labels: ownLabels };
   const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { Corefile: defaultCorefile(domain) } };
-  return once(api, kubeSystem, DNS_CREATED, () =>
+  return runOnce(api, kubeSystem, DNS_CREATED, () =>
     Promise.all([createIfMissing(api, { target: corefileTarget, object }), addDnsMetricsPort(api)]),
   );
 }
@@ -73,7 +73,7 @@ export function createDnsObjects(api: ApiTransport, domain: string): Promise<voi
 /** Deletes the coredns ConfigMap so that another DNS server can use the name. A ConfigMap that the user has edited is kept. */
 export function removeCorefile(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, DNS_CREATED, async () => {
-    const { data = {}, metadata } = ((await find(api, corefileTarget)) ?? { metadata: {} }) as coreV1.ConfigMap;
+    const { data = {}, metadata } = ((await getIfExists(api, corefileTarget)) ?? { metadata: {} }) as coreV1.ConfigMap;
     const domain = /kubernetes (\S+)/.exec(data.Corefile ?? "")?.[1] ?? "";
     if (deepEqual(metadata.labels, ownLabels) && deepEqual(data, { Corefile: defaultCorefile(domain) })) await api.delete(corefileTarget);
   });
@@ -93,11 +93,11 @@ const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const)
 );
 
 export const createMetricsServices = (api: ApiTransport): Promise<void> =>
-  once(api, kubeSystem, SERVICES_CREATED, () => Promise.all(metricsServices.map((service) => createIfMissing(api, service))));
+  runOnce(api, kubeSystem, SERVICES_CREATED, () => Promise.all(metricsServices.map((service) => createIfMissing(api, service))));
 
 export function removeMetricsServices(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
     for (const { target, object } of metricsServices)
-      if (deepEqual((await find(api, target))?.metadata.labels, object.metadata.labels)) await api.delete(target);
+      if (deepEqual((await getIfExists(api, target))?.metadata.labels, object.metadata.labels)) await api.delete(target);
   });
 }

@@ -3,25 +3,28 @@ import { join } from "node:path";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { ComponentLogs } from "../../kubelet/mod.ts";
 import type { Component } from "../../platform/component.ts";
-import { nodeLogFile, planeLogFile } from "../logs/files.ts";
+import { nodeLogFile, replicaLogFile } from "../logs/files.ts";
 import { nodeName } from "../model/node-layout.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import { collectRows } from "../processes/status-socket.ts";
+import { collectStatuses } from "../processes/status-socket.ts";
 import { systemPodLogs } from "../system-pods/logs.ts";
 import { SystemPodPublisher } from "../system-pods/publisher.ts";
 import { controlPlanePods, nodePods } from "../system-pods/table.ts";
-import type { PlaneContext } from "./addon.ts";
+import type { ControlPlaneContext } from "./addon.ts";
 
 /** Publishes the control plane and DNS as pods of this machine's first node. An external etcd gets none, as with kubeadm. */
-export async function publishControlPlane({ api, cluster, shown, keep }: PlaneContext, ip: string): Promise<void> {
+export async function publishControlPlane(
+  { api, cluster, statusComponents, addHiddenComponent }: ControlPlaneContext,
+  ip: string,
+): Promise<void> {
   const publisher = new SystemPodPublisher({
     transport: api,
     nodeName: nodeName(cluster, 0),
     ip,
     templates: controlPlanePods.filter(({ prefix }) => !(cluster.etcd && prefix === "etcd")),
-    health: () => collectRows(shown, ""),
+    health: () => collectStatuses(statusComponents, ""),
   });
-  keep(publisher);
+  addHiddenComponent(publisher);
   await publisher.start();
 }
 
@@ -36,7 +39,7 @@ export function nodeSystemPods(
   const fileOf = (host: string): string | undefined => {
     if (host === nodeName) return join(dataDir, nodeLogFile(index));
     const replica = /^control-plane-(\d+)$/.exec(host)?.[1];
-    return replica && join(dataDir, planeLogFile(Number(replica) - 1));
+    return replica && join(dataDir, replicaLogFile(Number(replica) - 1));
   };
   return {
     publisher: new SystemPodPublisher({
@@ -44,7 +47,7 @@ export function nodeSystemPods(
       nodeName,
       ip: address,
       templates,
-      health: () => collectRows(components(), ""),
+      health: () => collectStatuses(components(), ""),
     }),
     logs: systemPodLogs(index === 0 ? [...templates, ...controlPlanePods] : templates, fileOf),
   };

@@ -7,27 +7,27 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { familyOf, formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { isOwnAddress } from "../machine/address.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
-import { claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
-import { type Neighbour, neighbours } from "../machine/neighbours.ts";
+import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
+import { type ClusterAllocation, localClusterAllocations } from "../machine/neighbours.ts";
 import { boundAddress } from "../model/bind-address.ts";
-import { checkPair } from "../model/cidr.ts";
+import { checkClusterCidrs } from "../model/cidr.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { newIdentity } from "../model/data-dir.ts";
-import { checkIPv6, isIPv6Only, readPair } from "../model/dual-stack.ts";
+import { checkIPv6, isIPv6Only, parseCidrPair } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import { pickSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import { isRootless } from "../model/user.ts";
 
-export type Networks = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
+export type ClusterCidrs = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
 
-const kinds = ["podCidr", "serviceCidr"] as const;
+const cidrKeys = ["podCidr", "serviceCidr"] as const;
 
 /**
  * Returns a new record with the original's settings and none of its run state. The node keeps its name, because pods
  * and volumes refer to it.
  */
-export function copyOf(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
+export function clusterFileForCopy(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
   checkSupported(original, "the backup");
   const { etcd, ...spec } = pickSpec(original);
   // The copy's files belong to the user who restores them.
@@ -64,24 +64,24 @@ function randomUlaCidr(cidr: string): string {
 }
 
 /** Returns the cluster's CIDRs, replacing those that are now in use on this machine. */
-function freeNetworks(
+function nonConflictingCidrs(
   cluster: ClusterFile,
-  fromFlags: Partial<Record<(typeof kinds)[number], string>>,
-  reserved: readonly Neighbour[],
-): Networks {
-  const claims = [...machineClaims(undefined), ...claimsOfNeighbours(reserved)];
+  fromFlags: Partial<Record<(typeof cidrKeys)[number], string>>,
+  reserved: readonly ClusterAllocation[],
+): ClusterCidrs {
+  const usedCidrs = [...cidrsUsedOnMachine(undefined), ...cidrsUsedByClusters(reserved)];
   const nodePodCidrs = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
   const preferred = { podCidr: fromFlags.podCidr ?? cluster.podCidr, serviceCidr: fromFlags.serviceCidr ?? cluster.serviceCidr };
   let primary = preferred;
   try {
-    checkNetworks(preferred, fromFlags.podCidr ? [] : nodePodCidrs, claims);
+    checkNetworks(preferred, fromFlags.podCidr ? [] : nodePodCidrs, usedCidrs);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    const isKept = (kind: (typeof kinds)[number]) =>
-      fromFlags[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(preferred[kind])));
-    const keptKinds = kinds.filter(isKept);
+    const isKept = (kind: (typeof cidrKeys)[number]) =>
+      fromFlags[kind] || !usedCidrs.some(({ cidr }) => overlaps(cidr, parseNetwork(preferred[kind])));
+    const keptKinds = cidrKeys.filter(isKept);
     // A CIDR that the user chose may overlap another cluster's, because the user may stop the other cluster before starting the copy.
-    const others = claims.filter(({ cidr }) => !keptKinds.some((kind) => overlaps(cidr, parseNetwork(preferred[kind]))));
+    const others = usedCidrs.filter(({ cidr }) => !keptKinds.some((kind) => overlaps(cidr, parseNetwork(preferred[kind]))));
     const { podCidr, serviceCidr } = chooseNetworks(
       Object.fromEntries(keptKinds.map((kind) => [kind, preferred[kind]])),
       others,
@@ -90,7 +90,9 @@ function freeNetworks(
     primary = { podCidr, serviceCidr };
   }
   if (!cluster.ipv6) return primary;
-  const used = [...neighbours(), ...reserved].flatMap((other) => kinds.flatMap((kind) => (other.ipv6 ?? other)[kind] ?? []));
+  const used = [...localClusterAllocations(), ...reserved].flatMap((other) =>
+    cidrKeys.flatMap((kind) => (other.ipv6 ?? other)[kind] ?? []),
+  );
   const replaceIfUsed = (cidr = "") =>
     used.some((other) => overlaps(parseNetwork(other), parseNetwork(cidr))) ? randomUlaCidr(cidr) : cidr;
   return { ...primary, ipv6: { podCidr: replaceIfUsed(cluster.ipv6.podCidr), serviceCidr: replaceIfUsed(cluster.ipv6.serviceCidr) } };
@@ -101,12 +103,12 @@ function freeNetworks(
  * @param reserved clusters whose networks are avoided even if they are stopped
  * @throws UsageError if the CIDRs are invalid or do not match the backup's IP families
  */
-export function networksFor(
+export function cidrsForCopy(
   cluster: ClusterFile,
   flags: { podCidr?: string | undefined; serviceCidr?: string | undefined },
-  reserved: readonly Neighbour[] = [],
-): Networks {
-  const [pods, services] = kinds.map((kind) => (flags[kind] ? readPair(flags[kind]) : undefined));
+  reserved: readonly ClusterAllocation[] = [],
+): ClusterCidrs {
+  const [pods, services] = cidrKeys.map((kind) => (flags[kind] ? parseCidrPair(flags[kind]) : undefined));
   if (isIPv6Only(cluster) && [pods, services].some((pair) => pair && familyOf(pair.primary) === "IPv4"))
     throw new UsageError("the backup is of an IPv6-only cluster: give only IPv6 CIDRs");
   if (!isIPv6Only(cluster) && [pods, services].some((pair) => pair && familyOf(pair.primary) === "IPv6"))
@@ -120,8 +122,8 @@ export function networksFor(
     serviceCidr: fromFlags.serviceCidr ?? cluster.serviceCidr,
     ipv6: cluster.ipv6,
   };
-  const networks = cluster.runtime === "none" || cluster.isolateNodes ? preferred : freeNetworks(cluster, fromFlags, reserved);
-  checkPair(networks.podCidr, networks.serviceCidr);
+  const networks = cluster.runtime === "none" || cluster.isolateNodes ? preferred : nonConflictingCidrs(cluster, fromFlags, reserved);
+  checkClusterCidrs(networks.podCidr, networks.serviceCidr);
   if (!networks.ipv6) return networks;
   const ipv6 = { podCidr: pods?.ipv6 ?? networks.ipv6.podCidr, serviceCidr: services?.ipv6 ?? networks.ipv6.serviceCidr };
   checkIPv6(ipv6, []);

@@ -14,7 +14,7 @@ import { Encoder } from "../../platform/cbor.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { hasPerNodeSettings } from "../model/format.ts";
 import { needsVersionedFormat } from "../model/upgrade.ts";
-import type { Part } from "./state.ts";
+import type { BackupPart } from "./state.ts";
 
 const FORMAT = 3;
 const FILE_HEADER = 12;
@@ -40,7 +40,7 @@ function u32(n: number): Buffer {
 /** The lowest format version that can hold this cluster's settings, so that older releases can restore the backup when that is safe. */
 const formatFor = (cluster: ClusterFile): number => (hasPerNodeSettings(cluster) ? 3 : needsVersionedFormat(cluster) ? 2 : 1);
 
-export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator<Uint8Array> {
+export async function* encodeArchive(parts: AsyncIterable<BackupPart>): AsyncGenerator<Uint8Array> {
   let checksum: Buffer = Buffer.alloc(0);
   let [pending, size]: [Uint8Array[], number] = [[], 0];
   const frame = (body: Uint8Array): Buffer => {
@@ -107,7 +107,7 @@ class ByteReader implements AsyncDisposable {
  * @param name the file's name, for error messages
  * @throws NotABackup, or an Error for a file that is damaged, truncated or of a newer format
  */
-export async function* decodeArchive(source: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<Part> {
+export async function* decodeArchive(source: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<BackupPart> {
   await using reader = new ByteReader(source);
   let checksum = await reader.read(FILE_HEADER);
   if (checksum.length < FILE_HEADER || !backupMagic.equals(checksum.subarray(0, backupMagic.length)))
@@ -125,7 +125,7 @@ export async function* decodeArchive(source: AsyncIterable<Uint8Array>, name: st
     checksum = chain(checksum, body);
     if (!checksum.equals(header.subarray(4))) throw new Error(`${name} is damaged: the checksum at offset ${offset} does not match`);
     if (length === 0) break;
-    yield* cbor.decodeMultiple(zstdDecompressSync(body, { maxOutputLength: MAX_FRAME })) as Part[];
+    yield* cbor.decodeMultiple(zstdDecompressSync(body, { maxOutputLength: MAX_FRAME })) as BackupPart[];
   }
   if ((await reader.read(1)).length > 0) throw new Error(`${name} is damaged: it has data after its end`);
 }

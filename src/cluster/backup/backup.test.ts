@@ -19,7 +19,7 @@ import { readPages } from "./pages.ts";
 import { headerOf, readState } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";
-import type { Entry, Part, StoredObject } from "./state.ts";
+import type { BackupPart, FileEntry, StoredObject } from "./state.ts";
 import { writeState } from "./write-state.ts";
 
 const dirs: string[] = [];
@@ -170,10 +170,10 @@ describe("a backup can't write outside the data directory", () => {
       modified: 0n,
       xattrs: [],
       ...content,
-    }) as unknown as Entry;
+    }) as unknown as FileEntry;
   const volume = ["node", "node/volumes", "node/volumes/v"].map((path) => entry(path));
   const file = { kind: "file", size: 0 };
-  test.each<[string, Part[]]>([
+  test.each<[string, BackupPart[]]>([
     ["by ..", [entry("pki"), entry("pki/..")]],
     ["by an absolute path", [entry("/pki")]],
     ["as another file of the cluster", [entry("cluster.json", file)]],
@@ -184,7 +184,7 @@ describe("a backup can't write outside the data directory", () => {
     ["through a hard link", [...volume, entry("node/volumes/v/l", { kind: "hardlink", target: bytes("../../other") })]],
   ])("%s", async (_, parts) => {
     await expect(
-      writeState(stream<Part>(headerOf(settings, true), ...parts), new DataDir(join(temporary(), "copy")), { note }),
+      writeState(stream<BackupPart>(headerOf(settings, true), ...parts), new DataDir(join(temporary(), "copy")), { note }),
     ).rejects.toThrow("unexpected");
   });
 });

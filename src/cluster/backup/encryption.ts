@@ -2,12 +2,12 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
 import { locatePath } from "../components/model/paths.ts";
-import { type ClusterSpec, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
-import { pathOf, prefixOf, type StoredObject } from "./state.ts";
+import { type ClusterSpec, ENCRYPTION_FILE, userEncryptionConfig } from "../model/spec.ts";
+import { relativeKeyOf, type StoredObject, storePrefixOf } from "./state.ts";
 
 /** Opens the cluster's encryption providers, which the caller must close. Returns undefined if encryption at rest is off. */
-export async function encryptionOf(spec: ClusterSpec, dataDir: string): Promise<Encryption | undefined> {
-  const file = spec.encryptionKey ? ENCRYPTION_FILE : ownEncryptionConfig(spec);
+export async function openClusterEncryption(spec: ClusterSpec, dataDir: string): Promise<Encryption | undefined> {
+  const file = spec.encryptionKey ? ENCRYPTION_FILE : userEncryptionConfig(spec);
   if (!file) return undefined;
   const path = locatePath(file, "input", dataDir);
   const { Encryption } = await import("../../apiserver/encryption/mod.ts");
@@ -26,12 +26,12 @@ export async function editEncrypted(
   edit: (object: StoredObject) => StoredObject,
 ): Promise<Map<StoredObject, StoredObject>> {
   const changes = new Map<StoredObject, StoredObject>();
-  const encryption = objects.length > 0 ? await encryptionOf(spec, dataDir) : undefined;
+  const encryption = objects.length > 0 ? await openClusterEncryption(spec, dataDir) : undefined;
   if (!encryption) return changes;
   using _ = { [Symbol.dispose]: () => encryption.close() };
-  const prefix = prefixOf(spec);
+  const prefix = storePrefixOf(spec);
   for (const object of objects) {
-    const path = pathOf(object, prefix);
+    const path = relativeKeyOf(object, prefix);
     const plain = { ...object, value: await encryption.unseal(prefix, path, object.value) };
     const changed = edit(plain);
     if (changed !== plain) changes.set(object, { ...object, value: encryption.seal(prefix, path, changed.value) });

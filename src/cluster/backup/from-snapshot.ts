@@ -14,10 +14,10 @@ import { loadBackend } from "../../store/backup/load.ts";
 import { currentVersions } from "../../store/state/build.ts";
 import { StateMachine } from "../../store/state/machine.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { defaultNetworks, defaultNetworksV6 } from "../model/network-settings.ts";
+import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import { objectsOf } from "./pages.ts";
 import { headerOf, readFiles } from "./read-state.ts";
-import { type Part, prefixOf } from "./state.ts";
+import { type BackupPart, storePrefixOf } from "./state.ts";
 
 /** Detects an etcd snapshot by the bbolt magic number in the file's first page. */
 export const isSnapshot = (start: Uint8Array): boolean => start.length >= 20 && Buffer.from(start).readUInt32LE(16) === 0xed0cdaed;
@@ -36,12 +36,12 @@ function inferCluster(state: StateMachine): ClusterFile {
   const [first] = nodes.map(({ metadata }) => metadata.name!).sort((a, b) => a.length - b.length);
   const podAddress = parseAddress(nodes.find(({ metadata }) => metadata.name === first)?.spec.podCIDR?.split("/")[0] ?? "");
   const [services] = listByPrefix<networking.ServiceCIDR>("servicecidrs/kubernetes");
-  const [serviceCidr = defaultNetworks.serviceCidr, serviceCidrV6] = services?.spec.cidrs ?? [];
+  const [serviceCidr = defaultCidrs.serviceCidr, serviceCidrV6] = services?.spec.cidrs ?? [];
   if (serviceCidrV6)
     throw new UsageError("the snapshot is of a dual-stack cluster: add --files with a directory that has its cluster.json");
   const podCidr = podAddress
     ? formatNetwork(networkOf(podAddress, podAddress.family === "IPv4" ? 16 : 56))
-    : (serviceCidr.includes(":") ? defaultNetworksV6 : defaultNetworks).podCidr;
+    : (serviceCidr.includes(":") ? defaultCidrsV6 : defaultCidrs).podCidr;
   const nodeSettings = first ? { nodeName: first, nodes: nodes.length } : { runtime: "none" as const };
   return {
     format: 1,
@@ -57,7 +57,7 @@ function inferCluster(state: StateMachine): ClusterFile {
 }
 
 /** @param files a directory with any of cluster.json, pki/ and nodeN/volumes/ */
-export async function* stateOfSnapshot(path: string, files: string | undefined, note: (line: string) => void): AsyncGenerator<Part> {
+export async function* stateOfSnapshot(path: string, files: string | undefined, note: (line: string) => void): AsyncGenerator<BackupPart> {
   const has = (name: string) => files !== undefined && existsSync(join(files, name));
   if (files !== undefined && !has("cluster.json") && !has("pki"))
     throw new UsageError(`--files ${files} has neither cluster.json nor pki/`);
@@ -77,6 +77,6 @@ export async function* stateOfSnapshot(path: string, files: string | undefined, 
   if (!has("pki"))
     note("Without pki/, the cluster gets new keys: earlier kubeconfigs and tokens stop working, and encrypted Secrets can't be read.");
   yield headerOf(cluster, true);
-  yield* objectsOf(state, prefixOf(cluster));
+  yield* objectsOf(state, storePrefixOf(cluster));
   if (files !== undefined) yield* readFiles(files, true);
 }

@@ -14,9 +14,9 @@ import { explainFullDisk } from "../model/full-disk.ts";
 import { chownToSudoUser, makeDirectories, sudoUser } from "../model/owner.ts";
 import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 
-export interface Location {
+export interface BackupLocation {
   /** Returns the path or URL of a file at this location. */
-  describe(name: string): string;
+  displayPath(name: string): string;
   /** Writes a file atomically. */
   write(name: string, content: AsyncIterable<Uint8Array>): Promise<void>;
   read(name: string): AsyncIterable<Uint8Array>;
@@ -24,9 +24,9 @@ export interface Location {
   delete(name: string): Promise<void>;
 }
 
-function directory(dir: string): Location {
+function directory(dir: string): BackupLocation {
   return {
-    describe: (name) => join(dir, name),
+    displayPath: (name) => join(dir, name),
     async write(name, content) {
       const path = realPath(join(dir, name));
       if (existsSync(path) && !statSync(path).isFile()) throw new UsageError(`${path} is not a regular file; use - for standard output`);
@@ -60,14 +60,14 @@ function s3Settings(configFile: string | undefined): S3Settings {
   };
 }
 
-function s3(bucketName: string, prefix: string, configFile: string | undefined): Location {
+function s3(bucketName: string, prefix: string, configFile: string | undefined): BackupLocation {
   const bucket = new Bucket(bucketName, s3Settings(configFile));
-  const describe = (name: string) => `s3://${bucketName}/${prefix}${name}`;
+  const displayPath = (name: string) => `s3://${bucketName}/${prefix}${name}`;
   const explain = (name: string) => (error: Error & { code?: string }) => {
-    throw error.name === "S3Error" ? new Error(`${describe(name)}: ${error.message} (${error.code})`) : error;
+    throw error.name === "S3Error" ? new Error(`${displayPath(name)}: ${error.message} (${error.code})`) : error;
   };
   return {
-    describe,
+    displayPath,
     write: (name, content) => bucket.put(prefix + name, content).catch(explain(name)),
     async *read(name) {
       try {
@@ -84,9 +84,9 @@ function s3(bucketName: string, prefix: string, configFile: string | undefined):
 /**
  * Splits a path or an s3:// URL into a location and a file name. `name` is absent for a directory, a bucket or a trailing slash.
  *
- * @param creates whether the caller will write a file. If so, a missing directory is created when `text` ends with a slash.
+ * @param forWriting whether the caller will write a file. If so, a missing directory is created when `text` ends with a slash.
  */
-export function openLocation(text: string, s3Config: string | undefined, creates = false): { location: Location; name?: string } {
+export function openLocation(text: string, s3Config: string | undefined, forWriting = false): { location: BackupLocation; name?: string } {
   parseBackupLocation(text);
   if (isS3(text)) {
     const [bucket = "", ...path] = text.slice("s3://".length).split("/");
@@ -94,9 +94,9 @@ export function openLocation(text: string, s3Config: string | undefined, creates
     return { location: s3(bucket, path.map((part) => `${part}/`).join(""), s3Config), ...(name ? { name } : {}) };
   }
   const path = resolve(text);
-  if (creates && text.endsWith("/")) makeDirectories(path, sudoUser());
+  if (forWriting && text.endsWith("/")) makeDirectories(path, sudoUser());
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return { location: directory(path) };
-  if (!existsSync(creates ? dirname(path) : path)) throw new UsageError(`${creates ? dirname(path) : path} does not exist`);
+  if (!existsSync(forWriting ? dirname(path) : path)) throw new UsageError(`${forWriting ? dirname(path) : path} does not exist`);
   return { location: directory(dirname(path)), name: basename(path) };
 }
 

@@ -4,7 +4,7 @@ import { Buffer } from "../../platform/buffer.ts";
 import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
 import { buildStateMachine, currentVersions } from "../../store/state/build.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
-import type { Objects, StoredObject } from "./state.ts";
+import type { ObjectBatch, StoredObject } from "./state.ts";
 
 /** Pages are small, because an API server that shares a thread with the store is blocked while a page is read. */
 const PAGE_BYTES = 2 ** 20;
@@ -21,7 +21,7 @@ const toStoredObject = ({ key, value, createRevision, modRevision, version, leas
 });
 
 /** Reads all keys under the prefix in pages. The first read is linearizable, so every acknowledged write is included. */
-export async function* readPages(store: Pick<StoreClient, "range">, prefix: string): AsyncGenerator<Objects> {
+export async function* readPages(store: Pick<StoreClient, "range">, prefix: string): AsyncGenerator<ObjectBatch> {
   const end = prefixEnd(prefix);
   let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];
   for (;;) {
@@ -36,7 +36,7 @@ export async function* readPages(store: Pick<StoreClient, "range">, prefix: stri
   }
 }
 
-export function* objectsOf(state: StateMachine, prefix: string): Generator<Objects> {
+export function* objectsOf(state: StateMachine, prefix: string): Generator<ObjectBatch> {
   const { revision } = state.mvcc;
   let [objects, bytes]: [StoredObject[], number] = [[], 0];
   for (const version of currentVersions(state).filter(({ keyString }) => keyString.startsWith(prefix))) {

@@ -12,7 +12,7 @@ import { lockMembers, memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
 import { objectsOf, readPages } from "./pages.ts";
-import { type Objects, prefixOf } from "./state.ts";
+import { type ObjectBatch, storePrefixOf } from "./state.ts";
 
 async function readFiles(dir: { path: string }, note: (line: string) => void): Promise<StateMachine> {
   const dirs = memberDirs(dir).filter((member) => existsSync(join(member, "wal")));
@@ -33,15 +33,15 @@ async function connectWithQuorum(readers: readonly StoreReader[], prefix: string
   return Promise.any(readers.map((reader) => reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader)));
 }
 
-export const isServed = (cluster: ClusterFile): Promise<boolean> =>
-  connectWithQuorum(storeReaders(cluster.runDir), prefixOf(cluster)).then(
+export const hasStoreQuorum = (cluster: ClusterFile): Promise<boolean> =>
+  connectWithQuorum(storeReaders(cluster.runDir), storePrefixOf(cluster)).then(
     () => true,
     () => false,
   );
 
 /** @param note receives progress messages for the user */
-export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
-  const prefix = prefixOf(cluster);
+export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<ObjectBatch> {
+  const prefix = storePrefixOf(cluster);
   const readerOrError = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
   if (!(readerOrError instanceof AggregateError)) return yield* readPages(readerOrError, prefix);
   if (cluster.etcd) {

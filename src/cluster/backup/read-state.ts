@@ -4,10 +4,10 @@ import { VERSION } from "../../platform/version.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isNodeDir } from "../model/layout.ts";
-import { readableNames } from "../model/state-dir.ts";
+import { tryReadDir } from "../model/state-dir.ts";
 import { readObjects } from "./read-objects.ts";
 import { TreeReader } from "./read-tree.ts";
-import { type Data, type Entry, type Header, isCopied, isInVolume, type Part } from "./state.ts";
+import { type BackupHeader, type BackupPart, type FileChunk, type FileEntry, isIncludedInBackup, isInVolume } from "./state.ts";
 
 export interface ReadOptions {
   /** Include the contents of this machine's volumes of the default StorageClass. */
@@ -16,7 +16,7 @@ export interface ReadOptions {
   note(line: string): void;
 }
 
-export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): Header => ({
+export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): BackupHeader => ({
   type: "header",
   version: VERSION,
   takenAt: new Date().toISOString(),
@@ -25,14 +25,14 @@ export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): Header => (
 });
 
 /** Reads the PKI files, the files that the spec refers to, and optionally the volumes. `root` has the layout of a data directory. */
-export function* readFiles(root: string, volumes: boolean): Generator<Entry | Data> {
-  const reader = new TreeReader((path) => isCopied(path) && (volumes || !isInVolume(path)));
-  const names = readableNames(root).filter((name) => isCopied(name) && (!isNodeDir(name) || existsSync(`${root}/${name}/volumes`)));
+export function* readFiles(root: string, volumes: boolean): Generator<FileEntry | FileChunk> {
+  const reader = new TreeReader((path) => isIncludedInBackup(path) && (volumes || !isInVolume(path)));
+  const names = tryReadDir(root).filter((name) => isIncludedInBackup(name) && (!isNodeDir(name) || existsSync(`${root}/${name}/volumes`)));
   for (const name of names) yield* reader.read(Buffer.from(`${root}/${name}`), Buffer.from(name));
 }
 
 /** Streams the cluster's state. Objects are read first, so that every volume they refer to exists by the time volumes are read. */
-export async function* readState(dir: DataDir, cluster: ClusterFile, { volumes, note }: ReadOptions): AsyncGenerator<Part> {
+export async function* readState(dir: DataDir, cluster: ClusterFile, { volumes, note }: ReadOptions): AsyncGenerator<BackupPart> {
   yield headerOf(cluster, volumes);
   // Read all pages first: during a slow upload, the store could compact the revision before the last page.
   yield* await Array.fromAsync(readObjects(dir, cluster, note));

@@ -4,7 +4,7 @@ import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync,
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
 import { pathOfFd } from "../../platform/files.ts";
 import { readAt } from "../../store/wal/files.ts";
-import { type Data, type Entry, type EntryContent, isInVolumeOrLayer } from "./state.ts";
+import { type EntryContent, type FileChunk, type FileEntry, isInVolumeOrLayer } from "./state.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
 const SEEK_DATA = 3;
@@ -25,7 +25,7 @@ function nextExtent(fd: number, from: number, size: number): [start: number, end
   return [start, end > start ? Math.min(end, size) : size];
 }
 
-function* readData(fd: number, size: number): Generator<Data> {
+function* readData(fd: number, size: number): Generator<FileChunk> {
   for (let at = 0; at < size; ) {
     const [start, end] = nextExtent(fd, at, size);
     for (let offset = start; offset < end; offset += CHUNK_SIZE)
@@ -35,7 +35,7 @@ function* readData(fd: number, size: number): Generator<Data> {
 }
 
 /** Reads the extended attributes, except the SELinux label, which depends on the machine's policy. */
-function xattrsOf(path: Uint8Array): Entry["xattrs"] {
+function xattrsOf(path: Uint8Array): FileEntry["xattrs"] {
   const names = listXattrs(path).filter((name) => name !== "security.selinux");
   return names.map((name) => [name, getXattr(path, name) ?? new Uint8Array(0)]);
 }
@@ -54,7 +54,7 @@ function specialContent(hostPath: Buffer, stats: BigIntStats): EntryContent | un
  * Faster ways to copy on the same machine, where the writer consumes each part before the next is read. Each returns
  * whether it succeeded.
  */
-export interface Shortcuts {
+export interface CopyFastPaths {
   /** Reflinks the last entry's file instead of copying its data. */
   reflink(fd: number): boolean;
   /** Hard-links a file instead of copying its entry and data. It is also called for directories. */
@@ -65,19 +65,19 @@ export class TreeReader {
   /** The first path of each file that has several hard links. */
   readonly #firstPathByInode = new Map<string, Uint8Array>();
   readonly #includes: (path: string) => boolean;
-  readonly #shortcuts: Shortcuts | undefined;
+  readonly #fastPaths: CopyFastPaths | undefined;
 
   /** @param includes filters paths; an excluded directory is not entered */
-  constructor(includes: (path: string) => boolean, shortcuts?: Shortcuts) {
+  constructor(includes: (path: string) => boolean, fastPaths?: CopyFastPaths) {
     this.#includes = includes;
-    this.#shortcuts = shortcuts;
+    this.#fastPaths = fastPaths;
   }
 
   /**
    * @param hostPath the file's path on this machine
    * @param path the name of its entry
    */
-  *read(hostPath: Buffer, path: Buffer): Generator<Entry | Data> {
+  *read(hostPath: Buffer, path: Buffer): Generator<FileEntry | FileChunk> {
     if (!this.#includes(path.toString("latin1"))) return;
     let fd: number | undefined;
     try {
@@ -93,12 +93,12 @@ export class TreeReader {
       const owner = { mode: Number(stats.mode & 0o7777n), uid: Number(stats.uid), gid: Number(stats.gid) };
       yield { type: "entry", path, ...content, ...owner, modified: stats.mtimeNs, xattrs: xattrsOf(hostPath) };
       if (content.kind === "file" && stats.nlink > 1n) this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
-      if (content.kind === "file" && !this.#shortcuts?.reflink(fd!)) yield* readData(fd!, content.size);
+      if (content.kind === "file" && !this.#fastPaths?.reflink(fd!)) yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
       const dir = pathOfFd(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
         const [from, to] = [joinPath(dir, name), joinPath(path, name)];
-        if (this.#includes(to.toString("latin1")) && !this.#shortcuts?.link(from, to)) yield* this.read(from, to);
+        if (this.#includes(to.toString("latin1")) && !this.#fastPaths?.link(from, to)) yield* this.read(from, to);
       }
     } catch (error) {
       if (!isGone(error as NodeJS.ErrnoException)) throw error;

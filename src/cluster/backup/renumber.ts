@@ -15,7 +15,7 @@ import { Buffer } from "../../platform/buffer.ts";
 import type { StoredObject } from "./state.ts";
 
 /** A change from one CIDR to another of the same IP family. */
-export type Move = readonly [from: string, to: string];
+export type CidrChange = readonly [from: string, to: string];
 
 /** Keys, relative to the store's prefix, of the resources that contain IP addresses or select by them. */
 const WITH_ADDRESSES =
@@ -25,7 +25,7 @@ const OBSOLETE = /^(crd\.)?projectcalico\.org\/(ipamblocks|ipamhandles|blockaffi
 /** Matches a quoted IP address or CIDR in JSON, including in escaped JSON that is nested in a string. */
 const LITERAL = /(?<=")(\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a-f:]+)(?:\/(\d+))?(?=\\?")/g;
 
-export class CannotRenumber extends Error {}
+export class RenumberError extends Error {}
 
 /** Maps addresses from one CIDR to the same offset in another. If an offset does not fit in the new CIDR, an unused offset is chosen. */
 class Mapping {
@@ -34,7 +34,7 @@ class Mapping {
   readonly #taken = new Set<bigint>();
   readonly #moved = new Map<bigint, bigint>();
 
-  constructor([from, to]: Move) {
+  constructor([from, to]: CidrChange) {
     [this.from, this.to] = [parseNetwork(from), parseNetwork(to)];
   }
 
@@ -47,7 +47,7 @@ class Mapping {
     const [offset, size] = [value - this.from.base, addressCount(this.to)];
     if (offset < size - 1n) return { family, value: this.to.base + offset };
     if (isNetwork || this.#taken.size > size / 2n)
-      throw new CannotRenumber(`${formatNetwork(this.to)} is too small for the addresses in ${formatNetwork(this.from)}`);
+      throw new RenumberError(`${formatNetwork(this.to)} is too small for the addresses in ${formatNetwork(this.from)}`);
     if (!this.#moved.has(offset)) {
       // Search from the top, because the kubernetes and kube-dns Services use the lowest addresses.
       let free = size - 2n;
@@ -59,20 +59,20 @@ class Mapping {
   }
 }
 
-/** @throws CannotRenumber for an encrypted value */
+/** @throws RenumberError for an encrypted value */
 export function jsonOf(name: string, value: Uint8Array): string {
   const bytes = Buffer.from(value);
   const start = bytes.toString("latin1", 0, 8);
-  if (start === "k8s:enc:") throw new CannotRenumber(`${name} is encrypted`);
+  if (start === "k8s:enc:") throw new RenumberError(`${name} is encrypted`);
   // The result can be stored as JSON: the API server decodes it regardless of --storage-media-type.
   return start.startsWith("k8s\0") ? JSON.stringify(protobufSerializer.decode(value)) : bytes.toString();
 }
 
 /**
  * @param prefix the etcd key prefix, including the trailing slash
- * @throws CannotRenumber
+ * @throws RenumberError
  */
-export function renumber(objects: readonly StoredObject[], prefix: string, moves: readonly Move[]): StoredObject[] {
+export function renumber(objects: readonly StoredObject[], prefix: string, moves: readonly CidrChange[]): StoredObject[] {
   const mappings = moves.filter(([from, to]) => from !== to).map((move) => new Mapping(move));
   if (mappings.length === 0) return [...objects];
   const nameOf = ({ key }: StoredObject) => Buffer.from(key).toString().slice(prefix.length);
@@ -104,7 +104,7 @@ export function renumber(objects: readonly StoredObject[], prefix: string, moves
 
 /**
  * Assigns `newCidrs` to a node. If another node has these pod CIDRs, the two nodes swap CIDRs.
- * @throws CannotRenumber
+ * @throws RenumberError
  */
 export function swapPodCidrs(
   objects: readonly StoredObject[],

@@ -6,19 +6,19 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { backUpOriginalFiles, clearDataDir, rebuild } from "../../store/repair/rebuild.ts";
 import { describeLosses } from "../../store/repair/report.ts";
 import { isIntact, mostRecent, type SalvageResult, salvage } from "../../store/repair/salvage.ts";
-import { planeDir } from "../control-plane/high-availability.ts";
-import { isGrowing, markGrowing } from "../control-plane/store-growth.ts";
+import { replicaDir } from "../control-plane/high-availability.ts";
+import { isEtcdScalingUp, markEtcdScalingUp } from "../control-plane/store-growth.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { PLANE_DIR } from "../model/layout.ts";
+import { CONTROL_PLANE_DIR } from "../model/layout.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { clusterTitle } from "../model/title.ts";
 
-export interface Repaired {
+export interface RepairResult {
   keys: number;
   /** One line for each thing that was lost. */
   losses: string[];
   /** Directories that keep the files from before the repair. */
-  copies: string[];
+  backupDirs: string[];
 }
 
 export interface RepairOptions {
@@ -29,7 +29,7 @@ export interface RepairOptions {
 
 /** Returns the cluster whose data directory or etcd member directory this is. */
 function clusterAt(path: string): DataDir | undefined {
-  const [, root = path] = new RegExp(`^(.*?)(?:/${PLANE_DIR})?/etcd$`).exec(path) ?? [];
+  const [, root = path] = new RegExp(`^(.*?)(?:/${CONTROL_PLANE_DIR})?/etcd$`).exec(path) ?? [];
   return [path, root].map((candidate) => new DataDir(candidate)).find((dir) => existsSync(dir.file("cluster.json")));
 }
 
@@ -51,38 +51,38 @@ async function repairMember(
   path: string,
   dir: DataDir | undefined,
   { forceNewCluster, walDir }: RepairOptions,
-): Promise<Repaired | undefined> {
+): Promise<RepairResult | undefined> {
   using _lock = lockMembers([path]);
   const salvaged = await salvage(path, walDir);
   if (isIntact(salvaged)) return undefined;
   if (salvaged.state.index === 0) throw new Error(`${path} has no readable etcd data, and was not changed: restore a backup`);
   if (!forceNewCluster) checkSingleMember(salvaged, dir, path);
   const [losses, copy] = [describeLosses(salvaged), backUpOriginalFiles(path, walDir)];
-  return { ...(await rebuild(path, salvaged, walDir)), losses, copies: [copy] };
+  return { ...(await rebuild(path, salvaged, walDir)), losses, backupDirs: [copy] };
 }
 
 /**
  * Repairs an etcd cluster whose members are all on this machine. The first member is rebuilt from the most recent data.
  * The other members are wiped, and rejoin at the next start.
  */
-async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<Repaired | undefined> {
+async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<RepairResult | undefined> {
   using _locks = lockMembers(paths);
   const members: SalvageResult[] = [];
   for (const path of paths) members.push(await salvage(path));
   const intact = members.filter(isIntact);
   // After an interrupted repair, intact members can have different etcd cluster IDs.
   const clusterIds = new Set(intact.map(({ identity }) => identity!.clusterId));
-  const toJoin = isGrowing(dir) ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0) : [];
+  const toJoin = isEtcdScalingUp(dir) ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0) : [];
   if (intact.length + toJoin.length === members.length && clusterIds.size === 1) return undefined;
   const hasMajority = intact.length > members.length / 2;
   const best = mostRecent(hasMajority ? intact : members)!;
   if (best.state.index === 0) throw new Error(`${dir.path} has no readable etcd data, and was not changed: restore a backup`);
   const losses = hasMajority ? [] : ["most members are damaged, so the latest writes may be lost", ...describeLosses(best)];
-  const copies = paths.map((path) => backUpOriginalFiles(path));
+  const backupDirs = paths.map((path) => backUpOriginalFiles(path));
   const { keys } = await rebuild(paths[0]!, best);
-  markGrowing(dir, planeDir(0));
+  markEtcdScalingUp(dir, replicaDir(0));
   for (const path of paths.slice(1)) clearDataDir(path);
-  return { keys, losses, copies };
+  return { keys, losses, backupDirs };
 }
 
 /**
@@ -91,7 +91,7 @@ async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<R
  * @param path a cluster's data directory, or an etcd member's
  * @throws DirectoryLocked while a member runs
  */
-export async function repairStore(path: string, options: RepairOptions): Promise<Repaired | undefined> {
+export async function repairStore(path: string, options: RepairOptions): Promise<RepairResult | undefined> {
   const dir = clusterAt(path);
   const etcd = dir?.read()?.etcd;
   if (etcd) throw new UsageError(`${clusterTitle(dir)} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`);
@@ -99,7 +99,7 @@ export async function repairStore(path: string, options: RepairOptions): Promise
   if (paths.length === 0) throw new UsageError(`${path} has no etcd data of kubun's: restore a backup`);
   // After a restore, or before the first start with more control planes, there is still only one etcd member directory.
   if (!dir || paths[0] === dir.file("etcd")) return repairMember(paths[0]!, dir, options);
-  const replicas = Array.from({ length: dir.read()?.controlPlanes ?? 1 }, (_, i) => dir.file(planeDir(i), "etcd"));
+  const replicas = Array.from({ length: dir.read()?.controlPlanes ?? 1 }, (_, i) => dir.file(replicaDir(i), "etcd"));
   for (const replica of replicas) mkdirSync(replica, { recursive: true, mode: 0o700 });
   return repairReplicas(dir, replicas);
 }

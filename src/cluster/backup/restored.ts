@@ -5,19 +5,19 @@ import { nextGeneration } from "../../api/rules/generation.ts";
 import { readText } from "../../platform/files.ts";
 import { REVISION_BUMP } from "../../store/backup/create.ts";
 import { knownClusters } from "../catalog/catalog.ts";
-import { RECORDS_NAME, recordsIn } from "../control-plane/machines/records.ts";
+import { MACHINE_RECORDS_CONFIGMAP, parseMachineRecords } from "../control-plane/machines/records.ts";
 import { isOwnAddress } from "../machine/address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
-import { nameOrPlace } from "../model/title.ts";
+import { nameOrDirectory } from "../model/title.ts";
 import { isRoot } from "../model/user.ts";
-import { copyOf } from "./adapt.ts";
+import { clusterFileForCopy } from "./adapt.ts";
 import { editEncrypted, isEncrypted } from "./encryption.ts";
 import { jsonOf } from "./renumber.ts";
 import { sameMachineSettings } from "./same-machine.ts";
 import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
-import { type Header, isControlPlaneKey, pathOf, prefixOf, type StoredObject } from "./state.ts";
+import { type BackupHeader, isControlPlaneKey, relativeKeyOf, type StoredObject, storePrefixOf } from "./state.ts";
 
 type Note = (line: string) => void;
 
@@ -25,7 +25,7 @@ type Note = (line: string) => void;
 const WRITES_PER_MILLISECOND = 10;
 
 /** Returns a revision above any that clients have seen, including those of an earlier restore of the same backup. */
-export const restoredRevision = (revision: number, { takenAt }: Header): number =>
+export const restoredRevision = (revision: number, { takenAt }: BackupHeader): number =>
   revision + REVISION_BUMP + Math.max(0, Date.now() - Date.parse(takenAt) || 0) * WRITES_PER_MILLISECOND;
 
 /** Finds a cluster on this machine that has the same ID or CA as the restored cluster, and returns its data directory. */
@@ -41,18 +41,20 @@ export function restoredCluster(original: ClusterFile, dir: DataDir, name: strin
   const originalPath = findOriginal(dir, original);
   if (originalPath)
     note(
-      `The cluster ${nameOrPlace({ path: originalPath })} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`,
+      `The cluster ${nameOrDirectory({ path: originalPath })} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`,
     );
   // Backups are named after each cluster's ID, and manifests are only read.
   const { backupSchedule, manifests } = original;
   const settings = originalPath ? { ...sameMachineSettings(original, note), backupSchedule, manifests } : original;
-  return { ...copyOf(settings, name, note), generation: nextGeneration(original.generation ?? 0, Date.now()) };
+  return { ...clusterFileForCopy(settings, name, note), generation: nextGeneration(original.generation ?? 0, Date.now()) };
 }
 
 /** The original's control plane machines other than this one, each with its URL. */
 function otherControlPlanes(objects: readonly StoredObject[], prefix: string): string[] {
-  const list = objects.find((object) => pathOf(object, prefix) === `configmaps/kube-system/${RECORDS_NAME}` && !isEncrypted(object));
-  const records = [...recordsIn(list && JSON.parse(jsonOf(RECORDS_NAME, list.value)))];
+  const list = objects.find(
+    (object) => relativeKeyOf(object, prefix) === `configmaps/kube-system/${MACHINE_RECORDS_CONFIGMAP}` && !isEncrypted(object),
+  );
+  const records = [...parseMachineRecords(list && JSON.parse(jsonOf(MACHINE_RECORDS_CONFIGMAP, list.value)))];
   return records.filter(([, { server }]) => !isOwnAddress(new URL(server).hostname)).map(([name, { server }]) => `${name} (${server})`);
 }
 
@@ -75,19 +77,19 @@ export async function restoredObjects(
   dir: DataDir,
   note: Note,
 ): Promise<StoredObject[]> {
-  const prefix = prefixOf(cluster);
+  const prefix = storePrefixOf(cluster);
   const detachFromOriginal = (objects: readonly StoredObject[]) =>
     disconnectMachines(retainSharedData(objects, prefix), prefix, nodeName(cluster, 0));
-  const kept = all.filter((object) => !isControlPlaneKey(pathOf(object, prefix)));
+  const kept = all.filter((object) => !isControlPlaneKey(relativeKeyOf(object, prefix)));
   const isAffected = (path: string): boolean => refersToStorage(path) || path.startsWith("minions/");
-  const encrypted = kept.filter((object) => isAffected(pathOf(object, prefix)) && isEncrypted(object));
+  const encrypted = kept.filter((object) => isAffected(relativeKeyOf(object, prefix)) && isEncrypted(object));
   // A KMS that is down must not prevent a restore.
   const reencrypted = await editEncrypted(encrypted, cluster, dir.path, (object) => detachFromOriginal([object])[0]!).catch(
     (error: Error) =>
       note(`Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${error.message}.`),
   );
   const objects = detachFromOriginal(kept).map((object) => reencrypted?.get(object) ?? object);
-  const changed = objects.filter((object, i) => object !== kept[i]).map((object) => pathOf(object, prefix));
+  const changed = objects.filter((object, i) => object !== kept[i]).map((object) => relativeKeyOf(object, prefix));
   noteChanges(changed, otherControlPlanes(all, prefix), note);
   return objects;
 }

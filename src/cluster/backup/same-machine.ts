@@ -7,9 +7,9 @@ import { pickSpec, withSpec } from "../model/spec-values.ts";
 const FIXED_PORT = /^([a-z-]+-)?(port|bind-address)=/;
 
 /** Resets a port setting to undefined, which selects the default port or else a free port. A disabled port (0) stays disabled. */
-const freePort = (port: number | undefined): 0 | undefined => (port === 0 ? 0 : undefined);
+const resetPort = (port: number | undefined): 0 | undefined => (port === 0 ? 0 : undefined);
 
-function ownAuditLog(argument: string, note: (line: string) => void): string {
+function relocateAuditLog(argument: string, note: (line: string) => void): string {
   const [, path = ""] = /^audit-log-path=(.*)$/.exec(argument) ?? [];
   if (!isAbsolute(path) && !path.startsWith("..")) return argument;
   note(`The copy writes its audit log to log/${basename(path)} in its data directory.`);
@@ -28,9 +28,9 @@ export function sameMachineSettings(source: ClusterFile, note: (line: string) =>
       pickSpec(source, ({ isExclusive }) => !isExclusive),
     ),
     port: 0,
-    ingressHttpPort: freePort(source.ingressHttpPort),
-    ingressHttpsPort: freePort(source.ingressHttpsPort),
-    apiServerArgs: source.apiServerArgs?.map((argument) => ownAuditLog(argument, note)),
+    ingressHttpPort: resetPort(source.ingressHttpPort),
+    ingressHttpsPort: resetPort(source.ingressHttpsPort),
+    apiServerArgs: source.apiServerArgs?.map((argument) => relocateAuditLog(argument, note)),
     controllerManagerArgs: withoutPorts(source.controllerManagerArgs),
     schedulerArgs: withoutPorts(source.schedulerArgs),
     kubeletArgs: withoutPorts(source.kubeletArgs),

@@ -15,12 +15,17 @@ async function hourly(minutesSinceLast: number) {
     taken: [] as number[],
     record: { to: "/backups/", since: start - minutesSinceLast * MINUTE } as BackupRecord,
   };
-  const take = async () => {
+  const takeBackup = async () => {
     state.taken.push((clock.now() - start) / MINUTE);
     if (state.fails) throw new Error("no space left");
   };
   const schedule = new BackupSchedule(
-    { schedule: parseSchedule("@every 1h"), record: state.record, take, save: (record) => void Object.assign(state, { record }) },
+    {
+      schedule: parseSchedule("@every 1h"),
+      record: state.record,
+      takeBackup,
+      saveRecord: (record) => void Object.assign(state, { record }),
+    },
     clock,
   );
   await schedule.start();

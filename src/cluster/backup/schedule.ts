@@ -24,8 +24,8 @@ export interface BackupPlan {
   schedule: Schedule;
   /** The schedule's saved state. A `since` of 0 triggers a backup at once. */
   record: BackupRecord;
-  take(signal: AbortSignal): Promise<void>;
-  save(record: BackupRecord): void;
+  takeBackup(signal: AbortSignal): Promise<void>;
+  saveRecord(record: BackupRecord): void;
 }
 
 export class BackupSchedule implements Component {
@@ -71,13 +71,13 @@ export class BackupSchedule implements Component {
     const { since, error } = this.#record;
     const due = Math.min(this.#plan.schedule.next(since) ?? Number.POSITIVE_INFINITY, error ? since + RETRY : Number.POSITIVE_INFINITY);
     if (due > now) this.#timer = this.#clock.after(Math.min(due - now, MINUTE), () => this.#tick());
-    else this.#runningBackup = this.#take().then(() => this.#tick());
+    else this.#runningBackup = this.#takeBackup().then(() => this.#tick());
   }
 
-  async #take(): Promise<void> {
+  async #takeBackup(): Promise<void> {
     const { to, lastSuccess } = this.#record;
     try {
-      await this.#plan.take(this.#stopped.signal);
+      await this.#plan.takeBackup(this.#stopped.signal);
       this.#save({ to, since: this.#clock.now(), lastSuccess: this.#clock.now() });
     } catch (error) {
       if (this.#stopped.signal.aborted) return;
@@ -89,7 +89,7 @@ export class BackupSchedule implements Component {
   #save(record: BackupRecord): void {
     this.#record = record;
     try {
-      this.#plan.save(record);
+      this.#plan.saveRecord(record);
     } catch (error) {
       log.error("Failed to record the state of scheduled backups", error);
     }
@@ -121,7 +121,7 @@ export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSche
   return new BackupSchedule({
     schedule: parseSchedule(backupSchedule),
     record: savedRecord?.to !== to ? newRecord : savedRecord.error ? { ...savedRecord, since: 0 } : savedRecord,
-    take: (signal) => runBackup(args, signal),
-    save: (record) => writeAtomic(dir.file(BACKUP_RECORD), JSON.stringify(record)),
+    takeBackup: (signal) => runBackup(args, signal),
+    saveRecord: (record) => writeAtomic(dir.file(BACKUP_RECORD), JSON.stringify(record)),
   });
 }

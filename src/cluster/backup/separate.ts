@@ -5,7 +5,7 @@ import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../../api/rules/node-
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { jsonOf } from "./renumber.ts";
-import { pathOf, type StoredObject } from "./state.ts";
+import { relativeKeyOf, type StoredObject } from "./state.ts";
 
 const SNAPSHOT_CONTENT = /^(group)?snapshot\.storage\.k8s\.io\/volume(group)?snapshotcontents\//;
 
@@ -14,7 +14,7 @@ interface SnapshotContent {
 }
 
 /** Applies `change` to the decoded object. If `change` returns undefined, the object is left as it is. */
-export function edited<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
+export function editStoredObject<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
   try {
     const changed = change(JSON.parse(jsonOf("", object.value)) as T);
     return changed ? { ...object, value: Buffer.from(JSON.stringify(changed)) } : object;
@@ -39,9 +39,9 @@ export const refersToStorage = (path: string): boolean => path.startsWith("persi
 /** Retains volumes and snapshots outside the data directory. The original still uses them, so they must outlive the copy's PVCs. */
 export function retainSharedData(objects: readonly StoredObject[], prefix: string): StoredObject[] {
   return objects.map((object) => {
-    const path = pathOf(object, prefix);
+    const path = relativeKeyOf(object, prefix);
     if (!refersToStorage(path)) return object;
-    return SNAPSHOT_CONTENT.test(path) ? edited(object, retainedSnapshot) : edited(object, retainedVolume);
+    return SNAPSHOT_CONTENT.test(path) ? editStoredObject(object, retainedSnapshot) : editStoredObject(object, retainedVolume);
   });
 }
 
@@ -64,5 +64,5 @@ function withoutAddresses(node: core.Node): core.Node | undefined {
  */
 export function disconnectMachines(objects: readonly StoredObject[], prefix: string, ownNode: string): StoredObject[] {
   const isOtherNode = (path: string): boolean => path.startsWith("minions/") && path !== `minions/${ownNode}`;
-  return objects.map((object) => (isOtherNode(pathOf(object, prefix)) ? edited(object, withoutAddresses) : object));
+  return objects.map((object) => (isOtherNode(relativeKeyOf(object, prefix)) ? editStoredObject(object, withoutAddresses) : object));
 }

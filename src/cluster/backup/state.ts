@@ -3,10 +3,10 @@
 import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../../apiserver/storage/author.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { isCarried, NODE_DIR } from "../model/layout.ts";
+import { isIncludedIn, NODE_DIR } from "../model/layout.ts";
 
 /** The first part. */
-export interface Header {
+export interface BackupHeader {
   type: "header";
   /** The version of kubun that read the state. */
   version: string;
@@ -29,7 +29,7 @@ export interface StoredObject {
 }
 
 /** A batch of objects. All batches have the same revision. */
-export interface Objects {
+export interface ObjectBatch {
   type: "objects";
   revision: number;
   objects: StoredObject[];
@@ -43,7 +43,7 @@ export type EntryContent =
   | { kind: "char" | "block"; major: number; minor: number };
 
 /** A file or directory in the data directory. A directory comes before its contents. */
-export type Entry = EntryContent & {
+export type FileEntry = EntryContent & {
   type: "entry";
   /** Relative to the data directory. Bytes, because a name need not be UTF-8. */
   path: Uint8Array;
@@ -56,15 +56,15 @@ export type Entry = EntryContent & {
 };
 
 /** A chunk of the preceding file. Ranges without a chunk are holes. */
-export interface Data {
+export interface FileChunk {
   type: "data";
   offset: number;
   bytes: Uint8Array;
 }
 
-export type Part = Header | Objects | Entry | Data;
+export type BackupPart = BackupHeader | ObjectBatch | FileEntry | FileChunk;
 
-export const isCopied = (path: string): boolean => isCarried("backup", path);
+export const isIncludedInBackup = (path: string): boolean => isIncludedIn("backup", path);
 
 const inVolume = new RegExp(`^${NODE_DIR}/volumes/[^/]+/`);
 const inLayer = new RegExp(`^${NODE_DIR}/runtime/images/layers/[^/]+/`);
@@ -87,7 +87,8 @@ export const isControlPlaneKey = (path: string): boolean =>
   );
 
 /** Returns an object's etcd key without the prefix, such as "pods/default/web". */
-export const pathOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string => Buffer.from(key).toString().slice(prefix.length);
+export const relativeKeyOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string =>
+  Buffer.from(key).toString().slice(prefix.length);
 
-export const prefixOf = ({ etcd, storePrefix = "/registry" }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
+export const storePrefixOf = ({ etcd, storePrefix = "/registry" }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
   `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;

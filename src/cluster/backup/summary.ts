@@ -1,7 +1,7 @@
 // Summarizes the contents and omissions of a backup for the user.
 
 import { NODE_DIR } from "../model/layout.ts";
-import { type Part, prefixOf } from "./state.ts";
+import { type BackupPart, storePrefixOf } from "./state.ts";
 
 const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
 
@@ -17,10 +17,10 @@ export class Summary {
   readonly #local = new Set<string>();
 
   /** Counts the parts while passing them on. */
-  async *count(parts: AsyncIterable<Part>): AsyncGenerator<Part> {
+  async *count(parts: AsyncIterable<BackupPart>): AsyncGenerator<BackupPart> {
     let volumePrefix = "";
     for await (const part of parts) {
-      if (part.type === "header") [this.#hasVolumes, volumePrefix] = [part.hasVolumes, `${prefixOf(part.cluster)}persistentvolumes/`];
+      if (part.type === "header") [this.#hasVolumes, volumePrefix] = [part.hasVolumes, `${storePrefixOf(part.cluster)}persistentvolumes/`];
       if (part.type === "entry" && part.kind === "directory") {
         const [, name] = volumeDir.exec(Buffer.from(part.path).toString()) ?? [];
         if (name) this.#local.add(name);

@@ -7,24 +7,24 @@ import { checkSyscall, libc } from "../../platform/ffi.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { createStore, singleMemberCluster } from "../../store/backup/create.ts";
-import { planeDir } from "../control-plane/high-availability.ts";
-import { markGrowing } from "../control-plane/store-growth.ts";
-import { lockNetworkAllocation, type Neighbour } from "../machine/neighbours.ts";
+import { replicaDir } from "../control-plane/high-availability.ts";
+import { markEtcdScalingUp } from "../control-plane/store-growth.ts";
+import { type ClusterAllocation, lockNetworkAllocation } from "../machine/neighbours.ts";
 import { unmountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { nodeV6, rangesOf } from "../model/dual-stack.ts";
+import { cidrsOf, nodeSubnetV6 } from "../model/dual-stack.ts";
 import { explainFullDisk } from "../model/full-disk.ts";
 import { isClusterFile } from "../model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
-import { networksFor } from "./adapt.ts";
+import { cidrsForCopy } from "./adapt.ts";
 import { stateOfObjects } from "./pages.ts";
-import { CannotRenumber, type Move, renumber, swapPodCidrs } from "./renumber.ts";
+import { type CidrChange, RenumberError, renumber, swapPodCidrs } from "./renumber.ts";
 import { restoredCluster, restoredObjects, restoredRevision } from "./restored.ts";
-import { type Header, type Part, prefixOf, type StoredObject } from "./state.ts";
+import { type BackupHeader, type BackupPart, type StoredObject, storePrefixOf } from "./state.ts";
 import { TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {
@@ -33,7 +33,7 @@ export interface WriteOptions {
   podCidr?: string | undefined;
   serviceCidr?: string | undefined;
   /** Called with the header before the rest of the backup is read. It can throw to abort the restore. */
-  accept?(header: Header): void;
+  checkHeader?(header: BackupHeader): void;
   /** Receives progress messages for the user. */
   note(line: string): void;
 }
@@ -54,31 +54,31 @@ function checkEmpty(dir: DataDir): void {
 }
 
 /** The data that a cluster is created from, besides the files already in its directory. */
-export interface Draft extends Pick<WriteOptions, "podCidr" | "serviceCidr" | "note"> {
+export interface PreparedCluster extends Pick<WriteOptions, "podCidr" | "serviceCidr" | "note"> {
   cluster: ClusterFile;
   objects: StoredObject[];
   revision: number;
   /** Whether files that were written to the directory still need to be synced to disk. */
   hasUnsyncedFiles: boolean;
   /** Clusters whose CIDRs are avoided even if they are stopped. */
-  reserved?(): Neighbour[];
+  reservedClusters?(): ClusterAllocation[];
   /** Encrypts the objects, as the last step. */
   encrypt?(objects: StoredObject[]): Promise<StoredObject[]>;
 }
 
 /** Moves the cluster and its objects to the CIDRs that it gets on this machine. */
-function moveNetworks({ cluster, objects, ...options }: Draft): [ClusterFile, StoredObject[]] {
-  const moved = { ...cluster, ...networksFor(cluster, options, options.reserved?.()) };
+function moveNetworks({ cluster, objects, ...options }: PreparedCluster): [ClusterFile, StoredObject[]] {
+  const moved = { ...cluster, ...cidrsForCopy(cluster, options, options.reservedClusters?.()) };
   const moves = (["podCidr", "serviceCidr"] as const)
-    .flatMap((kind) => rangesOf(cluster, kind).map((from, i): Move => [from, rangesOf(moved, kind)[i]!]))
+    .flatMap((kind) => cidrsOf(cluster, kind).map((from, i): CidrChange => [from, cidrsOf(moved, kind)[i]!]))
     .filter(([from, to]) => from !== to);
   try {
-    const renumbered = renumber(objects, prefixOf(cluster), moves);
+    const renumbered = renumber(objects, storePrefixOf(cluster), moves);
     const why = options.podCidr || options.serviceCidr ? "" : ", because this machine already uses that network";
     for (const [from, to] of moves) options.note(`Addresses in ${from} were moved to ${to}${why}.`);
     return [moved, renumbered];
   } catch (error) {
-    if (!(error instanceof CannotRenumber)) throw error;
+    if (!(error instanceof RenumberError)) throw error;
     if (options.podCidr || options.serviceCidr) throw new UsageError(`the cluster's networks can't be changed: ${error.message}`);
     options.note(
       `The cluster starts only while nothing else uses ${moves.map(([from]) => from).join(" and ")}: its networks can't be changed, because ${error.message}.`,
@@ -90,19 +90,19 @@ function moveNetworks({ cluster, objects, ...options }: Draft): [ClusterFile, St
 /** If the source was a joined machine, gives its node the first pod CIDR, because it becomes the copy's first machine. */
 export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
   if (roleOf(cluster) === "first") return objects;
-  const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
-  return swapPodCidrs(objects, prefixOf(cluster), nodeName(cluster, 0), first);
+  const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeSubnetV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
+  return swapPodCidrs(objects, storePrefixOf(cluster), nodeName(cluster, 0), first);
 }
 
 /** Writes the store, and then cluster.json, which makes the directory a cluster. */
-async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
+async function commitCluster(dir: DataDir, draft: PreparedCluster): Promise<ClusterFile> {
   // Until the cluster's record is saved, another cluster could choose the same CIDRs.
   using _lock = draft.cluster.runtime === "none" ? undefined : lockNetworkAllocation();
   const [cluster, moved] = moveNetworks(draft);
   const objects = (await draft.encrypt?.(moved)) ?? moved;
   await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), singleMemberCluster("kubun"));
   // The first control plane takes the store over, and adds the others as new members.
-  if ((cluster.controlPlanes ?? 1) > 1) markGrowing(dir, planeDir(0));
+  if ((cluster.controlPlanes ?? 1) > 1) markEtcdScalingUp(dir, replicaDir(0));
   dir.write(cluster);
   return cluster;
 }
@@ -120,7 +120,7 @@ async function removeUnfinished(dir: DataDir): Promise<void> {
  * @param prepare writes the cluster's files into the directory
  * @throws UsageError if the directory holds anything
  */
-export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>): Promise<ClusterFile> {
+export async function createCluster(dir: DataDir, prepare: () => Promise<PreparedCluster>): Promise<ClusterFile> {
   checkEmpty(dir);
   makeDirectories(dirname(dir.path));
   const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
@@ -132,7 +132,7 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>)
   try {
     const draft = await prepare();
     if (draft.hasUnsyncedFiles) checkSyscall(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
-    const cluster = await complete(dir, draft);
+    const cluster = await commitCluster(dir, draft);
     rmdirSync(dir.file(RESTORE_MARKER));
     return cluster;
   } catch (error) {
@@ -142,10 +142,10 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>)
   }
 }
 
-async function unpack(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOptions): Promise<Draft> {
+async function unpack(parts: AsyncIterable<BackupPart>, dir: DataDir, options: WriteOptions): Promise<PreparedCluster> {
   using tree = new TreeWriter(dir.path);
   const all: StoredObject[] = [];
-  let header: Header | undefined;
+  let header: BackupHeader | undefined;
   let revision = 0;
   for await (const part of parts) {
     if (part.type === "entry") tree.add(part);
@@ -155,7 +155,7 @@ async function unpack(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOp
       revision = part.revision;
     } else {
       header = part;
-      options.accept?.(header);
+      options.checkHeader?.(header);
     }
   }
   tree.finish();
@@ -172,5 +172,5 @@ async function unpack(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOp
 }
 
 /** Restores a stream of parts into `dir`. cluster.json is written only after the last part has been read. */
-export const writeState = (parts: AsyncIterable<Part>, dir: DataDir, options: WriteOptions): Promise<ClusterFile> =>
+export const writeState = (parts: AsyncIterable<BackupPart>, dir: DataDir, options: WriteOptions): Promise<ClusterFile> =>
   createCluster(dir, () => unpack(parts, dir, options));

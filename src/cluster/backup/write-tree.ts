@@ -2,7 +2,7 @@
 import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
 import { cstring, libc, mkfifo, mknod, ptr, setFileTimes, setXattr } from "../../platform/ffi.ts";
 import { isNodeDir } from "../model/layout.ts";
-import { type Data, type Entry, isCopied, isInVolumeOrLayer } from "./state.ts";
+import { type FileChunk, type FileEntry, isIncludedInBackup, isInVolumeOrLayer } from "./state.ts";
 
 const FICLONE = 0x4004_9409n;
 
@@ -13,20 +13,20 @@ export class TreeWriter implements Disposable {
   readonly lostXattrs = new Set<string>();
   readonly #root: Buffer;
   /** The directories from the root to the last entry. Each gets its mode and time after its contents are written. */
-  readonly #directories: Entry[] = [];
+  readonly #directories: FileEntry[] = [];
   /** Paths that a hard link may have as its target. */
   readonly #files = new Set<string>();
-  #file: { entry: Entry; fd: number } | undefined;
+  #file: { entry: FileEntry; fd: number } | undefined;
   readonly #accepts: (path: string) => boolean;
   #hasReflinks = true;
 
   /** @param accepts decides which entries are allowed */
-  constructor(root: string, accepts: (path: string) => boolean = isCopied) {
+  constructor(root: string, accepts: (path: string) => boolean = isIncludedInBackup) {
     this.#accepts = accepts;
     this.#root = Buffer.from(`${root}/`);
   }
 
-  add(entry: Entry): void {
+  add(entry: FileEntry): void {
     const path = latin1(entry.path);
     const slash = path.lastIndexOf("/");
     this.#closeUntil(path.slice(0, Math.max(0, slash)));
@@ -61,7 +61,7 @@ export class TreeWriter implements Disposable {
     this.#setMetadata(entry);
   }
 
-  write({ offset, bytes }: Data): void {
+  write({ offset, bytes }: FileChunk): void {
     if (!this.#file) throw new Error("the backup has data outside a file");
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
   }
@@ -100,7 +100,7 @@ export class TreeWriter implements Disposable {
   }
 
   /** Sets the owner before the mode and extended attributes, because chown clears setuid bits and file capabilities. */
-  #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: Entry): void {
+  #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: FileEntry): void {
     const hostPath = this.#absolutePath(path);
     // Restore the owner only in volumes and image layers. Keys and settings are owned by the user who runs the restore.
     if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(hostPath, uid, gid);

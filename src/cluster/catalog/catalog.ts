@@ -2,18 +2,18 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { realPath } from "../../platform/real-path.ts";
-import { type Neighbour, neighbours } from "../machine/neighbours.ts";
+import { type ClusterAllocation, localClusterAllocations } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { isRunning, runCopyOf } from "../model/data-dir.ts";
+import { isRunning, runDirClusterFile } from "../model/data-dir.ts";
 import {
   type IndexEntry,
-  namedDir,
-  readableJson,
-  readableNames,
+  namedClusterDir,
   readIndex,
   StateSubdir,
   SYSTEM_STATE_DIR,
   stateDirs,
+  tryReadDir,
+  tryReadJson,
 } from "../model/state-dir.ts";
 import { removeFromIndex } from "../model/state-index.ts";
 
@@ -34,7 +34,7 @@ export interface KnownCluster {
   cluster?: ClusterFile;
 }
 
-const clusterIn = (path: string): ClusterFile | undefined => readableJson<ClusterFile>(join(path, "cluster.json"));
+const clusterIn = (path: string): ClusterFile | undefined => tryReadJson<ClusterFile>(join(path, "cluster.json"));
 
 /** Whether the directory exists but this user cannot read it. */
 const isUnreadableDir = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
@@ -47,7 +47,7 @@ function atPath(path: string, name?: string): KnownCluster[] {
 
 const namedClusters = (): KnownCluster[] =>
   stateDirs().flatMap((state) =>
-    readableNames(join(state, StateSubdir.named)).flatMap((name) => atPath(realPath(namedDir(name, state)), name)),
+    tryReadDir(join(state, StateSubdir.named)).flatMap((name) => atPath(realPath(namedClusterDir(name, state)), name)),
   );
 
 const orphan = (path: string, cluster: ClusterFile): KnownCluster => ({
@@ -61,7 +61,7 @@ const orphan = (path: string, cluster: ClusterFile): KnownCluster => ({
 function fromIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
   const [found] = atPath(path);
   if (found && (found.id ?? id) === id) return [{ ...found, id }];
-  const copy = readableJson<ClusterFile>(runCopyOf(runDir));
+  const copy = tryReadJson<ClusterFile>(runDirClusterFile(runDir));
   if (copy?.pid !== undefined) return [orphan(path, copy)];
   // The cluster's next start adds it to the index again, with its new path.
   if (!existsSync(runDir)) removeFromIndex(id);
@@ -70,13 +70,13 @@ function fromIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
 
 /** Finds root's running and crashed clusters by the file that every version leaves in the run directory. */
 function fromRunDirectories(): KnownCluster[] {
-  return neighbours().flatMap(({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
+  return localClusterAllocations().flatMap(({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
     if (dataDir === undefined) return [];
     const [found] = atPath(dataDir);
     if (found && (found.id ?? id) === id) return [found];
     const runDir = `/run/kubun/${id}`;
     const guessed: ClusterFile = { format: 1, id, runDir, podCidr, serviceCidr, ipv6, clusterDomain: "", createdAt: "" };
-    return [orphan(dataDir, readableJson<ClusterFile>(runCopyOf(runDir)) ?? guessed)];
+    return [orphan(dataDir, tryReadJson<ClusterFile>(runDirClusterFile(runDir)) ?? guessed)];
   });
 }
 
@@ -92,7 +92,7 @@ export function knownClusters(): KnownCluster[] {
  * Returns the clusters whose CIDRs and port a new one must avoid even if they are stopped, so that all can run later.
  * If the new cluster is unnamed, other unnamed clusters are omitted, so that unnamed clusters keep getting the default CIDRs and port.
  */
-export function reservedBy(newName: string | undefined): Neighbour[] {
+export function clustersToAvoid(newName: string | undefined): ClusterAllocation[] {
   return knownClusters().flatMap(({ path, name, cluster }) => {
     if (!cluster || (name ?? newName) === undefined) return [];
     const { id, port, podCidr, serviceCidr, runtime } = cluster;

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { nodeHome } from "../model/node-layout.ts";
-import { readableNames } from "../model/state-dir.ts";
+import { tryReadDir } from "../model/state-dir.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 
 /** Fills in the PID, runtime and node counts from the running cluster. Older versions kept no cluster.json copy in the run directory. */
@@ -13,7 +13,7 @@ async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {
   if (cluster.pid !== undefined) return cluster;
   const { components = [], nodes = [] } = (await fetchStatus(cluster.runDir).catch(() => undefined)) ?? {};
   const pid = components.find((c) => c.name === "kubelet")?.pid;
-  const planes = readableNames(cluster.runDir).filter((name) => /^c\d+$/.test(name)).length;
+  const planes = tryReadDir(cluster.runDir).filter((name) => /^c\d+$/.test(name)).length;
   const runtime = existsSync(join(cluster.runDir, "containerd")) ? "containerd" : "embedded";
   const process = pid ? { pid, startTime: processStartTime(pid) } : {};
   return { ...cluster, ...process, runtime, nodes: Math.max(nodes.length, 1), controlPlanes: Math.max(planes, 1) };
@@ -21,8 +21,8 @@ async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {
 
 /** Whether keys, objects or volumes are left in what remains of a data directory. */
 export function hasData(dir: DataDir): boolean {
-  const dataPaths = readableNames(dir.path).flatMap((name) => ["volumes", "etcd/wal", "wal", "ca.key"].map((part) => dir.file(name, part)));
-  return dataPaths.some((path) => (path.endsWith(".key") ? existsSync(path) : readableNames(path).length > 0));
+  const dataPaths = tryReadDir(dir.path).flatMap((name) => ["volumes", "etcd/wal", "wal", "ca.key"].map((part) => dir.file(name, part)));
+  return dataPaths.some((path) => (path.endsWith(".key") ? existsSync(path) : tryReadDir(path).length > 0));
 }
 
 /**
@@ -31,7 +31,7 @@ export function hasData(dir: DataDir): boolean {
  *
  * Disposing of the result removes the parent directories that had to be created, if they are empty.
  */
-export async function reviveDataDir(path: string, orphan: ClusterFile): Promise<{ dir: DataDir } & Disposable> {
+export async function recreateDataDir(path: string, orphan: ClusterFile): Promise<{ dir: DataDir } & Disposable> {
   const dir = new DataDir(existsSync(join(path, "cluster.json")) ? mkdtempSync(join(tmpdir(), "kubun-")) : path);
   const cluster = await withProcess(orphan);
   const created = mkdirSync(dir.path, { recursive: true, mode: 0o700 });
@@ -42,7 +42,7 @@ export async function reviveDataDir(path: string, orphan: ClusterFile): Promise<
     dir,
     [Symbol.dispose]() {
       if (created === undefined || existsSync(dir.path)) return;
-      for (let parent = dirname(dir.path); parent.startsWith(created) && readableNames(parent).length === 0; parent = dirname(parent))
+      for (let parent = dirname(dir.path); parent.startsWith(created) && tryReadDir(parent).length === 0; parent = dirname(parent))
         rmdirSync(parent);
     },
   };

@@ -16,17 +16,17 @@ const contextOf = ({ path, name, cluster }: KnownCluster): string => contextName
 const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
 /** Finds a cluster by name or ID. A newer cluster takes precedence over an orphan with the same name. */
-export function byName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
+export function findByName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
   const named = known.filter((c) => c.name === name);
   return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
 }
 
 /** Finds a cluster by the name of its kubeconfig context, such as "kubun-dev". */
-export const byContextName = (known: readonly KnownCluster[], context: string): KnownCluster | undefined =>
+export const findByContextName = (known: readonly KnownCluster[], context: string): KnownCluster | undefined =>
   known.find((c) => c.state !== "orphaned" && contextOf(c) === context);
 
 /** Finds the cluster of a kubeconfig context, by the name that `up` wrote or else by the URL of a running cluster. */
-export function byContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
+export function findByContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
   if (!context) return undefined;
   const named = known.filter((c) => contextOf(c) === context.cluster);
   // A kubeconfig copied from another machine may have the same name.
@@ -39,22 +39,26 @@ export function byContext(known: readonly KnownCluster[], context: CurrentContex
  * @param preferred a data directory whose cluster is chosen if the kubeconfig context matches no cluster
  * @throws UsageError if neither the context nor `preferred` matches and several clusters are running
  */
-export function infer(known: readonly KnownCluster[], context: CurrentContext | undefined, preferred?: string): KnownCluster | undefined {
-  const found = byContext(known, context) ?? known.find((c) => c.path === preferred);
+export function inferCluster(
+  known: readonly KnownCluster[],
+  context: CurrentContext | undefined,
+  preferred?: string,
+): KnownCluster | undefined {
+  const found = findByContext(known, context) ?? known.find((c) => c.path === preferred);
   if (found) return found;
   const running = known.filter(isUp);
   if (running.length < 2) return running[0];
   throw new UsageError(`${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`);
 }
 
-/** Like `infer`, for commands that stop a cluster. An unnamed project cluster is chosen only if the kubeconfig context points to it. */
-export function inferToStop(
+/** Like `inferCluster`, for commands that stop a cluster. An unnamed project cluster is chosen only if the kubeconfig context points to it. */
+export function inferClusterToStop(
   known: readonly KnownCluster[],
   context: CurrentContext | undefined,
   installed: string,
 ): KnownCluster | undefined {
   const belongsToMachine = ({ name, path, cluster }: KnownCluster) => name || path === installed || roleOf(cluster) !== "first";
-  return known.filter(isUp).some(belongsToMachine) ? infer(known, context) : byContext(known, context);
+  return known.filter(isUp).some(belongsToMachine) ? inferCluster(known, context) : findByContext(known, context);
 }
 
 /** @param missing the start of the message, such as "no cluster in /tmp/x" */

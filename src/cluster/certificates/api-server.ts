@@ -8,12 +8,12 @@ import { isCertificateHost, type LeafSpec, Pki } from "./pki.ts";
 import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
 
-export const ADMIN = "system:masters";
+export const ADMIN_GROUP = "system:masters";
 /** The admin certificate. It has an RSA key, as in kubeadm, because fabric8 6 cannot load an EC key without BouncyCastle. */
-export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN], rsa: true };
+export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN_GROUP], rsa: true };
 
 /** The front proxy has its own CA, because no other client certificate may assert a user's identity. */
-const frontProxyPki = (dir: DataDir): Pki => Pki.renewable(dir.file("pki/front-proxy"), "front-proxy-ca");
+const frontProxyPki = (dir: DataDir): Pki => Pki.openReplaceable(dir.file("pki/front-proxy"), "front-proxy-ca");
 
 /** @param addresses the IP addresses of this machine and of the control plane replicas, which become SANs */
 export function servingSpec(cluster: ClusterFile, addresses: readonly string[]): LeafSpec {
@@ -42,27 +42,27 @@ export function issueApiServerCertificates(
   const proxy = frontProxyPki(dir);
   return {
     ca: pki.ca,
-    trusted: pki.trusted,
+    caBundle: pki.caBundle,
     serviceAccountKeys: pki.serviceAccountKeys(),
     serving: renewal.issue(pki, servingSpec(cluster, addresses)),
     kubeletClient: renewal.issue(pki, {
       name: "apiserver-kubelet-client",
       commonName: "kube-apiserver-kubelet-client",
-      organizations: [ADMIN],
+      organizations: [ADMIN_GROUP],
     }),
-    frontProxy: { ca: proxy.trusted, client: renewal.issue(proxy, { name: "client", commonName: PROXY_NAME }) },
+    frontProxy: { ca: proxy.caBundle, client: renewal.issue(proxy, { name: "client", commonName: PROXY_NAME }) },
   };
 }
 
-/** Follows the renewals of the API server's certificates in a replica's process. */
-export function followApiServerCertificates(renewal: Renewal, pki: Pki, dir: DataDir): PlanePki {
+/** Loads the API server's certificates in a replica's process, and reloads them after the main process renews them. */
+export function watchApiServerCertificates(renewal: Renewal, pki: Pki, dir: DataDir): PlanePki {
   const proxy = frontProxyPki(dir);
   return {
     ca: pki.ca,
-    trusted: pki.trusted,
+    caBundle: pki.caBundle,
     serviceAccountKeys: pki.serviceAccountKeys(),
-    serving: renewal.follow(pki, "apiserver"),
-    kubeletClient: renewal.follow(pki, "apiserver-kubelet-client"),
-    frontProxy: { ca: proxy.trusted, client: renewal.follow(proxy, "client") },
+    serving: renewal.watch(pki, "apiserver"),
+    kubeletClient: renewal.watch(pki, "apiserver-kubelet-client"),
+    frontProxy: { ca: proxy.caBundle, client: renewal.watch(proxy, "client") },
   };
 }

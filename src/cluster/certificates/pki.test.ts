@@ -35,7 +35,7 @@ test("a certificate left incomplete by a killed start or a power cut is reissued
     // The start was killed after writing a new key and before writing its certificate.
     () => copyFileSync(join(at.dir, "other.key"), join(at.dir, "apiserver.key")),
   ]) {
-    const before = at.pki.stored("apiserver").cert;
+    const before = at.pki.readLeaf("apiserver").cert;
     damage();
     const made = at.pki.leaf(spec);
     expect(made.cert).not.toBe(before);
@@ -58,7 +58,7 @@ test("a key that an earlier version wrote as PKCS#8 becomes readable for Java, a
 
 test("a replaceable CA that a power cut left incomplete is recreated", async () => {
   using at = await tempDir();
-  const open = async () => Pki.renewable(join(at.dir, "front-proxy"), "front-proxy-ca").ca.cert;
+  const open = async () => Pki.openReplaceable(join(at.dir, "front-proxy"), "front-proxy-ca").ca.cert;
   const first = await open();
   expect(await open()).toBe(first);
   writeFileSync(join(at.dir, "front-proxy/ca.key"), "");

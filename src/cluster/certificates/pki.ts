@@ -30,7 +30,7 @@ export interface LeafSpec {
   hosts?: string[];
   /** Valid for both server and client authentication, as etcd peers need. */
   peer?: boolean;
-  /** An RSA key instead of an EC key. It takes about 70 ms to generate: see {@link Pki.prepare}. */
+  /** An RSA key instead of an EC key. It takes about 70 ms to generate: see {@link Pki.pregenerateRsaLeaf}. */
   rsa?: boolean;
 }
 
@@ -61,7 +61,7 @@ export const isCertificateHost = (host: string): boolean => isIP(host) !== 0 || 
 export const caSpec = (commonName: string): CertificateSpec => ({ commonName, isCa: true, hosts: [commonName], ...lifetime(3650) });
 
 /** Whether the certificate and the key are intact and match. */
-export function isPair({ cert, key }: KeyPair): boolean {
+export function isValidKeyPair({ cert, key }: KeyPair): boolean {
   try {
     // The key and the certificate do not match if a start was killed between writing them.
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
@@ -72,10 +72,10 @@ export function isPair({ cert, key }: KeyPair): boolean {
 }
 
 /** Finds the certificate that matches a key. During a rotation, ca.crt is a bundle of several. */
-export function pairIn(bundle: string, key: string): KeyPair | undefined {
+export function findKeyPair(bundle: string, key: string): KeyPair | undefined {
   return certificatesIn(bundle)
     .map((cert) => ({ cert: `${cert}\n`, key }))
-    .find(isPair);
+    .find(isValidKeyPair);
 }
 
 /** A hash of the CA's files, which changes with each stage of a rotation. */
@@ -87,12 +87,12 @@ export class Pki {
   /** The CA that signs new certificates. */
   readonly ca: KeyPair;
   /** PEM of all CAs whose certificates are accepted. */
-  readonly trusted: string;
+  readonly caBundle: string;
 
   private constructor(dir: string, ca: KeyPair) {
     this.#dir = dir;
-    this.ca = pairIn(ca.cert, ca.key) ?? ca;
-    this.trusted = ca.cert;
+    this.ca = findKeyPair(ca.cert, ca.key) ?? ca;
+    this.caBundle = ca.cert;
   }
 
   /** Loads the CA, or creates one. Throws if ca.crt exists without ca.key. */
@@ -111,11 +111,11 @@ export class Pki {
   }
 
   /** Like `open`, for a CA that is safe to replace: skips fsync, and recreates files that a power cut damaged. */
-  static renewable(dir: string, commonName: string): Pki {
+  static openReplaceable(dir: string, commonName: string): Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
     const stored = { cert: readText(certFile) ?? "", key: readText(keyFile) ?? "" };
-    if (pairIn(stored.cert, stored.key)) return new Pki(dir, stored);
+    if (findKeyPair(stored.cert, stored.key)) return new Pki(dir, stored);
     const pair = issueCertificate(caSpec(commonName));
     writeAtomic(keyFile, pair.key, PRIVATE);
     writeAtomic(certFile, pair.cert);
@@ -123,9 +123,9 @@ export class Pki {
   }
 
   /** See CROSS_SIGNED_FILE. Empty before the first rotation. */
-  crossSigned(): string {
+  crossSignedChain(): string {
     const chain = readText(join(this.#dir, CROSS_SIGNED_FILE)) ?? "";
-    const own = pairIn(chain, this.ca.key);
+    const own = findKeyPair(chain, this.ca.key);
     return own ? chain.slice(chain.indexOf(own.cert)) : "";
   }
 
@@ -134,7 +134,7 @@ export class Pki {
   }
 
   /** Reads a certificate that was issued earlier. */
-  stored(name: string): KeyPair {
+  readLeaf(name: string): KeyPair {
     const read = (extension: string) => readFileSync(join(this.#dir, `${name}.${extension}`), "utf8");
     return { cert: read("crt"), key: read("key") };
   }
@@ -154,7 +154,7 @@ export class Pki {
   }
 
   /** Issues a missing RSA certificate in advance. The key is generated off the main thread, so that `leaf` does not block later. */
-  async prepare(spec: LeafSpec): Promise<void> {
+  async pregenerateRsaLeaf(spec: LeafSpec): Promise<void> {
     if (spec.rsa && !existsSync(this.certFile(spec.name))) this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
   }
 
@@ -167,7 +167,7 @@ export class Pki {
   }
 
   #isReusable(pair: KeyPair, spec: LeafSpec): boolean {
-    if (!isPair(pair)) return false;
+    if (!isValidKeyPair(pair)) return false;
     const cert = new X509Certificate(pair.cert);
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
     if (!findIssuer(this.ca.cert, pair.cert)) return false;
@@ -183,7 +183,7 @@ export class Pki {
     // the clock is corrected.
     const notBefore = new Date(new X509Certificate(this.ca.cert).validFrom);
     const { cert, key } = issueCertificate({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
-    return { cert: hosts ? cert + this.crossSigned() : cert, key };
+    return { cert: hosts ? cert + this.crossSignedChain() : cert, key };
   }
 
   /** The key pair that signs service account tokens. During a rotation, `publicKey` has several keys. */

@@ -4,7 +4,7 @@ import type { KeyPair } from "../../platform/crypto/certificate.ts";
 /** The common name of the front proxy client certificate, which the API server presents to extension API servers. */
 export const PROXY_NAME = "front-proxy-client";
 
-export interface RenewedPair {
+export interface RotatingKeyPair {
   readonly current: KeyPair;
   onRenewed(use: (pair: KeyPair) => unknown): void;
 }
@@ -12,13 +12,13 @@ export interface RenewedPair {
 export interface PlanePki {
   ca: KeyPair;
   /** PEM of the CAs that are accepted; by default `ca`. */
-  trusted?: string;
+  caBundle?: string;
   /** The key pair that signs and verifies service account tokens, as PEM. */
   serviceAccountKeys: { privateKey: string; publicKey: string };
   /** The serving certificate. Absent for an in-process API server. */
-  serving?: RenewedPair;
+  serving?: RotatingKeyPair;
   /** The client certificate for kubelets. Absent if the cluster has no real kubelets. */
-  kubeletClient?: RenewedPair;
+  kubeletClient?: RotatingKeyPair;
   /** For extension API servers. `ca` is a certificate in PEM. */
-  frontProxy?: { ca: string; client: RenewedPair };
+  frontProxy?: { ca: string; client: RotatingKeyPair };
 }

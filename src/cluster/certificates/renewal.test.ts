@@ -38,7 +38,7 @@ test("a certificate is renewed 30 days before it expires, or long after, and sta
     counts.push(used.length);
   }
   expect(counts).toEqual([0, 1, 1, 2]);
-  expect(pki.stored("admin")).toEqual(used[1]!);
+  expect(pki.readLeaf("admin")).toEqual(used[1]!);
   expect(Date.parse(new X509Certificate(used[1]!.cert).validFrom)).toBeLessThan(start);
 });
 
@@ -55,7 +55,7 @@ test("a consumer that fails is called again, and does not hold up others", async
 
 test("a follower waits for the process that issues the certificate", async () => {
   const first = pki.leaf(spec);
-  const follower = renewal.follow(pki, "admin");
+  const follower = renewal.watch(pki, "admin");
   await checkOn(400);
   expect(follower.current).toEqual(first);
   const second = pki.leaf(spec);

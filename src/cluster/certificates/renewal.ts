@@ -1,6 +1,6 @@
 // Renews the certificates that a process uses, and hands them to its servers and clients.
 import { logger } from "../../platform/log.ts";
-import { expiryOf, isPair, type KeyPair, type LeafSpec, type Pki, RENEW_BEFORE } from "./pki.ts";
+import { expiryOf, isValidKeyPair, type KeyPair, type LeafSpec, type Pki, RENEW_BEFORE } from "./pki.ts";
 
 const log = logger("kubun");
 
@@ -70,7 +70,7 @@ export class Certificate {
   #reload(): void {
     const next = this.#load();
     // The issuing process may not have written both files yet.
-    if (next.cert === this.#current.cert || !isPair(next)) return;
+    if (next.cert === this.#current.cert || !isValidKeyPair(next)) return;
     this.#current = next;
     this.#expiry = expiryOf(next.cert);
     this.#outdated = new Set(this.#consumers);
@@ -103,12 +103,12 @@ export class Renewal {
   }
 
   /** Registers a certificate that the cluster's main process renews. This process only reloads it from disk. */
-  follow(pki: Pki, name: string): Certificate {
-    return this.#add(new Certificate(pki.certFile(name), () => pki.stored(name)));
+  watch(pki: Pki, name: string): Certificate {
+    return this.#add(new Certificate(pki.certFile(name), () => pki.readLeaf(name)));
   }
 
-  /** Like `follow`, for a process that has no access to the CA. `read` loads the certificate and key. */
-  followFiles(path: string, read: () => KeyPair): Certificate {
+  /** Like `watch`, for a process that has no access to the CA. `read` loads the certificate and key. */
+  watchFiles(path: string, read: () => KeyPair): Certificate {
     return this.#add(new Certificate(path, read));
   }
 

@@ -9,13 +9,13 @@ import { AUTHOR_KEY, authorOp } from "../../apiserver/storage/author.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import { Store } from "../../store/mod.ts";
-import { encryptionOf } from "../backup/encryption.ts";
+import { openClusterEncryption } from "../backup/encryption.ts";
 import { readState } from "../backup/read-state.ts";
-import { pathOf } from "../backup/state.ts";
+import { relativeKeyOf } from "../backup/state.ts";
 import { writeState } from "../backup/write-state.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, newIdentity } from "../model/data-dir.ts";
-import { encryptFromTheStart } from "../spec/encryption.ts";
+import { prepareEncryptionForEmptyStore } from "../spec/encryption.ts";
 import { type CloneOptions, cloneCluster } from "./clone.ts";
 import { copyVolumes, shareImages } from "./node-files.ts";
 import { cloneSettings } from "./settings.ts";
@@ -47,7 +47,7 @@ async function run(dir: DataDir, cluster: ClusterFile, work: (write: Write) => P
   await store.start();
   const [client, encryption, codec] = [
     store.client(),
-    await encryptionOf(cluster, dir.path),
+    await openClusterEncryption(cluster, dir.path),
     new Codec(protobufSerializer, "application/json"),
   ];
   const recorder = new HistoryRecorder({ store: client, dir: dir.file("history"), maxBytes: 2 ** 20, codec, encryption });
@@ -66,7 +66,7 @@ async function run(dir: DataDir, cluster: ClusterFile, work: (write: Write) => P
 
 async function objectsIn(dir: DataDir): Promise<Record<string, unknown>> {
   const { objects, prefix } = await readSource(dir.path, dir.read()!, { note });
-  return Object.fromEntries(objects.map((o) => [pathOf(o, prefix), JSON.parse(Buffer.from(o.value).toString())]));
+  return Object.fromEntries(objects.map((o) => [relativeKeyOf(o, prefix), JSON.parse(Buffer.from(o.value).toString())]));
 }
 
 async function cloneOf(source: DataDir, cluster = settings, options: Partial<CloneOptions> = {}, dir = newDir()): Promise<DataDir> {
@@ -93,7 +93,7 @@ async function instant(): Promise<number> {
 test("a clone has the objects and the version, and none of the source's keys and tokens; the source is not written to", async () => {
   const source = newDir();
   const cluster: ClusterFile = { ...settings, secretsEncryption: true };
-  cluster.encryptionKey = encryptFromTheStart(cluster, source);
+  cluster.encryptionKey = prepareEncryptionForEmptyStore(cluster, source);
   write(source, { "pki/ca.key": "key", "pki/sa.key": "key" });
   await run(source, cluster, async (put) => {
     await put("secrets/default/login", { data: { password: "aHVudGVy" } });

@@ -3,17 +3,17 @@
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { encryptionOf } from "../backup/encryption.ts";
+import { openClusterEncryption } from "../backup/encryption.ts";
 import { disconnectMachines } from "../backup/separate.ts";
-import { pathOf, type StoredObject } from "../backup/state.ts";
+import { relativeKeyOf, type StoredObject } from "../backup/state.ts";
 import { plural } from "../backup/summary.ts";
 import { asFirstMachine, createCluster } from "../backup/write-state.ts";
-import { reservedBy } from "../catalog/catalog.ts";
-import { COPIES } from "../components/model/paths.ts";
+import { clustersToAvoid } from "../catalog/catalog.ts";
+import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
-import { encryptFromTheStart } from "../spec/encryption.ts";
+import { prepareEncryptionForEmptyStore } from "../spec/encryption.ts";
 import { withoutIdentity } from "./identity.ts";
 import { copyVolumes, shareImages } from "./node-files.ts";
 import type { Snapshot } from "./rewind.ts";
@@ -26,12 +26,12 @@ export interface CloneOptions extends SourceOptions {
 
 /** Copies the files that the spec names, which may exist only in the source's data directory. */
 function copySpecFiles(source: DataDir, clone: DataDir): void {
-  if (existsSync(source.file(COPIES))) cpSync(source.file(COPIES), clone.file(COPIES), { recursive: true });
+  if (existsSync(source.file(SPEC_FILES_DIR))) cpSync(source.file(SPEC_FILES_DIR), clone.file(SPEC_FILES_DIR), { recursive: true });
 }
 
 /** Warns the user about PersistentVolumes whose data was not copied into the clone's directory. */
 function noteOutsideVolumes({ objects, prefix }: Snapshot, clone: DataDir, cluster: ClusterFile, note: CloneOptions["note"]): void {
-  const names = objects.flatMap((object) => /^persistentvolumes\/(.+)$/.exec(pathOf(object, prefix))?.[1] ?? []);
+  const names = objects.flatMap((object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? []);
   const homes = nodeHomes(clone, cluster);
   const outside = names.filter((name) => !homes.some(({ dir }) => existsSync(join(dir, "volumes", name))));
   if (outside.length > 0)
@@ -58,9 +58,9 @@ async function copyNodeFiles(
 }
 
 async function encrypt(objects: StoredObject[], prefix: string, cluster: ClusterFile, dir: DataDir): Promise<StoredObject[]> {
-  const encryption = await encryptionOf(cluster, dir.path);
+  const encryption = await openClusterEncryption(cluster, dir.path);
   try {
-    return encryption ? objects.map((o) => ({ ...o, value: encryption.seal(prefix, pathOf(o, prefix), o.value) })) : objects;
+    return encryption ? objects.map((o) => ({ ...o, value: encryption.seal(prefix, relativeKeyOf(o, prefix), o.value) })) : objects;
   } finally {
     encryption?.close();
   }
@@ -80,7 +80,7 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
     const snapshot = await readSource(source.path, original, options);
     const { prefix, revision } = snapshot;
     const settings = cloneSettings(original, name, note);
-    const cluster = { ...settings, encryptionKey: encryptFromTheStart(settings, dir) };
+    const cluster = { ...settings, encryptionKey: prepareEncryptionForEmptyStore(settings, dir) };
     copySpecFiles(source, dir);
     const files = await copyNodeFiles(source, original, dir, note);
     noteOutsideVolumes(snapshot, dir, cluster, note);
@@ -94,7 +94,7 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
       revision,
       hasUnsyncedFiles: files.volumes > 0 || existsSync(dir.file("registry")),
       // Stopped clusters' CIDRs are avoided too, so that all clusters can run at once later.
-      reserved: () => [{ ...original, dataDir: source.path }, ...reservedBy(name ?? "clone")],
+      reservedClusters: () => [{ ...original, dataDir: source.path }, ...clustersToAvoid(name ?? "clone")],
       encrypt: (moved) => encrypt(moved, prefix, cluster, dir),
       note,
     };

@@ -1,8 +1,8 @@
 // Strips the source cluster's credentials and runtime state from cloned objects.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { edited, retainSharedData } from "../backup/separate.ts";
-import { isControlPlaneKey, pathOf, type StoredObject } from "../backup/state.ts";
+import { editStoredObject, retainSharedData } from "../backup/separate.ts";
+import { isControlPlaneKey, relativeKeyOf, type StoredObject } from "../backup/state.ts";
 
 /** Objects that are dropped. The clone's components recreate them with its own CA and address, except for join tokens and their keys. */
 const sourceOnlyPaths: readonly RegExp[] = [
@@ -34,10 +34,10 @@ function notReady(pod: core.Pod): core.Pod | undefined {
  */
 export function withoutIdentity(objects: readonly StoredObject[], prefix: string, ownNodes: ReadonlySet<string>): StoredObject[] {
   return retainSharedData(objects, prefix).flatMap((object) => {
-    const path = pathOf(object, prefix);
+    const path = relativeKeyOf(object, prefix);
     if (isControlPlaneKey(path) || sourceOnlyPaths.some((pattern) => pattern.test(path))) return [];
-    if (path.startsWith("secrets/")) return edited(object, withoutToken);
+    if (path.startsWith("secrets/")) return editStoredObject(object, withoutToken);
     if (ownNodes.size === 0 || !path.startsWith("pods/")) return object;
-    return edited<core.Pod>(object, (pod) => (ownNodes.has(pod.spec.nodeName ?? "") ? notReady(pod) : undefined));
+    return editStoredObject<core.Pod>(object, (pod) => (ownNodes.has(pod.spec.nodeName ?? "") ? notReady(pod) : undefined));
   });
 }

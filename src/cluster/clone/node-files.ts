@@ -9,10 +9,10 @@ import { digestHex } from "../../runtime/images/oci.ts";
 import type { ImageRecord } from "../../runtime/images/store.ts";
 import { TreeReader } from "../backup/read-tree.ts";
 import { TreeWriter } from "../backup/write-tree.ts";
-import { COPIES } from "../components/model/paths.ts";
+import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import { enableRuntimeFs, mountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { isCarried, isNodeDir, NODE_DIR } from "../model/layout.ts";
+import { isIncludedIn, isNodeDir, NODE_DIR } from "../model/layout.ts";
 import { RUNTIME_FS } from "../model/node-layout.ts";
 
 const immutable = new RegExp(`^${NODE_DIR}/runtime/images/(layers/[^/]+|blobs/sha256)/`);
@@ -35,7 +35,7 @@ function copyTree(from: string, to: string, includes: (path: string) => boolean)
 /** Copies the nodes' volumes, and returns the number of volumes. */
 export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string) => void): number {
   // The spec's files are copied separately, because that must work on macOS too.
-  const lost = copyTree(source.path, clone.path, (path) => isCarried("clone", path) && path !== COPIES);
+  const lost = copyTree(source.path, clone.path, (path) => isIncludedIn("clone", path) && path !== SPEC_FILES_DIR);
   if (lost.length > 0) note(`These extended attributes could not be set here: ${lost.join(", ")}.`);
   const dirs = readdirSync(clone.path).map((name) => clone.file(name, "volumes"));
   return dirs.flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : [])).length;

@@ -5,7 +5,7 @@ import type { Block } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import { pathOf, type StoredObject } from "../backup/state.ts";
+import { relativeKeyOf, type StoredObject } from "../backup/state.ts";
 import { remedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
 
@@ -47,7 +47,7 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
   if (!oldest || oldest.since > time)
     throw new UsageError(`the history does not cover ${iso(time)}${oldest ? `: it is complete only since ${iso(oldest.since)}` : ""}`);
   // Events and Leases have no history, so they are dropped if they were created after the rewind point.
-  const kept = snapshot.objects.filter((o) => !previousValues.has(pathOf(o, prefix)) && o.createRevision < firstUndone);
+  const kept = snapshot.objects.filter((o) => !previousValues.has(relativeKeyOf(o, prefix)) && o.createRevision < firstUndone);
   const restoredMetadata = { createRevision: revision, modRevision: revision, version: 1, isLeased: false };
   const restored = [...previousValues].flatMap(([path, value]) =>
     value.length > 0 ? { key: Buffer.from(prefix + path), value, ...restoredMetadata } : [],
@@ -65,7 +65,7 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
     throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
   // Find the last revision that the history must contain. Deletes are covered too, because each delete also writes the author key.
   const lastRevision = snapshot.objects.reduce(
-    (max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max),
+    (max, o) => (hasHistory(relativeKeyOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max),
     0,
   );
   let lastError: unknown;

@@ -1,6 +1,6 @@
 // Derives a clone's settings from the source's, dropping settings that would make the two clusters share a port, file or runtime.
 
-import { copyOf } from "../backup/adapt.ts";
+import { clusterFileForCopy } from "../backup/adapt.ts";
 import { sameMachineSettings } from "../backup/same-machine.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 
@@ -14,5 +14,5 @@ export function cloneSettings(source: ClusterFile, name: string | undefined, not
   for (const argument of source.apiServerArgs ?? [])
     if (OTHER_CREDENTIALS.test(argument)) note(`The credentials that ${argument} accepts are valid for both clusters.`);
   const settings = { ...sameMachineSettings(source, note), encryptionKey: undefined };
-  return { ...copyOf(settings, name, note), createdAt: new Date().toISOString() };
+  return { ...clusterFileForCopy(settings, name, note), createdAt: new Date().toISOString() };
 }

@@ -4,12 +4,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
-import { encryptionOf } from "../backup/encryption.ts";
-import { isServed, readObjects } from "../backup/read-objects.ts";
-import { pathOf, prefixOf, type StoredObject } from "../backup/state.ts";
+import { openClusterEncryption } from "../backup/encryption.ts";
+import { hasStoreQuorum, readObjects } from "../backup/read-objects.ts";
+import { relativeKeyOf, type StoredObject, storePrefixOf } from "../backup/state.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
-import { planeDirs } from "../model/members.ts";
+import { controlPlaneDirs } from "../model/members.ts";
 import { clusterTitle } from "../model/title.ts";
 import type { Snapshot } from "./rewind.ts";
 import { rewind } from "./rewind.ts";
@@ -24,7 +24,7 @@ export interface SourceOptions {
 async function decrypt({ objects, prefix }: Snapshot, encryption: Encryption): Promise<StoredObject[]> {
   const plain: StoredObject[] = [];
   for (const object of objects) {
-    const path = pathOf(object, prefix);
+    const path = relativeKeyOf(object, prefix);
     const value = await encryption.unseal(prefix, path, object.value).catch((error: Error) => {
       throw new UsageError(`${path} can't be decrypted with the cluster's keys: ${error.message}`);
     });
@@ -37,11 +37,15 @@ async function decrypt({ objects, prefix }: Snapshot, encryption: Encryption): P
 export async function readSource(dataDir: string, cluster: ClusterFile, { at, note }: SourceOptions): Promise<Snapshot> {
   if (cluster.worker) throw new UsageError(`${dataDir} holds a worker node: clone the cluster on a control plane's machine`);
   const pages = await Array.fromAsync(readObjects({ path: dataDir }, cluster, note));
-  const snapshot: Snapshot = { prefix: prefixOf(cluster), revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) };
+  const snapshot: Snapshot = {
+    prefix: storePrefixOf(cluster),
+    revision: pages[0]!.revision,
+    objects: pages.flatMap(({ objects }) => objects),
+  };
   if (snapshot.objects.length === 0) throw new UsageError(`${clusterTitle({ path: dataDir })} has no objects: start it once`);
   if (at !== undefined) {
-    const histories = planeDirs(dataDir).map((dir) => join(dir, HISTORY_DIR));
-    const isRunning = await isServed(cluster);
+    const histories = controlPlaneDirs(dataDir).map((dir) => join(dir, HISTORY_DIR));
+    const isRunning = await hasStoreQuorum(cluster);
     snapshot.objects = await rewind(
       snapshot,
       at,
@@ -49,7 +53,7 @@ export async function readSource(dataDir: string, cluster: ClusterFile, { at, no
       isRunning,
     );
   }
-  const encryption = await encryptionOf(cluster, dataDir);
+  const encryption = await openClusterEncryption(cluster, dataDir);
   try {
     return encryption ? { ...snapshot, objects: await decrypt(snapshot, encryption) } : snapshot;
   } finally {

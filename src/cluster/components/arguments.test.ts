@@ -7,9 +7,9 @@ import type { ClusterSpec } from "../model/spec.ts";
 import { checkArguments } from "../spec/check.ts";
 import { copyInputs } from "../spec/files.ts";
 import { apiServerFlags } from "./apiserver/flags.ts";
-import { managerFlags } from "./controller-manager.ts";
+import { controllerManagerFlags } from "./controller-manager.ts";
 import { kubeletFlags } from "./kubelet.ts";
-import { tableOf } from "./model/arguments.ts";
+import { flagTableOf } from "./model/arguments.ts";
 import { configureNode, expandNodeArguments } from "./node.ts";
 import { apiServerOptionsOf } from "./plane.ts";
 import { proxyFlags } from "./proxy.ts";
@@ -28,9 +28,9 @@ const base = { serviceAccount: { issuer: "https://a.test", publicKeysPem: [] }, 
 const ignore = () => {};
 
 test("every flag of a component's command either works in a cluster or is refused by name", async () => {
-  for (const component of [apiServerFlags, managerFlags, schedulerFlags, kubeletFlags, proxyFlags]) {
+  for (const component of [apiServerFlags, controllerManagerFlags, schedulerFlags, kubeletFlags, proxyFlags]) {
     const { flags } = await commands.find(({ name }) => name === component.name)!.load();
-    expect(Object.keys(tableOf(component)).sort(), component.name).toEqual(
+    expect(Object.keys(flagTableOf(component)).sort(), component.name).toEqual(
       Object.keys(flags)
         .filter((name) => name !== "version")
         .sort(),

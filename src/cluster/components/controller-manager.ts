@@ -9,16 +9,16 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, managed, resolveArguments, type Warn, withFieldInErrors } from "./model/arguments.ts";
+import { type ComponentFlags, clusterManagedFlag, resolveArguments, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { standaloneOnlyFlags } from "./model/shared-process.ts";
-import { each } from "./model/unused-flags.ts";
+import { forFlags } from "./model/unused-flags.ts";
 import { unusedManagerFlags } from "./upstream/controller-manager.ts";
 
 const signingFiles = ["", "kubelet-serving-", "kubelet-client-", "kube-apiserver-client-", "legacy-unknown-"].map(
   (signer) => `cluster-signing-${signer}cert-file cluster-signing-${signer}key-file`,
 );
 
-export const managerFlags = {
+export const controllerManagerFlags = {
   name: "controller-manager",
   flags: {
     ...flagsOf(portOptions),
@@ -34,13 +34,13 @@ export const managerFlags = {
   unused: unusedManagerFlags,
   managed: {
     ...standaloneOnlyFlags,
-    "allocate-node-cidrs": managed("nodes always get their pod CIDRs from --pod-cidr", "true"),
-    "cluster-cidr": managed("use --pod-cidr of 'kubun up'"),
-    "service-cluster-ip-range": managed("use --service-cidr of 'kubun up'"),
-    "node-cidr-mask-size": managed("each node gets a /24", "0", "24"),
-    ...each(
+    "allocate-node-cidrs": clusterManagedFlag("nodes always get their pod CIDRs from --pod-cidr", "true"),
+    "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
+    "service-cluster-ip-range": clusterManagedFlag("use --service-cidr of 'kubun up'"),
+    "node-cidr-mask-size": clusterManagedFlag("each node gets a /24", "0", "24"),
+    ...forFlags(
       `root-ca-file service-account-private-key-file ${signingFiles.join(" ")}`,
-      managed("its keys and certificates are in DATA-DIR/pki"),
+      clusterManagedFlag("its keys and certificates are in DATA-DIR/pki"),
     ),
   },
 } satisfies ComponentFlags;
@@ -57,8 +57,8 @@ export function checkControllers(controllers: readonly string[], gates: FeatureG
 
 /** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */
 export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
-  return withFieldInErrors(managerFlags, async () => {
-    const { values, overrides, settings } = await resolveArguments(managerFlags, args, cluster, warn);
+  return withFieldInErrors(controllerManagerFlags, async () => {
+    const { values, overrides, settings } = await resolveArguments(controllerManagerFlags, args, cluster, warn);
     checkControllers(values.controllers, gatesOf(settings), warn);
     return { ...settings, controllers: values.controllers, useServiceAccountCredentials: overrides["use-service-account-credentials"] };
   });

@@ -8,8 +8,15 @@ import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
 import { checkNodeLabel } from "../model/node-spec.ts";
-import { type ComponentFlags, managed, resolveArguments, verbosityIsShared, type Warn, withFieldInErrors } from "./model/arguments.ts";
-import { each } from "./model/unused-flags.ts";
+import {
+  type ComponentFlags,
+  clusterManagedFlag,
+  resolveArguments,
+  sharedVerbosityFlag,
+  type Warn,
+  withFieldInErrors,
+} from "./model/arguments.ts";
+import { forFlags } from "./model/unused-flags.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";
 
 const flags = {
@@ -30,23 +37,23 @@ export const kubeletFlags = {
   unused: unusedKubeletFlags,
   config: kubeletConfig,
   managed: {
-    ...verbosityIsShared,
-    ...each(
+    ...sharedVerbosityFlag,
+    ...forFlags(
       "kubeconfig bootstrap-kubeconfig tls-cert-file tls-private-key-file cert-dir client-ca-file",
-      managed("each node gets its certificates from the cluster's CA"),
+      clusterManagedFlag("each node gets its certificates from the cluster's CA"),
     ),
-    ...each("rotate-certificates rotate-server-certificates", managed("a node's certificates are always renewed", "true")),
-    "hostname-override": managed("use --node-name"),
-    ...each("node-ip address", managed("use --node-ip")),
-    ...each("healthz-bind-address healthz-port", managed("'kubun status' shows the kubelet's health")),
-    ...each("cleanup purge", managed("use 'kubun down'", "false")),
-    "register-with-taints": managed("use --node-taint"),
-    "register-node": managed("every node registers itself", "true"),
-    "container-runtime-endpoint": managed("use --container-runtime-endpoint of 'kubun up'"),
-    "root-dir": managed("use --data-dir"),
-    "cluster-domain": managed("use --cluster-domain of 'kubun up'"),
-    "pod-cidr": managed("use --pod-cidr of 'kubun up'"),
-    "cgroup-root": managed("each node has a cgroup of its own, by which 'kubun down' finds its pods"),
+    ...forFlags("rotate-certificates rotate-server-certificates", clusterManagedFlag("a node's certificates are always renewed", "true")),
+    "hostname-override": clusterManagedFlag("use --node-name"),
+    ...forFlags("node-ip address", clusterManagedFlag("use --node-ip")),
+    ...forFlags("healthz-bind-address healthz-port", clusterManagedFlag("'kubun status' shows the kubelet's health")),
+    ...forFlags("cleanup purge", clusterManagedFlag("use 'kubun down'", "false")),
+    "register-with-taints": clusterManagedFlag("use --node-taint"),
+    "register-node": clusterManagedFlag("every node registers itself", "true"),
+    "container-runtime-endpoint": clusterManagedFlag("use --container-runtime-endpoint of 'kubun up'"),
+    "root-dir": clusterManagedFlag("use --data-dir"),
+    "cluster-domain": clusterManagedFlag("use --cluster-domain of 'kubun up'"),
+    "pod-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
+    "cgroup-root": clusterManagedFlag("each node has a cgroup of its own, by which 'kubun down' finds its pods"),
   },
 } satisfies ComponentFlags;
 

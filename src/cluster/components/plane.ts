@@ -6,7 +6,7 @@ import { type PortSettings, portOptions } from "../model/port-settings.ts";
 import { type ClusterSpec, ENCRYPTION_FILE } from "../model/spec.ts";
 import { type ApiServerBase, configureApiServer } from "./apiserver/configure.ts";
 import { apiServerFlags } from "./apiserver/flags.ts";
-import { configureControllers, managerFlags } from "./controller-manager.ts";
+import { configureControllers, controllerManagerFlags } from "./controller-manager.ts";
 import { type ComponentFlags, resolveArguments, type Warn } from "./model/arguments.ts";
 import { locatePaths, mapPaths } from "./model/paths.ts";
 import { configureScheduler, type SchedulerFactory, schedulerFlags } from "./scheduler.ts";
@@ -41,10 +41,10 @@ export async function portSettingsOf(
   { dataDir = "." }: Files,
 ): Promise<Record<"kube-controller-manager" | "kube-scheduler", PortSettings>> {
   // Discard warnings here, because they are already logged when each component is configured.
-  const of = async (flags: ComponentFlags, args: readonly string[] = []): Promise<PortSettings> =>
+  const resolvePortSettings = async (flags: ComponentFlags, args: readonly string[] = []): Promise<PortSettings> =>
     settingsOf(portOptions, (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values);
   return {
-    "kube-controller-manager": await of(managerFlags, spec.controllerManagerArgs),
-    "kube-scheduler": await of(schedulerFlags, spec.schedulerArgs),
+    "kube-controller-manager": await resolvePortSettings(controllerManagerFlags, spec.controllerManagerArgs),
+    "kube-scheduler": await resolvePortSettings(schedulerFlags, spec.schedulerArgs),
   };
 }

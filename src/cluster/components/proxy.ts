@@ -4,8 +4,15 @@ import { bool, choice, lenient, type Option, text } from "../../api/options/opti
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
-import { type ComponentFlags, managed, resolveArguments, verbosityIsShared, type Warn, withFieldInErrors } from "./model/arguments.ts";
-import { each } from "./model/unused-flags.ts";
+import {
+  type ComponentFlags,
+  clusterManagedFlag,
+  resolveArguments,
+  sharedVerbosityFlag,
+  type Warn,
+  withFieldInErrors,
+} from "./model/arguments.ts";
+import { forFlags } from "./model/unused-flags.ts";
 import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
 
 /** Defines a flag for a listen address, "IP:PORT". An empty string disables the listener. */
@@ -34,12 +41,12 @@ export const proxyFlags = {
   unused: unusedProxyFlags,
   config: proxyConfig,
   managed: {
-    ...verbosityIsShared,
-    ...each("kubeconfig master", managed("kube-proxy uses its node's credentials")),
-    "hostname-override": managed("use --node-name"),
-    "cluster-cidr": managed("use --pod-cidr of 'kubun up'"),
-    "nftables-table": managed("the tables are named after the cluster's ID"),
-    cleanup: managed("use 'kubun down'", "false"),
+    ...sharedVerbosityFlag,
+    ...forFlags("kubeconfig master", clusterManagedFlag("kube-proxy uses its node's credentials")),
+    "hostname-override": clusterManagedFlag("use --node-name"),
+    "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
+    "nftables-table": clusterManagedFlag("the tables are named after the cluster's ID"),
+    cleanup: clusterManagedFlag("use 'kubun down'", "false"),
   },
 } satisfies ComponentFlags;
 

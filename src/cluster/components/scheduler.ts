@@ -28,7 +28,7 @@ export type SchedulerFactory = (options: SchedulerOptions) => Scheduler;
 /** @param config the path of a KubeSchedulerConfiguration file, or the configuration as an object */
 export async function schedulerFactory(config: string | object | undefined, modules: readonly string[]): Promise<SchedulerFactory> {
   const fields = config && typeof config === "string" ? await parseConfig(config, schedulerConfig) : config || {};
-  const configuration = Object.fromEntries(Object.entries(fields).filter(([name]) => schedulerConfig.own!.includes(name)));
+  const configuration = Object.fromEntries(Object.entries(fields).filter(([name]) => schedulerConfig.fieldsWithoutFlag!.includes(name)));
   const plugins = await loadPlugins(modules);
   const { Scheduler } = await import("../../scheduler/mod.ts");
   const source = !config ? "--plugin" : typeof config === "string" ? `--config ${config}` : "scheduler.config";

@@ -1,7 +1,7 @@
 import type { Features } from "../../api/features/gates.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import { apiServerFlags } from "./apiserver/flags.ts";
-import { managerFlags } from "./controller-manager.ts";
+import { controllerManagerFlags } from "./controller-manager.ts";
 import { kubeletFlags } from "./kubelet.ts";
 import { type ComponentFlags, expandConfig, resolveArguments } from "./model/arguments.ts";
 import { gateWarnings } from "./model/gate-warnings.ts";
@@ -13,7 +13,7 @@ import { schedulerFlags } from "./scheduler.ts";
 export async function flagWarnings(spec: SpecSettings & Features, dataDir: string): Promise<string[]> {
   const components: [ComponentFlags, args: readonly string[] | undefined, config?: object | undefined][] = [
     [apiServerFlags, spec.apiServerArgs],
-    [managerFlags, spec.controllerManagerArgs],
+    [controllerManagerFlags, spec.controllerManagerArgs],
     [schedulerFlags, spec.schedulerArgs, spec.schedulerConfig],
     [kubeletFlags, spec.kubeletArgs, spec.kubeletConfig],
     [proxyFlags, spec.proxyArgs, spec.proxyConfig],

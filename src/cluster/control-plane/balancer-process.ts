@@ -43,7 +43,7 @@ export class BalancerProcess implements Component {
       command: "balancer",
       indexes: [0],
       name: () => "",
-      inside: () => [],
+      commandPrefix: () => [],
       runDir: () => balancerRunDir(cluster),
       logFile: () => "log/balancer.log",
       verbosity,
@@ -71,7 +71,7 @@ export class BalancerProcess implements Component {
   }
 
   /** Adopts a running process, or picks the port for a new one. Throws UsageError if a fixed port is in use. */
-  async find(): Promise<void> {
+  async adoptOrChoosePort(): Promise<void> {
     if (this.#port !== 0 && (await this.group.adopt(0))) return;
     const { host } = this.#file().listen;
     this.#port = await freePort(host, this.#port).catch((error: unknown) => {

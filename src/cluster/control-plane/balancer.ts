@@ -48,7 +48,7 @@ export interface BalancerOptions {
   probeTimeout?: number;
 }
 
-interface Target extends Backend {
+interface BackendState extends Backend {
   /** Whether the last probe succeeded. */
   ready: boolean;
   /** Consecutive failed probes, weighted. */
@@ -62,7 +62,7 @@ interface Target extends Backend {
 export class Balancer implements Component {
   readonly name = "balancer";
   readonly #options: BalancerOptions;
-  readonly #backends: Target[];
+  readonly #backends: BackendState[];
   readonly #stop = new AbortController();
   readonly #servers: Server[] = [];
   #port = 0;
@@ -93,7 +93,7 @@ export class Balancer implements Component {
       this.#servers.push(server);
       this.#port = (server.address() as { port: number }).port;
     }
-    for (const backend of this.#backends) void this.#watch(backend);
+    for (const backend of this.#backends) void this.#probeLoop(backend);
   }
 
   notReady(): string | undefined {
@@ -109,7 +109,7 @@ export class Balancer implements Component {
   }
 
   /** Returns the ready backends in round-robin order, followed by the unready backends, which may have started since their last probe. */
-  #order(): Target[] {
+  #order(): BackendState[] {
     const at = this.#next++ % this.#backends.length;
     const rotated = [...this.#backends.slice(at), ...this.#backends.slice(0, at)];
     return [...rotated.filter((b) => b.ready), ...rotated.filter((b) => !b.ready)];
@@ -122,7 +122,7 @@ export class Balancer implements Component {
     this.#forward(client, this.#order());
   }
 
-  #forward(client: Socket, [backend, ...others]: Target[]): void {
+  #forward(client: Socket, [backend, ...others]: BackendState[]): void {
     if (!backend || client.destroyed) return void client.destroy();
     const { host, port } = backend;
     const upstream = connect({ host, port, lookup });
@@ -153,11 +153,11 @@ export class Balancer implements Component {
     });
   }
 
-  #closeConnections(backend: Target): void {
+  #closeConnections(backend: BackendState): void {
     for (const close of [...backend.connections]) close();
   }
 
-  async #watch(backend: Target): Promise<void> {
+  async #probeLoop(backend: BackendState): Promise<void> {
     const { signal } = this.#stop;
     const { probeTimeout = PROBE_TIMEOUT } = this.#options;
     for (let wasEverReady = false; !signal.aborted; ) {
@@ -171,19 +171,19 @@ export class Balancer implements Component {
         wasEverReady = true;
       } catch (error) {
         if (signal.aborted) return;
-        this.#failed(backend, error as NodeJS.ErrnoException, performance.now() - began > probeTimeout * OVERRUN_FACTOR);
+        this.#onProbeFailure(backend, error as NodeJS.ErrnoException, performance.now() - began > probeTimeout * OVERRUN_FACTOR);
       }
       const probeSoon = wasEverReady ? backend.failures > 0 && backend.failures < FAILURE_THRESHOLD : backend.failures <= MAX_FAST_PROBES;
       await delay(probeSoon ? FAST_PROBE_INTERVAL : PROBE_INTERVAL);
     }
   }
 
-  #failureWeight(backend: Target, error: Error): number {
+  #failureWeight(backend: BackendState, error: Error): number {
     if (this.#options.isBusy?.(backend)) return STARVED_WEIGHT;
     return backend.hasSentData && error.name === "TimeoutError" ? BUSY_WEIGHT : 1;
   }
 
-  #failed(backend: Target, error: NodeJS.ErrnoException, overranTimeout: boolean): void {
+  #onProbeFailure(backend: BackendState, error: NodeJS.ErrnoException, overranTimeout: boolean): void {
     const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
     if (refused) backend.failures += FAILURE_THRESHOLD;
     else if (!overranTimeout) backend.failures += this.#failureWeight(backend, error);

@@ -18,11 +18,11 @@ import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
 import type { Files } from "../components/plane.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { describeHosts } from "../model/bind-address.ts";
-import { rangesOf } from "../model/dual-stack.ts";
+import { cidrsOf } from "../model/dual-stack.ts";
 import { explainers } from "../model/explainers.ts";
 import { historyOptions } from "../model/history-settings.ts";
 import { readIngressPorts } from "../model/ingress-ports.ts";
-import { type ClusterSpec, isEnabled, storageOptions } from "../model/spec.ts";
+import { type ClusterSpec, isAddonEnabled, storageOptions } from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitoring.ts";
 
@@ -109,7 +109,7 @@ const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: st
 export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, placement: Placement): Promise<ApiServer> {
   // Imported lazily, so that a cluster's start can generate keys before the whole API server has loaded.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
-  const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, trusted = pki.ca.cert } = pki;
+  const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, caBundle = pki.ca.cert } = pki;
   const { listen, advertiseAddress, clock } = placement;
   const base: ApiServerOptions = {
     store,
@@ -117,23 +117,23 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     ...featuresOf(spec),
     listen,
     advertiseAddress,
-    tls: { cert: "", key: "", ...serving?.current, clientCa: trusted },
-    kubeletClient: kubeletClient && { ...kubeletClient.current, ca: trusted },
+    tls: { cert: "", key: "", ...serving?.current, clientCa: caBundle },
+    kubeletClient: kubeletClient && { ...kubeletClient.current, ca: caBundle },
     proxyClient: frontProxy?.client.current,
-    peers: frontProxy && { ca: trusted },
+    peers: frontProxy && { ca: caBundle },
     requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
     serviceAccount: {
       issuer: placement.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
       signingKeyPem: keys.privateKey,
       publicKeysPem: keys.publicKey.split(/(?=-----BEGIN)/),
     },
-    serviceCidr: rangesOf(spec, "serviceCidr").join(),
+    serviceCidr: cidrsOf(spec, "serviceCidr").join(),
     bootstrapTokens: true,
     generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
     explainers,
     history: historyOptions(spec, placement.historyDir),
-    console: isEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleFacts(spec)) : undefined,
+    console: isAddonEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleFacts(spec)) : undefined,
     testing: placement.testing,
     now: clock && (() => clock.now()),
   };
@@ -163,12 +163,12 @@ async function controllersOf(
   return () =>
     new ControllerManager({
       transport: transport("system:kube-controller-manager"),
-      rootCaPem: pki.trusted ?? pki.ca.cert,
+      rootCaPem: pki.caBundle ?? pki.ca.cert,
       tokenKeyPem: pki.serviceAccountKeys.privateKey,
       signingCaOf: () => pki.ca,
       approvesNodeJoins: true,
-      clusterCidr: rangesOf(spec, "podCidr").join(),
-      loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
+      clusterCidr: cidrsOf(spec, "podCidr").join(),
+      loadBalancerCidr: isAddonEnabled(spec, "load-balancers") ? cidrsOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
       externalLoadBalancers:
         spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), placement.clock) : undefined,

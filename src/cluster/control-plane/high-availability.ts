@@ -3,17 +3,17 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Features, featuresOf } from "../../api/features/gates.ts";
-import type { Wiring } from "../../network/kernel/links.ts";
-import { keepWiring } from "../../network/watcher.ts";
+import type { LinkConfig } from "../../network/kernel/links.ts";
+import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
-import { transportWith } from "../certificates/client.ts";
+import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
-import { FIRST_PLANE, insideHost, makeHosts } from "../hosts/namespaces.ts";
+import { ensureHostNamespaces, enterHostCommand, FIRST_CONTROL_PLANE_INDEX } from "../hosts/namespaces.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
-import { planeLogFile } from "../logs/files.ts";
+import { replicaLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";
@@ -21,17 +21,18 @@ import { pickSpec } from "../model/spec-values.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
-import type { ControlPlane, PlaneAddresses, PlaneStart } from "./single.ts";
-import { markGrowing, takeOver } from "./store-growth.ts";
+import type { ControlPlane, ControlPlaneAddresses, ControlPlaneStartOptions } from "./single.ts";
+import { markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
-export const planeName = (index: number) => `control-plane-${index + 1}`;
+export const replicaName = (index: number) => `control-plane-${index + 1}`;
 /** A replica's directory, relative to the data directory. */
-export const planeDir = (index: number) => `control-plane${index + 1}`;
-export const planeRunDir = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `c${index + 1}`);
-export const planeFile = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `${planeDir(index)}.json`);
+export const replicaDir = (index: number) => `control-plane${index + 1}`;
+export const replicaRunDir = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `c${index + 1}`);
+export const replicaSettingsFile = (cluster: Pick<ClusterFile, "runDir">, index: number) =>
+  join(cluster.runDir, `${replicaDir(index)}.json`);
 
 /** The settings of a replica's process. */
-export interface PlaneFile extends Features {
+export interface ReplicaSettings extends Features {
   index: number;
   /** The addresses of all replicas, in order. */
   hosts: string[];
@@ -45,11 +46,11 @@ class ControlPlanes implements Component {
   readonly name = "control planes";
   readonly #balancer: BalancerProcess;
   readonly #group: ProcessGroup;
-  readonly #createHosts: () => Promise<Wiring>;
+  readonly #createHosts: () => Promise<LinkConfig>;
   #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
-  constructor(balancer: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<Wiring>) {
+  constructor(balancer: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<LinkConfig>) {
     this.#balancer = balancer;
     this.#group = group;
     this.#indexes = indexes;
@@ -58,9 +59,9 @@ class ControlPlanes implements Component {
 
   /** Creates the namespaces, and adopts processes that outlived a killed main process. */
   async start(): Promise<void> {
-    await this.#balancer.find();
+    await this.#balancer.adoptOrChoosePort();
     const [wiring] = await Promise.all([this.#createHosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
-    this.#unwatch = keepWiring(() => wiring);
+    this.#unwatch = enforceLinkConfig(() => wiring);
   }
 
   notReady(): string | undefined {
@@ -85,25 +86,25 @@ async function issueCertificates(
   hosts: readonly string[],
 ) {
   const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
-  await pki.prepare(adminSpec);
+  await pki.pregenerateRsaLeaf(adminSpec);
   const admin = renewal.issue(pki, adminSpec);
   issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
   // The client certificate for etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });
   for (const [i, host] of hosts.entries())
-    renewal.issue(etcd, { name: planeName(i), commonName: planeName(i), hosts: [host, "localhost", "127.0.0.1"], peer: true });
+    renewal.issue(etcd, { name: replicaName(i), commonName: replicaName(i), hosts: [host, "localhost", "127.0.0.1"], peer: true });
   pki.serviceAccountKeys();
   return { pki, admin };
 }
 
 /** Like `startControlPlane`, for several replicas. */
 export async function startControlPlanes(
-  { dir, cluster, previous, kubeconfig, verbosity, renewal, progress }: PlaneStart,
+  { dir, cluster, previous, kubeconfig, verbosity, renewal, progress }: ControlPlaneStartOptions,
   net: HostNetwork,
-  { ips, listen }: PlaneAddresses,
+  { ips, listen }: ControlPlaneAddresses,
 ): Promise<ControlPlane> {
   const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
-  const hosts = indexes.map((i) => net.address(FIRST_PLANE + i));
+  const hosts = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
   const components: Component[] = [];
   const start = async (c: Component): Promise<void> => {
     components.push(c);
@@ -111,44 +112,44 @@ export async function startControlPlanes(
   };
   try {
     if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
-      if (!cluster.etcd) markGrowing(dir, planeDir(0));
+      if (!cluster.etcd) markEtcdScalingUp(dir, replicaDir(0));
       // Save the new replica count now, because the added etcd members remain even if this start fails.
       dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
     }
-    if (!cluster.etcd) takeOver(dir, planeDir(0));
+    if (!cluster.etcd) moveEtcdDataToFirstReplica(dir, replicaDir(0));
     const balancer = new BalancerProcess(
       verbosity,
       dir,
       cluster,
-      indexes.map((i) => ({ name: planeName(i), host: hosts[i]! })),
+      indexes.map((i) => ({ name: replicaName(i), host: hosts[i]! })),
       listen,
     );
     const group = new ProcessGroup({
       dir,
       command: "control-plane",
       indexes,
-      name: planeName,
-      inside: (index) => insideHost(cluster.id, FIRST_PLANE + index),
-      runDir: (index) => planeRunDir(cluster, index),
-      logFile: planeLogFile,
+      name: replicaName,
+      commandPrefix: (index) => enterHostCommand(cluster.id, FIRST_CONTROL_PLANE_INDEX + index),
+      runDir: (index) => replicaRunDir(cluster, index),
+      logFile: replicaLogFile,
       verbosity,
       settings: (index) => ({
-        file: planeFile(cluster, index),
+        file: replicaSettingsFile(cluster, index),
         content: {
           index,
           hosts,
           port: balancer.port,
           ...featuresOf(cluster),
           spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
-        } satisfies PlaneFile,
+        } satisfies ReplicaSettings,
       }),
-      prepare: (index) => void mkdirSync(dir.file(planeDir(index)), { recursive: true, mode: 0o700 }),
+      prepare: (index) => void mkdirSync(dir.file(replicaDir(index)), { recursive: true, mode: 0o700 }),
     });
     const planes = new ControlPlanes(balancer, group, indexes, () =>
-      makeHosts(
+      ensureHostNamespaces(
         cluster,
         net,
-        indexes.map((i) => ({ index: FIRST_PLANE + i })),
+        indexes.map((i) => ({ index: FIRST_CONTROL_PLANE_INDEX + i })),
       ),
     );
     const [{ pki, admin }] = await Promise.all([
@@ -163,7 +164,7 @@ export async function startControlPlanes(
       ),
       ...indexes.map((i) =>
         progress.run(
-          planeName(i),
+          replicaName(i),
           async () => {
             await group.start(i);
             return group.components([i]);
@@ -176,9 +177,9 @@ export async function startControlPlanes(
       ),
     ]);
     const server = balancer.address;
-    await maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.trusted }, admin);
+    await maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, admin);
     // Nodes and add-ons have their own certificates, so this process always acts as the administrator.
-    const api = transportWith(admin, server, pki.trusted);
+    const api = transportWithCertificate(admin, server, pki.caBundle);
     return { pki, server, components, transport: () => api };
   } catch (e) {
     for (const c of components.reverse()) await c.stop();

@@ -23,18 +23,18 @@ type Listen = (host: string) => Promise<() => Promise<void>>;
 export class JoinListener {
   readonly name = "join listener";
   readonly #informer: Informer<core.ConfigMap>;
-  readonly #node: Informer<core.Node>;
+  readonly #nodeInformer: Informer<core.Node>;
   readonly #address: () => string | undefined;
   readonly #listen: Listen;
   readonly #listening: Set<string>;
-  readonly #added = new Map<string, () => Promise<void>>();
+  readonly #closeByHost = new Map<string, () => Promise<void>>();
   #timer: ReturnType<typeof setInterval> | undefined;
 
   /** @param hosts the addresses that the API server already listens on */
   constructor(api: ApiTransport, nodeName: string, hosts: readonly string[], address: () => string | undefined, listen: Listen) {
     const { namespace, name } = clusterInfo;
     this.#informer = new Informer<core.ConfigMap>(api, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
-    this.#node = new Informer<core.Node>(api, nodes, { fieldSelector: `metadata.name=${nodeName}` });
+    this.#nodeInformer = new Informer<core.Node>(api, nodes, { fieldSelector: `metadata.name=${nodeName}` });
     this.#listening = new Set(hosts);
     this.#address = address;
     this.#listen = listen;
@@ -43,7 +43,7 @@ export class JoinListener {
   async start(): Promise<void> {
     const onPublished = (configMap: core.ConfigMap): void => {
       if (!readClusterInfo(configMap)) return;
-      this.#node.start();
+      this.#nodeInformer.start();
       this.#timer ??= setInterval(() => void this.sync(), INTERVAL);
       void this.sync();
     };
@@ -54,30 +54,30 @@ export class JoinListener {
   notReady(): undefined {}
 
   async stop(): Promise<void> {
-    await Promise.all([this.#informer.stop(), this.#node.stop()]);
+    await Promise.all([this.#informer.stop(), this.#nodeInformer.stop()]);
     clearInterval(this.#timer);
   }
 
   /** Syncs the listeners with the machine's addresses. A listener on a removed address is closed, as its certificate can't be reloaded. */
   async sync(): Promise<void> {
     if (!this.#timer) return;
-    for (const [host, close] of this.#added) {
+    for (const [host, close] of this.#closeByHost) {
       if (isOwnAddress(host)) continue;
-      this.#added.delete(host);
+      this.#closeByHost.delete(host);
       this.#listening.delete(host);
       await close();
     }
     const published = readClusterInfo(this.#informer.lister.list()[0])?.server;
     // Also listen on the address that the Node publishes to other machines, which may differ from the default route's address.
-    const toPeers = this.#node.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0];
-    for (const host of [this.#address(), published && URL.canParse(published) && hostOf(published), toPeers])
+    const peerFacingAddress = this.#nodeInformer.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS_ANNOTATION]?.split(",")[0];
+    for (const host of [this.#address(), published && URL.canParse(published) && hostOf(published), peerFacingAddress])
       if (host && !this.#listening.has(host) && isOwnAddress(host)) await this.#listenOn(host);
   }
 
   async #listenOn(host: string): Promise<void> {
     this.#listening.add(host);
     try {
-      this.#added.set(host, await this.#listen(host));
+      this.#closeByHost.set(host, await this.#listen(host));
       log.info("Listening for machines that join", { host });
     } catch (error) {
       this.#listening.delete(host);

@@ -1,9 +1,9 @@
 // Updates or restarts a control plane when its machine's IP address changes.
 import { familyOf } from "../../api/rules/ip.ts";
 import { watchAddresses } from "../../network/watcher.ts";
-import { ADMIN, servingSpec } from "../certificates/api-server.ts";
+import { ADMIN_GROUP, servingSpec } from "../certificates/api-server.ts";
 import { nodeAddress } from "../machine/address.ts";
-import { chooseAddress, hostOf, uplinkWith } from "../machine/uplink.ts";
+import { chooseAddress, hostOf, uplinkWithAddress } from "../machine/uplink.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import { type ClusterFile, joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -11,7 +11,7 @@ import { requestRestart } from "../processes/restart.ts";
 import { publishApiNames } from "../tokens/published.ts";
 import { readMembership } from "./machines/membership.ts";
 import { SERVERS_FILE, storedServers } from "./machines/server-list.ts";
-import type { ControlPlane, PlaneStart } from "./single.ts";
+import type { ControlPlane, ControlPlaneStartOptions } from "./single.ts";
 
 /** Returns this machine's address towards the other control plane machines, or `before` if there is none. */
 export async function memberAddress(dir: DataDir, cluster: ClusterFile, before: string): Promise<string> {
@@ -19,7 +19,7 @@ export async function memberAddress(dir: DataDir, cluster: ClusterFile, before: 
   return cluster.nodeIp ?? (await chooseAddress(peer, familyOf(cluster.podCidr), before)) ?? before;
 }
 
-export interface FollowAddressOptions {
+export interface WatchMachineAddressOptions {
   /** The machine's address when it started. */
   address: string;
   /** The addresses that the API server's certificate needs now. */
@@ -33,9 +33,9 @@ export interface FollowAddressOptions {
  * Watches the machine's address, and returns a function that stops watching. A change restarts the process if etcd or load balancers use
  * the address. Otherwise, as on a laptop that changes networks, the API server only gets a new certificate.
  */
-export function followAddress(
-  { dir, cluster, renewal }: PlaneStart,
-  { address, ips, plane, syncListeners }: FollowAddressOptions,
+export function watchMachineAddress(
+  { dir, cluster, renewal }: ControlPlaneStartOptions,
+  { address, ips, plane, syncListeners }: WatchMachineAddressOptions,
 ): () => Promise<void> {
   const family = familyOf(cluster.podCidr);
   const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
@@ -43,7 +43,7 @@ export function followAddress(
   const restartIfMoved = async (): Promise<void> => {
     // The machine that created the cluster takes its address from `nodeAddress` at startup, not from the route to its peers. Restart it
     // only if the address is not fixed by a flag, no interface has the address any more, and a new address is available.
-    if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWith(address)))) return;
+    if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWithAddress(address)))) return;
     const current = await memberAddress(dir, cluster, address);
     if (current !== address) requestRestart(`the machine's address has changed from ${address} to ${current}`);
   };
@@ -53,10 +53,10 @@ export function followAddress(
     if (current === undefined || currentIps.join() === certificateIps) return;
     const { pki, machine, transport } = await plane;
     if (!isFixed) address = current;
-    machine?.useAddress(address);
+    machine?.setAddress(address);
     await syncListeners();
     await renewal.reissue(pki, servingSpec(cluster, currentIps));
-    await publishApiNames(transport("system:kubun", ADMIN), pki.stored("apiserver").cert);
+    await publishApiNames(transport("system:kubun", ADMIN_GROUP), pki.readLeaf("apiserver").cert);
     certificateIps = currentIps.join();
   });
 }

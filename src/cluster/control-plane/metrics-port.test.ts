@@ -13,11 +13,11 @@ test("the scheduler and the controller manager show their settings in /flagz fro
   const serving = { current, onRenewed() {} } as unknown as MetricsPortOptions["serving"];
   const flagz = async (component: Scheduler | ControllerManager) => {
     const port = freePort();
-    const described = () => component.described;
+    const componentInfo = () => component.described;
     const served = new MetricsPort({
       name: "a",
       component: { notReady: () => undefined },
-      described,
+      componentInfo,
       hosts: ["127.0.0.1"],
       port,
       serving,

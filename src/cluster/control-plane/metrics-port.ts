@@ -21,7 +21,7 @@ export interface MetricsPortOptions {
   name: string;
   component: MonitoredComponent;
   /** For /statusz and /flagz. */
-  described?(): ComponentInfo;
+  componentInfo?(): ComponentInfo;
   hosts: readonly string[];
   port: number;
   serving: Pick<NonNullable<PlanePki["serving"]>, "current" | "onRenewed">;
@@ -33,7 +33,7 @@ export interface MetricsPortOptions {
   /** Replaces `transport` for TokenReviews. */
   tokenReviews?: ApiTransport;
   /** Called instead of logging a failure to listen. It may throw. */
-  listenFailed?(error: unknown): void;
+  onListenError?(error: unknown): void;
 }
 
 const headerValue = (fields: readonly string[], name: string): string | undefined =>
@@ -62,7 +62,7 @@ export class MetricsPort implements Component {
 
   /** A cluster works without its metrics, so an address that is in use is only logged. */
   async start(): Promise<void> {
-    const { name, hosts, port, serving, listenFailed } = this.#options;
+    const { name, hosts, port, serving, onListenError } = this.#options;
     const { disableHttp2Serving: http1Only, http2MaxStreamsPerConnection: maxStreams, clientCaFile } = this.#settings;
     const clientCa = clientCaFile ? readClientCa(clientCaFile) : this.#options.clientCa;
     const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) => this.#request(exchange, fields, peer);
@@ -73,7 +73,7 @@ export class MetricsPort implements Component {
           await listen({ host, port }, { tls, request, request1: request, ...(maxStreams > 0 && { maxConcurrentStreams: maxStreams }) }),
         );
       } catch (error) {
-        if (listenFailed) return listenFailed(error);
+        if (onListenError) return onListenError(error);
         // A conflict on loopback is expected when several clusters share a machine, so it is logged only at -v=2.
         logger(name).info("Failed to listen for metrics", { address: `${host}:${port}`, err: error }, host === "127.0.0.1" ? 2 : 0);
       }
@@ -95,10 +95,10 @@ export class MetricsPort implements Component {
   }
 
   #request(exchange: Exchange, fields: readonly string[], peer: Peer): StreamListener {
-    let isGone = false;
+    let isClosed = false;
     const send = async (response: Response) => {
       const body = new Uint8Array(await response.arrayBuffer());
-      if (isGone) return;
+      if (isClosed) return;
       const type = response.headers.get("content-type") ?? "text/plain; charset=utf-8";
       const warning = response.headers.has("warning") ? ["warning", response.headers.get("warning")!] : [];
       const isHead = headerValue(fields, ":method") === "HEAD";
@@ -108,26 +108,26 @@ export class MetricsPort implements Component {
       );
       if (!isHead) exchange.sendData(body, true);
     };
-    void this.#answer(fields, peer)
+    void this.#handle(fields, peer)
       .catch((error: Error) => new Response(`${error.message}\n`, { status: 500 }))
       .then(send);
     const failed = () => {
-      isGone = true;
+      isClosed = true;
     };
     return { headers() {}, data: (data) => exchange.consume(data.length), drain() {}, failed };
   }
 
-  async #answer(fields: readonly string[], peer: Peer): Promise<Response> {
+  async #handle(fields: readonly string[], peer: Peer): Promise<Response> {
     const path = headerValue(fields, ":path")?.split("?")[0] ?? "/";
     const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) => matchesPath(pattern, path));
-    const refusal = !isAlwaysAllowed && (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
-    if (refusal) return refusal;
+    const denial = !isAlwaysAllowed && (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
+    if (denial) return denial;
     const { metrics, nativeHistograms } = this.#options.component;
     if (path === "/metrics" && metrics)
       return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, headerValue(fields, "accept"));
-    const described = this.#options.described?.();
-    return described && enabledZPagePaths(described.gates).includes(path)
-      ? zPageResponse(described, path, headerValue(fields, "accept"))
+    const info = this.#options.componentInfo?.();
+    return info && enabledZPagePaths(info.gates).includes(path)
+      ? zPageResponse(info, path, headerValue(fields, "accept"))
       : this.#endpoints(path);
   }
 }

@@ -7,7 +7,7 @@ import type { Component } from "../../platform/component.ts";
 import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
 import { isWildcard } from "../model/bind-address.ts";
-import { type ClusterSpec, isEnabled } from "../model/spec.ts";
+import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 
 export interface MetricsProvider extends Component {
   readonly name: "kube-controller-manager" | "kube-scheduler";
@@ -31,7 +31,7 @@ const podFacingAddress = ({ monitored, listen, advertiseAddress }: MonitoringOpt
 export function monitoredComponents(spec: ClusterSpec, options: MonitoringOptions): MonitoredComponent[] {
   if (podFacingAddress(options) === undefined) return [];
   const others = ["kube-controller-manager", "kube-scheduler", "kube-proxy"] as const;
-  return ["kube-dns", ...(isEnabled(spec, "metrics-endpoints") ? others : [])];
+  return ["kube-dns", ...(isAddonEnabled(spec, "metrics-endpoints") ? others : [])];
 }
 
 /** Tracks the current scheduler and controller manager instances. With leader election, each term as leader creates a new instance. */
@@ -52,12 +52,12 @@ export class Monitoring {
    */
   async ports(
     spec: ClusterSpec,
-    { serving, ca, trusted = ca.cert }: PlanePki,
+    { serving, ca, caBundle = ca.cert }: PlanePki,
     options: MonitoringOptions,
     members: readonly Component[],
     transport: (user: string) => ApiTransport,
   ): Promise<Component[]> {
-    if (!options.monitored || !serving || !isEnabled(spec, "metrics-endpoints")) return [];
+    if (!options.monitored || !serving || !isAddonEnabled(spec, "metrics-endpoints")) return [];
     const { MetricsPort } = await import("./metrics-port.ts");
     const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
@@ -69,12 +69,12 @@ export class Monitoring {
       return new MetricsPort({
         name,
         component,
-        described: () => this.#current.get(name)!.described,
+        componentInfo: () => this.#current.get(name)!.described,
         hosts,
         port: metricsPorts[name],
         serving,
         settings: settings?.[name],
-        clientCa: trusted,
+        clientCa: caBundle,
         transport: transport(`system:${name}`),
       });
     });

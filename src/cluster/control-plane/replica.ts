@@ -10,37 +10,37 @@ import { waitForStore } from "../../client/external-etcd.ts";
 import { pingStore } from "../../client/ping-store.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
-import { followApiServerCertificates } from "../certificates/api-server.ts";
+import { watchApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
-import { type ComponentStatus, componentRows } from "../processes/status-socket.ts";
+import { type ComponentStatus, componentStatuses } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
-import type { PlaneFile } from "./high-availability.ts";
-import { planeDir, planeName, planeRunDir } from "./high-availability.ts";
-import { growStore, isGrowing, joinStore } from "./store-growth.ts";
+import type { ReplicaSettings } from "./high-availability.ts";
+import { replicaDir, replicaName, replicaRunDir } from "./high-availability.ts";
+import { addEtcdMembers, isEtcdScalingUp, joinStore } from "./store-growth.ts";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 
 export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
 
-/** This replica's running etcd member. `grown` settles when the missing members have been added. */
+/** This replica's running etcd member. `membersAdded` settles when the missing members have been added. */
 interface OpenMember {
   store: Component & { client(): StoreClient; readonly member?: { onFatalError(error: Error): void } };
-  grown?: Promise<void>;
+  membersAdded?: Promise<void>;
 }
 
 async function openMember(
   dir: DataDir,
   cluster: ClusterFile,
-  plane: PlaneFile,
+  plane: ReplicaSettings,
   renewal: Renewal,
-  ended: Promise<void>,
+  stopRequested: Promise<void>,
 ): Promise<OpenMember> {
   if (cluster.etcd) {
     const store = new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd);
@@ -48,20 +48,20 @@ async function openMember(
     return { store };
   }
   const [{ Store }, pki] = await Promise.all([import("../../store/mod.ts"), Pki.open(dir.file("pki/etcd"))]);
-  const name = planeName(plane.index);
+  const name = replicaName(plane.index);
   const host = plane.hosts[plane.index]!;
-  const certificate = renewal.follow(pki, name);
-  const tls = () => ({ ...certificate.current, clientCa: pki.trusted, requireClientCert: true });
+  const certificate = renewal.watch(pki, name);
+  const tls = () => ({ ...certificate.current, clientCa: pki.caBundle, requireClientCert: true });
   const listenAddresses = (port: number) => [
     { host, port },
     { host: "127.0.0.1", port },
   ];
-  const dataDir = dir.file(planeDir(plane.index), "etcd");
-  const growing = isGrowing(dir);
-  const isJoining = growing && plane.index > 0 && !existsSync(join(dataDir, "wal"));
+  const dataDir = dir.file(replicaDir(plane.index), "etcd");
+  const isScalingUp = isEtcdScalingUp(dir);
+  const isJoining = isScalingUp && plane.index > 0 && !existsSync(join(dataDir, "wal"));
   // Members join in order, so a new member's initial cluster ends with itself.
   const hosts = isJoining ? plane.hosts.slice(0, plane.index + 1) : plane.hosts;
-  const make = () =>
+  const createStore = () =>
     new Store({
       name,
       dataDir,
@@ -70,31 +70,33 @@ async function openMember(
       tls: tls(),
       advertiseClientUrls: [`https://${host}:${CLIENT_PORT}`],
       peerUrls: [memberUrl(host)],
-      initialCluster: hosts.map((h, i) => `${planeName(i)}=${memberUrl(h)}`).join(","),
+      initialCluster: hosts.map((h, i) => `${replicaName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
       ...(isJoining ? { initialClusterState: "existing" as const } : {}),
-      peer: { listen: [{ host, port: PEER_PORT }], tls: tls(), clientTls: { ...certificate.current, ca: pki.trusted } },
+      peer: { listen: [{ host, port: PEER_PORT }], tls: tls(), clientTls: { ...certificate.current, ca: pki.caBundle } },
     });
-  const end = new AbortController();
-  void ended.then(() => end.abort());
-  const store = isJoining ? await joinStore(make, end.signal) : make();
+  const abort = new AbortController();
+  void stopRequested.then(() => abort.abort());
+  const store = isJoining ? await joinStore(createStore, abort.signal) : createStore();
   if (!isJoining) await store.start();
   certificate.onRenewed((pair) => store.useCertificate(pair));
-  return growing && plane.index === 0 ? { store, grown: growStore(store, plane.hosts.map(memberUrl), dir, end.signal) } : { store };
+  return isScalingUp && plane.index === 0
+    ? { store, membersAdded: addEtcdMembers(store, plane.hosts.map(memberUrl), dir, abort.signal) }
+    : { store };
 }
 
 /** Milliseconds that etcd has to answer a status check. */
 const PROBE_TIMEOUT = 1500;
 
-export interface Plane {
+export interface RunningReplica {
   stop(): Promise<void>;
   /** Resolves on a disk failure, which a restart may recover from. */
-  broken: Promise<Error>;
+  fatalError: Promise<Error>;
   /** Component statuses. Without a quorum, etcd and the API server are unhealthy. */
-  rows(): Promise<ComponentStatus[]>;
+  componentStatuses(): Promise<ComponentStatus[]>;
 }
 
-async function rowsOf(name: string, components: readonly Component[], store: StoreClient): Promise<ComponentStatus[]> {
+async function statusesOf(name: string, components: readonly Component[], store: StoreClient): Promise<ComponentStatus[]> {
   const problem = await Promise.race([
     pingStore(store).then(
       () => undefined,
@@ -102,7 +104,7 @@ async function rowsOf(name: string, components: readonly Component[], store: Sto
     ),
     delay(PROBE_TIMEOUT).then(() => "no response from a quorum of etcd"),
   ]);
-  const rows = componentRows(
+  const rows = componentStatuses(
     components.filter((component) => !component.childStatuses),
     name,
   );
@@ -111,51 +113,51 @@ async function rowsOf(name: string, components: readonly Component[], store: Sto
   return rows.map((row) => (row.healthy && needQuorum.includes(row.name) ? { ...row, healthy: false, message: problem } : row));
 }
 
-/** Starts a replica and resolves when its API server is ready. `ended` cancels the wait for the other replicas. */
-export async function startPlane(
+/** Starts a replica and resolves when its API server is ready. `stopRequested` cancels the wait for the other replicas. */
+export async function startReplica(
   dir: DataDir,
   cluster: ClusterFile,
-  plane: PlaneFile,
+  plane: ReplicaSettings,
   progress: Progress,
-  ended: Promise<void>,
-): Promise<Plane> {
+  stopRequested: Promise<void>,
+): Promise<RunningReplica> {
   const group = new ComponentGroup(progress);
-  const name = planeName(plane.index);
+  const name = replicaName(plane.index);
   const renewal = new Renewal();
   const stop = () => renewal.stop().then(() => group.stop());
   try {
-    const { store, grown } = await progress.run("etcd", () => openMember(dir, cluster, plane, renewal, ended));
+    const { store, membersAdded } = await progress.run("etcd", () => openMember(dir, cluster, plane, renewal, stopRequested));
     group.adopt(store);
-    grown?.catch(() => {});
+    membersAdded?.catch(() => {});
     const client = store.client();
     const broken = new Promise<Error>((resolve) => {
       if (store.member) store.member.onFatalError = resolve;
     });
-    group.adopt(serveStore(planeRunDir(cluster, plane.index), client));
+    group.adopt(serveStore(replicaRunDir(cluster, plane.index), client));
     const running = {
-      broken,
+      fatalError: broken,
       stop,
-      rows: () =>
-        rowsOf(
+      componentStatuses: () =>
+        statusesOf(
           name,
           group.members.filter((c) => !c.childStatuses),
           client,
         ),
     };
-    if (!(await waitForStore(client, ended))) return running;
+    if (!(await waitForStore(client, stopRequested))) return running;
     const host = plane.hosts[plane.index]!;
-    const pki = followApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
+    const pki = watchApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
     await controlPlane({ ...cluster, ...featuresOf(plane) }, pki, client, {
       group,
       dataDir: dir.path,
-      historyDir: dir.file(planeDir(plane.index), HISTORY_DIR),
+      historyDir: dir.file(replicaDir(plane.index), HISTORY_DIR),
       logSuffix: `-${name}`,
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       monitored: true,
       candidate: `${name}_${randomUUID()}`,
     });
-    await Promise.race([grown, ended]);
+    await Promise.race([membersAdded, stopRequested]);
     return running;
   } catch (e) {
     await stop();

@@ -5,7 +5,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { ADMIN, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
@@ -36,7 +36,7 @@ export interface ControlPlane {
   /** Lets other control plane machines join. The caller starts it. Absent if the control plane runs as replicas in network namespaces. */
   machine?: ControlPlaneMachine;
   /** Makes the API server listen on one more address. Absent for replicas in namespaces. */
-  listenAlso?(host: string): Promise<() => Promise<void>>;
+  addListenAddress?(host: string): Promise<() => Promise<void>>;
 }
 
 export function explainPortInUse(e: unknown, port: number): unknown {
@@ -57,7 +57,7 @@ async function openStore(cluster: ClusterFile, memberOptions: StoreMemberOptions
   return { component: standalone, standalone };
 }
 
-export interface PlaneStart {
+export interface ControlPlaneStartOptions {
   dir: DataDir;
   cluster: ResolvedCluster;
   /** The content of cluster.json before this start. */
@@ -69,7 +69,7 @@ export interface PlaneStart {
   progress: Progress;
 }
 
-export interface PlaneAddresses {
+export interface ControlPlaneAddresses {
   /** This machine's addresses that clients connect to. The first is advertised. */
   ips: readonly string[];
   listen: readonly string[];
@@ -79,8 +79,8 @@ export interface PlaneAddresses {
 
 /** Starts the components in order. After a failure, those that already run are stopped. */
 export async function startControlPlane(
-  { dir, cluster, kubeconfig, renewal, progress }: PlaneStart,
-  { ips, listen, address }: PlaneAddresses,
+  { dir, cluster, kubeconfig, renewal, progress }: ControlPlaneStartOptions,
+  { ips, listen, address }: ControlPlaneAddresses,
 ): Promise<ControlPlane> {
   const group = new ComponentGroup(progress);
   const membership = readMembership(dir);
@@ -97,7 +97,7 @@ export async function startControlPlane(
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
         // The admin key is generated while the API server starts. A failure is reported where the key is needed.
-        const admin = pki.prepare(adminSpec).then(() => renewal.issue(pki, adminSpec));
+        const admin = pki.pregenerateRsaLeaf(adminSpec).then(() => renewal.issue(pki, adminSpec));
         admin.catch(() => undefined);
         return {
           pki,
@@ -119,7 +119,7 @@ export async function startControlPlane(
       advertiseAddress: ips[0],
       monitored: true,
       candidate: membership && electionIdentity(memberOptions.name, membership),
-      serving: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.trusted }, await admin),
+      serving: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.caBundle }, await admin),
     }).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
     });
@@ -128,8 +128,8 @@ export async function startControlPlane(
       hasJoined: roleOf(cluster) === "control-plane",
       port: Number(new URL(api.address!).port),
       endpoint: ips[0] ?? address,
-      ca: pki.trusted,
-      api: transport("system:kubun", ADMIN),
+      ca: pki.caBundle,
+      api: transport("system:kubun", ADMIN_GROUP),
       client,
       store,
       fence,
@@ -143,7 +143,7 @@ export async function startControlPlane(
       clock: test?.clock,
       transport,
       machine,
-      listenAlso: (host) => api.addListenAddress(host),
+      addListenAddress: (host) => api.addListenAddress(host),
     };
   });
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Store } from "../../store/mod.ts";
 import { freePorts } from "../../testing/ports.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { growStore, isGrowing, joinStore, markGrowing, takeOver } from "./store-growth.ts";
+import { addEtcdMembers, isEtcdScalingUp, joinStore, markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
 const bytes = (s: string) => Buffer.from(s);
 
@@ -20,9 +20,9 @@ test("a single-member store grows to three, even if the first member is stopped 
     for (let i = 0; i < 50; i++) await alone.client().txn([], [{ type: "put", key: bytes(`k${i}`), value: bytes("v") }]);
     await alone.stop();
 
-    markGrowing(dir, "plane0");
-    takeOver(dir, "plane0");
-    expect([existsSync(dir.file("etcd")), isGrowing(dir)]).toEqual([false, true]);
+    markEtcdScalingUp(dir, "plane0");
+    moveEtcdDataToFirstReplica(dir, "plane0");
+    expect([existsSync(dir.file("etcd")), isEtcdScalingUp(dir)]).toEqual([false, true]);
     const ports = freePorts(3);
     const urls = ports.map((port) => `http://127.0.0.1:${port}`);
     const member = (i: number, joins = false) =>
@@ -42,7 +42,7 @@ test("a single-member store grows to three, even if the first member is stopped 
     let first = member(0);
     await first.start();
     const end = new AbortController();
-    const half = growStore(first, urls, dir, end.signal).catch((error: Error) => error.message);
+    const half = addEtcdMembers(first, urls, dir, end.signal).catch((error: Error) => error.message);
     // The second member is added, and the first is stopped before the second has started.
     const deadline = Date.now() + 30_000;
     while (first.member.state.membership.size < 2 && Date.now() < deadline) await Bun.sleep(5);
@@ -55,9 +55,9 @@ test("a single-member store grows to three, even if the first member is stopped 
     stores.push(first);
     const { signal } = new AbortController();
     const joining = [1, 2].map((i) => joinStore(() => member(i, true), signal));
-    await growStore(first, urls, dir, signal);
+    await addEtcdMembers(first, urls, dir, signal);
     stores.push(...(await Promise.all(joining)));
-    expect(isGrowing(dir)).toBe(false);
+    expect(isEtcdScalingUp(dir)).toBe(false);
     const { membership } = first.member.state;
     expect([...membership.configuration.voters]).toHaveLength(3);
     expect(membership.members.flatMap((m) => m.peerUrls).sort()).toEqual([...urls].sort());
@@ -72,7 +72,7 @@ test("a single-member store grows to three, even if the first member is stopped 
     first = member(0);
     await first.start();
     stores.push(first);
-    await growStore(first, urls, dir, signal);
+    await addEtcdMembers(first, urls, dir, signal);
     expect(first.member.state.membership.size).toBe(3);
   } finally {
     await Promise.all(stores.map((s) => s.stop()));
@@ -84,9 +84,9 @@ test("a cluster that never ran has nothing to add members to", () => {
   const path = mkdtempSync(join(tmpdir(), "kubun-growing-"));
   const dir = new DataDir(path);
   try {
-    markGrowing(dir, "plane0");
-    takeOver(dir, "plane0");
-    expect(isGrowing(dir)).toBe(false);
+    markEtcdScalingUp(dir, "plane0");
+    moveEtcdDataToFirstReplica(dir, "plane0");
+    expect(isEtcdScalingUp(dir)).toBe(false);
   } finally {
     rmSync(path, { recursive: true, force: true });
   }

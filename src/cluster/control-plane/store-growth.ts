@@ -18,14 +18,14 @@ const MEMBER_TIMEOUT = 120_000;
 const markerFile = (dir: DataDir) => dir.file("growing");
 
 /** Call this before saving the new member count, so that scaling resumes after a crash. Does nothing for a cluster that never ran. */
-export function markGrowing(dir: DataDir, firstReplicaDir: string): void {
+export function markEtcdScalingUp(dir: DataDir, firstReplicaDir: string): void {
   if ([dir.file("etcd"), dir.file(firstReplicaDir, "etcd")].some((store) => existsSync(join(store, "wal"))))
     writeDurable(markerFile(dir), "");
 }
-export const isGrowing = (dir: DataDir): boolean => existsSync(markerFile(dir));
+export const isEtcdScalingUp = (dir: DataDir): boolean => existsSync(markerFile(dir));
 
 /** Moves the data of a single control plane to the first replica's directory. Idempotent. */
-export function takeOver(dir: DataDir, firstReplicaDir: string): void {
+export function moveEtcdDataToFirstReplica(dir: DataDir, firstReplicaDir: string): void {
   const [from, to] = [dir.file("etcd"), dir.file(firstReplicaDir, "etcd")];
   if (!existsSync(from) || existsSync(to)) return;
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 });
@@ -36,19 +36,19 @@ export function takeOver(dir: DataDir, firstReplicaDir: string): void {
 }
 
 /** Adds the members at `urls`, the first of which is this member's. Resumes an interrupted call. */
-export async function growStore(store: Store, urls: readonly string[], dir: DataDir, signal: AbortSignal): Promise<void> {
+export async function addEtcdMembers(store: Store, urls: readonly string[], dir: DataDir, signal: AbortSignal): Promise<void> {
   const { member } = store;
   const { membership } = member.state;
   const localId = member.identity.memberId;
   const memberWithUrl = (url: string) => membership.members.find((m) => m.peerUrls.includes(url));
-  await eventually("to update its peer URL", signal, async () => {
+  await retryWithLogging("to update its peer URL", signal, async () => {
     if (memberWithUrl(urls[0]!)?.id !== localId) await member.propose({ type: "memberUpdate", id: localId, peerUrls: [urls[0]!] });
   });
   for (const url of urls.slice(1)) {
-    await eventually(`to add ${url}`, signal, async () => {
+    await retryWithLogging(`to add ${url}`, signal, async () => {
       if (!memberWithUrl(url)) await member.changeMembership({ kind: "addLearner", id: 0n, peerUrls: [url] });
     });
-    await eventually(`to promote ${url}`, signal, async () => {
+    await retryWithLogging(`to promote ${url}`, signal, async () => {
       const { id } = memberWithUrl(url)!;
       if (membership.isLearner(id)) await member.changeMembership({ kind: "promote", id, peerUrls: [] });
     });
@@ -60,7 +60,7 @@ export async function growStore(store: Store, urls: readonly string[], dir: Data
 /** Retries starting a new member until the cluster has added it, or the signal aborts. */
 export async function joinStore(make: () => Store, signal: AbortSignal): Promise<Store> {
   let store = make();
-  await eventually("to join the others", signal, async () => {
+  await retryWithLogging("to join the others", signal, async () => {
     store = make();
     await store.start();
   });
@@ -68,7 +68,7 @@ export async function joinStore(make: () => Store, signal: AbortSignal): Promise
 }
 
 /** Retries `work` until the timeout, logging each new error. */
-async function eventually(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+async function retryWithLogging(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
   let logged = "";
   const attempt = () =>
     work().catch((cause: Error) => {

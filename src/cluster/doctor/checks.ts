@@ -36,9 +36,9 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "port",
-    evaluate: ({ running, port: { wanted, holder } }) => {
-      if (running) return ok(`the cluster runs at ${running}`);
-      return holder ? ok(`${holder} uses port ${wanted}; the apiserver gets the next free port`) : ok(`${wanted} is free`);
+    evaluate: ({ runningServerUrl, port: { wanted, usedBy } }) => {
+      if (runningServerUrl) return ok(`the cluster runs at ${runningServerUrl}`);
+      return usedBy ? ok(`${usedBy} uses port ${wanted}; the apiserver gets the next free port`) : ok(`${wanted} is free`);
     },
   },
   {

@@ -2,23 +2,23 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { closedChains } from "../../network/firewall/firewall.ts";
+import { listBlockingChains } from "../../network/firewall/firewall.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { chooseNetworks, type Networks } from "../machine/choose-networks.ts";
-import { machineClaims, nameServers } from "../machine/claims.ts";
-import { clockBehind, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
-import { holderOf, listeners, processOf } from "../machine/listeners.ts";
+import { cidrsUsedOnMachine, nameServers } from "../machine/claims.ts";
+import { clockBehindWarning, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
+import { conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
 import { isRoot } from "../model/owner.ts";
-import { portOf } from "../model/spec-values.ts";
+import { apiServerPortOf } from "../model/spec-values.ts";
 import { sudoCommand } from "../model/sudo.ts";
 import { versionOf } from "../model/upgrade.ts";
 import { CONTAINERD_SOCKET } from "../node/runtime.ts";
 import type { Check } from "./finding.ts";
 import { gatherNodeFacts, type NodeFacts } from "./node-facts.ts";
-import { containerd, missingOf } from "./packages.ts";
+import { containerd, findMissingPackages } from "./packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "./rootless.ts";
 
 export interface Facts extends NodeFacts {
@@ -27,11 +27,11 @@ export interface Facts extends NodeFacts {
   /** The reasons why an ordinary user cannot run a node. Undefined for root. */
   rootless?: readonly Check[] | undefined;
   /** The API server URL of the cluster in the data directory, if that cluster is running. */
-  running?: string;
+  runningServerUrl?: string;
   /** The state of the system's containerd. */
   containerd: "running" | "installed" | "absent";
   networks: (Networks & { notes: string[] }) | { error: string };
-  port: { wanted: number; holder?: string };
+  port: { wanted: number; usedBy?: string };
   /** Firewall chains that drop traffic by default, or the error from listing them. */
   firewall: string[] | { error: string };
   nameServers: string[];
@@ -54,7 +54,9 @@ function readNumber(file: string): number {
 function networksOf(dir: DataDir): Facts["networks"] {
   const stored = dir.read();
   try {
-    return stored ? { podCidr: stored.podCidr, serviceCidr: stored.serviceCidr, notes: [] } : chooseNetworks({}, machineClaims(undefined));
+    return stored
+      ? { podCidr: stored.podCidr, serviceCidr: stored.serviceCidr, notes: [] }
+      : chooseNetworks({}, cidrsUsedOnMachine(undefined));
   } catch (error) {
     return { error: messageOf(error) };
   }
@@ -68,26 +70,26 @@ async function kubectlVersion(): Promise<number | undefined> {
   return minor === undefined ? undefined : Number(minor);
 }
 
-export async function gather(dir: DataDir): Promise<Facts> {
+export async function gatherFacts(dir: DataDir): Promise<Facts> {
   const stored = dir.read();
-  const wanted = portOf(stored) || DEFAULT_PORT;
-  const holder = holderOf(wanted, listeners(), true);
-  const running = isRunning(stored) ? stored.server : undefined;
+  const wanted = apiServerPortOf(stored) || DEFAULT_PORT;
+  const holder = conflictingListener(wanted, listeners(), true);
+  const runningServerUrl = isRunning(stored) ? stored.server : undefined;
   const runtime = stored?.runtime === undefined || stored.runtime === "none" ? "embedded" : stored.runtime;
   const [node, firewall] = await Promise.all([
     gatherNodeFacts(dir, { runtime, dualStack: stored !== undefined && hasIPv6(stored) }),
-    isRoot() && which("nft") ? closedChains().catch((e: unknown) => ({ error: messageOf(e) })) : [],
+    isRoot() && which("nft") ? listBlockingChains().catch((e: unknown) => ({ error: messageOf(e) })) : [],
   ]);
   const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-  const clock = clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ?? clockBehind(Date.now(), installTime());
+  const clock = clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ?? clockBehindWarning(Date.now(), installTime());
   return {
     ...node,
     sudoCommand: sudoCommand(),
     rootless: isRoot() ? undefined : rootlessProblems(gatherRootlessFacts([])),
-    ...(running ? { running } : {}),
-    containerd: existsSync(CONTAINERD_SOCKET) ? "running" : missingOf([containerd]).length === 0 ? "installed" : "absent",
+    ...(runningServerUrl ? { runningServerUrl } : {}),
+    containerd: existsSync(CONTAINERD_SOCKET) ? "running" : findMissingPackages([containerd]).length === 0 ? "installed" : "absent",
     networks: networksOf(dir),
-    port: { wanted, ...(holder ? { holder: processOf(holder) ?? "another user's program" } : {}) },
+    port: { wanted, ...(holder ? { usedBy: processOf(holder) ?? "another user's program" } : {}) },
     firewall,
     nameServers: existsSync("/etc/resolv.conf") ? nameServers(readFileSync("/etc/resolv.conf", "utf8")) : [],
     proxies: Object.fromEntries(Object.entries(process.env).flatMap(([k, v]) => (/^(https?|no|all)_proxy$/i.test(k) && v ? [[k, v]] : []))),

@@ -32,7 +32,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
     name: "overlayfs",
     evaluate: ({ root, overlay, supportsDiskImage }) => {
       if (overlay === undefined) return root ? ok("the data directory can hold container images") : notTested;
-      if (!overlay.worksOnOwnFs)
+      if (!overlay.worksOnTmpfs)
         return missing(`cannot mount an overlay in the data directory (${overlay.error}): choose another --data-dir; ${IN_CONTAINER}`);
       const problem = "the file system of the data directory cannot hold an overlay";
       return supportsDiskImage
@@ -44,7 +44,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "cgroups",
-    evaluate: ({ root, cgroups: { version, controllers, error, rootOccupied } }) => {
+    evaluate: ({ root, cgroups: { version, controllers, error, rootHasProcesses } }) => {
       if (controllers.length === 0 && version === 1) return missing("no cgroups are mounted", "sudo mount -t cgroup2 none /sys/fs/cgroup");
       if (error) return missing(`cannot create a cgroup (${error}); ${IN_CONTAINER}`);
       if (!controllers.includes("cpu"))
@@ -56,7 +56,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
           `cgroup v${version} has no memory controller, so memory limits have no effect: add cgroup_enable=memory to the kernel command line (/boot/firmware/cmdline.txt on a Raspberry Pi) and reboot`,
         );
       if (!controllers.includes("pids")) return warning(`cgroup v${version} has no pids controller, so process limits have no effect`);
-      const move = rootOccupied ? "; 'kubun up' moves this container's processes to the cgroup /init" : "";
+      const move = rootHasProcesses ? "; 'kubun up' moves this container's processes to the cgroup /init" : "";
       return root ? ok(`v${version}, with ${controllers.join(", ")}${move}`) : notTested;
     },
   },

@@ -10,7 +10,7 @@ import { supportsDiskImage } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isRoot } from "../model/owner.ts";
 import { findPackageManager } from "./package-managers.ts";
-import { installCommand, missingOf, packagesByRuntime } from "./packages.ts";
+import { findMissingPackages, installCommand, packagesByRuntime } from "./packages.ts";
 import {
   type OciRuntimeFacts,
   type OverlayFailure,
@@ -24,7 +24,7 @@ import {
   probeServiceRules,
 } from "./probes.ts";
 
-export interface NodeNeeds {
+export interface NodeRequirements {
   runtime: keyof typeof packagesByRuntime;
   dualStack: boolean;
 }
@@ -41,7 +41,7 @@ export interface NodeFacts {
   namespacesError?: string;
   overlay?: OverlayFailure;
   supportsDiskImage: boolean;
-  cgroups: { version: 1 | 2; controllers: string[]; error?: string; rootOccupied?: boolean };
+  cgroups: { version: 1 | 2; controllers: string[]; error?: string; rootHasProcesses?: boolean };
   /** Undefined where the runtime is external, or packages are missing. */
   ociRuntime?: OciRuntimeFacts;
   nftablesError?: string;
@@ -57,10 +57,10 @@ const nearestDirectory = (path: string): string =>
   existsSync(path) && statSync(path).isDirectory() ? path : nearestDirectory(dirname(path));
 
 /** Runs all probes concurrently. */
-export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: NodeNeeds): Promise<NodeFacts> {
+export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: NodeRequirements): Promise<NodeFacts> {
   const root = isRoot();
   const directory = nearestDirectory(dir.path);
-  const missing = missingOf(packagesByRuntime[runtime]);
+  const missing = findMissingPackages(packagesByRuntime[runtime]);
   const manager = missing.length > 0 ? findPackageManager() : undefined;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
   const canRunNft = root && which("nft") !== undefined;
@@ -90,7 +90,7 @@ export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: Node
       version,
       controllers: hierarchies.length > 0 ? ["cpu", "memory", "pids", "cpuset"].filter(hasController) : [],
       error: cgroupError,
-      rootOccupied: isCgroupRootOccupied(),
+      rootHasProcesses: isCgroupRootOccupied(),
     },
     ociRuntime,
     nftablesError,

@@ -9,27 +9,27 @@ export interface PackageManager {
   /** Values of ID and ID_LIKE in os-release(5). */
   readonly distributions: readonly string[];
   /** Arguments that install the packages that follow, without questions or optional dependencies. */
-  readonly install: readonly string[];
+  readonly installArgs: readonly string[];
   /** Extra arguments for a non-interactive run. */
-  readonly unattended?: readonly string[];
-  /** Arguments that download the package index, for package managers whose `install` does not update the index. */
-  readonly refresh?: readonly string[];
+  readonly unattendedArgs?: readonly string[];
+  /** Arguments that download the package index, for package managers whose `installArgs` does not update the index. */
+  readonly refreshArgs?: readonly string[];
 }
 
 export const packageManagers: readonly PackageManager[] = [
   {
     name: "apt-get",
     distributions: ["debian", "ubuntu"],
-    install: ["install", "-y", "--no-install-recommends"],
+    installArgs: ["install", "-y", "--no-install-recommends"],
     // Without --no-remove, Debian's runc would replace the containerd.io that Docker needs.
-    unattended: ["-qq", "--no-remove", "-o", "DPkg::Lock::Timeout=300"],
-    refresh: ["update", "-qq"],
+    unattendedArgs: ["-qq", "--no-remove", "-o", "DPkg::Lock::Timeout=300"],
+    refreshArgs: ["update", "-qq"],
   },
-  { name: "dnf", distributions: ["fedora", "rhel", "centos"], install: ["install", "-y", "--setopt=install_weak_deps=False"] },
+  { name: "dnf", distributions: ["fedora", "rhel", "centos"], installArgs: ["install", "-y", "--setopt=install_weak_deps=False"] },
   // No refresh: Arch does not support a new index without a full system upgrade.
-  { name: "pacman", distributions: ["arch"], install: ["-S", "--needed", "--noconfirm"] },
-  { name: "apk", distributions: ["alpine"], install: ["add"], refresh: ["update"] },
-  { name: "zypper", distributions: ["suse", "opensuse"], install: ["--non-interactive", "install", "--no-recommends"] },
+  { name: "pacman", distributions: ["arch"], installArgs: ["-S", "--needed", "--noconfirm"] },
+  { name: "apk", distributions: ["alpine"], installArgs: ["add"], refreshArgs: ["update"] },
+  { name: "zypper", distributions: ["suse", "opensuse"], installArgs: ["--non-interactive", "install", "--no-recommends"] },
 ];
 
 /** Finds an installed package manager. The distribution's native one is preferred, because Debian can have dnf and Fedora can have apt. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { findPackageManager } from "./package-managers.ts";
-import { installCommand, missingOf, nodePackages, packagesByCommand, packagesByRuntime } from "./packages.ts";
+import { findMissingPackages, installCommand, nodePackages, packagesByCommand, packagesByRuntime } from "./packages.ts";
 import { probeCniPlugins } from "./probes.ts";
 
 const names = (packages: readonly { name: string }[] = []) => packages.map(({ name }) => name);
@@ -20,7 +20,7 @@ test("a command requires only the programs that it runs", () => {
 test("a package counts as installed if one of its files exists, whoever installed it", () => {
   const files = new Set(["crun", "conmon", "containerd", "ctr", "/usr/libexec/cni/bridge", "nft", "ip"]);
   for (const packages of [nodePackages, packagesByRuntime.containerd])
-    expect(names(missingOf(packages, (file) => files.has(file)))).toEqual(["conntrack"]);
+    expect(names(findMissingPackages(packages, (file) => files.has(file)))).toEqual(["conntrack"]);
 });
 
 test.each([
@@ -50,17 +50,17 @@ test("an unknown distribution gets the package manager that it has, if any", () 
 
 test("RHEL 10 gets crun, and openSUSE's name for ctr counts", () => {
   expect(installCommand(findPackageManager("ID=rhel", () => true)!, nodePackages, 2)).toContain("False crun conmon");
-  expect(missingOf(packagesByRuntime.containerd, (file) => file !== "ctr")).toEqual([]);
+  expect(findMissingPackages(packagesByRuntime.containerd, (file) => file !== "ctr")).toEqual([]);
 });
 
 test.skipIf(lacks("busybox", "ip", "nsenter", "unshare"))("a program that lacks a required option counts as missing", async () => {
   const [dir, path] = [mkdtempSync(join(tmpdir(), "kubun-programs-")), process.env.PATH];
   const packages = ["ip", "nsenter", "unshare"].map((name) => ({ name, why: "", files: [name] }));
   try {
-    expect(missingOf(packages)).toEqual([]);
+    expect(findMissingPackages(packages)).toEqual([]);
     for (const { name } of packages) copyFileSync(Bun.which("busybox")!, join(dir, name));
     process.env.PATH = `${dir}:${path}`;
-    expect(missingOf(packages)).toEqual(packages);
+    expect(findMissingPackages(packages)).toEqual(packages);
     writeFileSync(join(dir, "bridge"), `#!/bin/sh\nread _; echo '{"supportedVersions":["0.3.1"]}'`, { mode: 0o755 });
     expect(await probeCniPlugins([dir])).toBe("bridge does not support CNI 0.4.0");
   } finally {

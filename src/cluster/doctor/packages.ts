@@ -100,8 +100,10 @@ function isUsable(file: string): boolean {
   return file !== "crun" || cgroups().version === 2;
 }
 
-export const missingOf = (packages: readonly SystemPackage[], exists: (file: string) => boolean = isUsable): readonly SystemPackage[] =>
-  packages.filter(({ files }) => !files.some(exists));
+export const findMissingPackages = (
+  packages: readonly SystemPackage[],
+  exists: (file: string) => boolean = isUsable,
+): readonly SystemPackage[] => packages.filter(({ files }) => !files.some(exists));
 
 const namesFor = (manager: PackageManager, packages: readonly SystemPackage[], cgroupVersion = cgroups().version): string[] => [
   ...new Set(
@@ -111,7 +113,7 @@ const namesFor = (manager: PackageManager, packages: readonly SystemPackage[], c
 
 /** The command that installs these packages, for a user to run as root. */
 export const installCommand = (manager: PackageManager, packages: readonly SystemPackage[], cgroupVersion?: 1 | 2): string =>
-  [manager.name, ...manager.install, ...namesFor(manager, packages, cgroupVersion)].join(" ");
+  [manager.name, ...manager.installArgs, ...namesFor(manager, packages, cgroupVersion)].join(" ");
 
 /** Returns the program's output if it fails. */
 function failureOf(program: string, args: readonly string[]): string | undefined {
@@ -127,7 +129,7 @@ function failureOf(program: string, args: readonly string[]): string | undefined
 
 /** Installs the missing packages, and disables the services that they add. Throws UsageError without root or a package manager. */
 export function installPackages(packages: readonly SystemPackage[]): void {
-  const missing = missingOf(packages);
+  const missing = findMissingPackages(packages);
   if (missing.length === 0) return;
   const manager = findPackageManager();
   const list = missing.map(({ name, why }) => `  ${name}: ${why}`).join("\n");
@@ -144,11 +146,11 @@ export function installPackages(packages: readonly SystemPackage[]): void {
   const newServices = [...new Set(missing.flatMap(({ services = [] }) => services))].filter(
     (unit) => failureOf("systemctl", ["cat", unit]) !== undefined,
   );
-  const install = () => failureOf(manager.name, [...(manager.unattended ?? []), ...manager.install, ...names]);
+  const install = () => failureOf(manager.name, [...(manager.unattendedArgs ?? []), ...manager.installArgs, ...names]);
   let failure = install();
   // A new machine or container has no package index, or one that lists versions that the mirrors have dropped.
-  if (failure !== undefined && manager.refresh) {
-    failureOf(manager.name, manager.refresh);
+  if (failure !== undefined && manager.refreshArgs) {
+    failureOf(manager.name, manager.refreshArgs);
     failure = install();
   }
   // Not `disable --now`: `disable` works, but `stop` fails, where systemd is installed and not running.

@@ -4,11 +4,11 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { applyRules, canStart, renderChecks } from "./finding.ts";
 import { nodeRules } from "./node-checks.ts";
-import { gatherNodeFacts, type NodeFacts, type NodeNeeds } from "./node-facts.ts";
+import { gatherNodeFacts, type NodeFacts, type NodeRequirements } from "./node-facts.ts";
 import { installPackages, packagesByRuntime } from "./packages.ts";
 
 /** Installs missing programs, runs the checks of `doctor` and prints their warnings. Throws UsageError if no pod could start. */
-export async function preflight(dir: DataDir, needs: NodeNeeds): Promise<NodeFacts> {
+export async function preflight(dir: DataDir, needs: NodeRequirements): Promise<NodeFacts> {
   installPackages(packagesByRuntime[needs.runtime]);
   const facts = await gatherNodeFacts(dir, needs);
   const checks = applyRules(nodeRules, facts);

@@ -44,7 +44,7 @@ const MOUNT_OVERLAY = "mkdir a b w m && mount -t overlay overlay -o lowerdir=a,u
 export interface OverlayFailure {
   error: string;
   /** Whether the overlay mount succeeds on a separate file system (a tmpfs) mounted at the same directory. */
-  worksOnOwnFs: boolean;
+  worksOnTmpfs: boolean;
 }
 
 /** Mounts an overlay below the directory, in a mount namespace that disappears with the process. */
@@ -53,13 +53,13 @@ export async function probeOverlay(parent: string): Promise<OverlayFailure | und
   try {
     dir = mkdtempSync(join(parent, PROBE_PREFIX));
   } catch (error) {
-    return { error: reasonOf(error), worksOnOwnFs: false };
+    return { error: reasonOf(error), worksOnTmpfs: false };
   }
   const attempt = (script: string) => failureOf(["unshare", "--mount", "sh", "-c", `${script} && ${MOUNT_OVERLAY}`, "sh", dir]);
   try {
     const error = await attempt('cd "$1"');
     if (error === undefined) return undefined;
-    return { error, worksOnOwnFs: (await attempt('mount -t tmpfs tmpfs "$1" && cd "$1"')) === undefined };
+    return { error, worksOnTmpfs: (await attempt('mount -t tmpfs tmpfs "$1" && cd "$1"')) === undefined };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

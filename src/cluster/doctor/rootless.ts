@@ -4,11 +4,11 @@ import { readText } from "../../platform/files.ts";
 import { cgroupDirs, cgroups } from "../../platform/linux/cgroup.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { chosenParent, controllersOf, hasUserManager, userManagerGroup } from "../rootless/delegation.ts";
+import { configuredCgroupParent, controllersOf, hasUserManager, userManagerCgroup } from "../rootless/delegation.ts";
 import { subordinateIds, userName } from "../rootless/id-map.ts";
 import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
 import { findPackageManager } from "./package-managers.ts";
-import { installCommand, missingOf, type SystemPackage } from "./packages.ts";
+import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";
 
 /** The minimum number of subordinate IDs. Files in images are owned by UIDs up to 65534 (nobody). */
 const MIN_IDS = 65_535;
@@ -43,7 +43,8 @@ export interface RootlessFacts {
   sysctls: string[];
   userNamespaceError?: string | undefined;
   /** The smaller of the numbers of subordinate UIDs and GIDs. */
-  ids: number;
+  subordinateIdCount: number;
+  /** `chosen` is the parent cgroup that KUBUN_CGROUP names. Without that variable, the facts describe systemd's delegation. */
   cgroup: { chosen: string; isWritable: boolean } | { version: 1 | 2; hasUserManager: boolean; controllers: readonly string[] };
   hasBridgeNetfilter: boolean;
   hasTun: boolean;
@@ -72,11 +73,11 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "subordinate IDs",
-    evaluate: ({ user, ids }) =>
-      ids >= MIN_IDS
-        ? ok(String(ids))
+    evaluate: ({ user, subordinateIdCount }) =>
+      subordinateIdCount >= MIN_IDS
+        ? ok(String(subordinateIdCount))
         : missing(
-            `/etc/subuid and /etc/subgid give this user ${ids} IDs, and a node needs 65536 that no other user has`,
+            `/etc/subuid and /etc/subgid give this user ${subordinateIdCount} IDs, and a node needs 65536 that no other user has`,
             user ? `sudo usermod --add-subuids 10000000-10065535 --add-subgids 10000000-10065535 ${user}` : undefined,
           ),
   },
@@ -131,8 +132,8 @@ function probeUserNamespace(): string | undefined {
 
 /** @param packages the packages that the node needs whether or not it is rootless */
 export function gatherRootlessFacts(packages: readonly SystemPackage[]): RootlessFacts {
-  const [user, chosen] = [userName(), chosenParent()];
-  const absent = missingOf([...packages, ...rootlessPackages]);
+  const [user, chosen] = [userName(), configuredCgroupParent()];
+  const absent = findMissingPackages([...packages, ...rootlessPackages]);
   const manager = absent.length > 0 ? findPackageManager() : undefined;
   const sysctl = (name: string) => readText(`/proc/sys/${name.replace(".", "/")}`)?.trim();
   const count = (kind: "uid" | "gid") => subordinateIds(kind, user).reduce((sum, [, size]) => sum + size, 0);
@@ -143,10 +144,10 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
     installCommand: manager && installCommand(manager, absent),
     sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) => (sysctl(name) === off ? [`${name}=${on}`] : [])),
     userNamespaceError: probeUserNamespace(),
-    ids: Math.min(count("uid"), count("gid")),
+    subordinateIdCount: Math.min(count("uid"), count("gid")),
     cgroup: chosen
       ? { chosen, isWritable: cgroupDirs(chosen).every(isWritable) }
-      : { version: cgroups().version, hasUserManager: hasUserManager(), controllers: controllersOf(userManagerGroup()) },
+      : { version: cgroups().version, hasUserManager: hasUserManager(), controllers: controllersOf(userManagerCgroup()) },
     hasBridgeNetfilter: existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables"),
     hasTun: isWritable("/dev/net/tun"),
   };

@@ -10,10 +10,10 @@ import { isWildcard } from "../model/bind-address.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { AddonProcess, type AddonProcessOptions, addonSettingsFile } from "../processes/addon-process.ts";
 import { processesOf, readSettings } from "../processes/process-group.ts";
-import { componentRows } from "../processes/status-socket.ts";
+import { componentStatuses } from "../processes/status-socket.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
-import { keepPorts, sortByPortPreference } from "./kept-ports.ts";
-import { PortClaim } from "./port-claim.ts";
+import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
+import { PortReservation } from "./port-claim.ts";
 import type { GatewayProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
@@ -31,7 +31,7 @@ export class OnDemandGateway implements Component {
   readonly name = "gateway";
   readonly #options: OnDemandGatewayOptions;
   readonly #classes: ClassController;
-  readonly #claims = { http: new PortClaim(), https: new PortClaim() };
+  readonly #reservations = { http: new PortReservation(), https: new PortReservation() };
   #process: AddonProcess | undefined;
   #activated: Promise<void> | undefined;
   #stopped = false;
@@ -45,7 +45,7 @@ export class OnDemandGateway implements Component {
   get address(): string {
     const { ingressAddress } = this.#options.settings;
     const urls = (["http", "https"] as const).flatMap((scheme) =>
-      this.#claims[scheme].port ? urlOf(scheme, ingressAddress, this.#claims[scheme].port) : [],
+      this.#reservations[scheme].port ? urlOf(scheme, ingressAddress, this.#reservations[scheme].port) : [],
     );
     return this.#process?.address || urls.join(" ");
   }
@@ -62,13 +62,13 @@ export class OnDemandGateway implements Component {
   async childStatuses(): Promise<ComponentStatus[]> {
     if (this.#process) return (await this.#process.childStatuses()).map((row) => ({ ...row, name: this.name }));
     await this.#choosePorts().catch((error) => log.info("Failed to check the ports for Ingresses", { err: error }, 2));
-    return componentRows([this], "");
+    return componentStatuses([this], "");
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all([this.#classes.stop(), this.#process?.stop()]);
-    for (const claim of Object.values(this.#claims)) claim.release();
+    for (const reservation of Object.values(this.#reservations)) reservation.release();
   }
 
   /** Whether a gateway process is running. It may have outlived the previous main process. */
@@ -87,11 +87,11 @@ export class OnDemandGateway implements Component {
 
   async #choosePorts(): Promise<void> {
     const { transport, settings, dir, runDir, hostPorts } = this.#options;
-    const { http, https } = this.#claims;
+    const { http, https } = this.#reservations;
     const previousSettings = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
     // The ports of a running gateway would appear to be in use, so keep them without probing.
     if (previousSettings && this.#isRunning)
-      return void [http.take(previousSettings.ingressHttpPort), https.take(previousSettings.ingressHttpsPort)];
+      return void [http.tryReserve(previousSettings.ingressHttpPort), https.tryReserve(previousSettings.ingressHttpsPort)];
     const { items } = await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${settings.nodeName}`, resourceVersion: "0" });
     const addresses = await usableAddresses(settings.ingressAddress);
     if (addresses.length === 0) return;
@@ -100,22 +100,22 @@ export class OnDemandGateway implements Component {
     const hosts = [first, ...others.filter((address) => address !== "::1")];
     const publish = (scheme: string) =>
       hostPorts && ((port: number) => hostPorts.publishPort(`ingress ${scheme}`, port, isWildcard(first) ? "127.0.0.1" : first, hosts));
-    await http.choose(
+    await http.reserveFirstFree(
       sortByPortPreference(this.#options, "http", candidatePorts("http", settings.ingressHttpPort, items)),
       addresses,
       publish("http"),
     );
-    await https.choose(
+    await https.reserveFirstFree(
       sortByPortPreference(this.#options, "https", candidatePorts("https", settings.ingressHttpsPort, items)),
       addresses,
       publish("https"),
     );
-    keepPorts(dir, { http: http.port, https: https.port });
+    saveIngressPorts(dir, { http: http.port, https: https.port });
   }
 
   #startProcess(): Promise<void> {
     const { settings: configured, credentials } = this.#options;
-    const { http, https } = this.#claims;
+    const { http, https } = this.#reservations;
     const settings: GatewayProgramSettings = {
       ...configured,
       api: credentials(),

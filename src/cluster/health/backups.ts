@@ -2,7 +2,7 @@
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
-import { readableJson } from "../model/state-dir.ts";
+import { tryReadJson } from "../model/state-dir.ts";
 
 export const BACKUP_RECORD = "backup-status.json";
 
@@ -17,7 +17,7 @@ export interface BackupRecord {
   error?: string | undefined;
 }
 
-export const readBackupRecord = (dir: DataDir): BackupRecord | undefined => readableJson(dir.file(BACKUP_RECORD));
+export const readBackupRecord = (dir: DataDir): BackupRecord | undefined => tryReadJson(dir.file(BACKUP_RECORD));
 
 export function backupProblems({ backupSchedule }: ClusterFile, record: BackupRecord | undefined): Problem[] {
   if (!backupSchedule || !record?.error) return [];

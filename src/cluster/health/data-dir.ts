@@ -4,10 +4,10 @@ import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatFreeSpace, MIB } from "../../platform/byte-size.ts";
 import { readText } from "../../platform/files.ts";
-import { expiryOf, pairIn, RENEW_BEFORE } from "../certificates/pki.ts";
+import { expiryOf, findKeyPair, RENEW_BEFORE } from "../certificates/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { isPlaneDir } from "../model/layout.ts";
+import { isControlPlaneDir } from "../model/layout.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 const DAY = 86_400_000;
@@ -37,7 +37,7 @@ function caProblems(dir: string, isRunning: boolean, now: number): Problem[] {
   const [cert, key] = [readText(join(dir, "ca.crt")), readText(join(dir, "ca.key"))];
   // A missing CA is created at startup. The key is written first, so a key without a certificate is not damage.
   if (cert === undefined && !isRunning) return [];
-  const ca = pairIn(cert ?? "", key ?? "");
+  const ca = findKeyPair(cert ?? "", key ?? "");
   if (!ca) return [problem("CADamaged", dir)];
   const expiry = expiryOf(ca.cert);
   return expiry - now > warnBefore.ca ? [] : [problem(expiry < now ? "CAExpired" : "CAExpiring", join(dir, "ca.crt"), date(expiry))];
@@ -45,8 +45,10 @@ function caProblems(dir: string, isRunning: boolean, now: number): Problem[] {
 
 function isKeyPair(privateKey: string, publicKeys: string): boolean {
   try {
-    const own = createPublicKey(privateKey);
-    return (publicKeys.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g) ?? []).some((pem) => createPublicKey(pem).equals(own));
+    const derivedPublicKey = createPublicKey(privateKey);
+    return (publicKeys.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g) ?? []).some((pem) =>
+      createPublicKey(pem).equals(derivedPublicKey),
+    );
   } catch {
     // The file is not a valid key.
     return false;
@@ -61,16 +63,16 @@ function serviceAccountKeyProblems(dir: string, isRunning: boolean): Problem[] {
 }
 
 /** Whether a member has a write-ahead log. Upstream etcd's layout counts too, because the store rejects it with a clearer message. */
-const hasLog = (store: string): boolean =>
+const hasWal = (store: string): boolean =>
   existsSync(join(store, "member")) || (existsSync(join(store, "wal")) && readdirSync(join(store, "wal")).some((f) => f.endsWith(".wal")));
 
 /** Reports a problem only if no member has a log. A single member that lost its log shows as an unhealthy component. */
 function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
   // `server` is recorded when the first start has succeeded.
   if (etcd || !server) return [];
-  const replicas = readdirSync(dir.path).filter((name) => isPlaneDir(name));
+  const replicas = readdirSync(dir.path).filter((name) => isControlPlaneDir(name));
   const stores = [...replicas.sort().map((name) => dir.file(name, "etcd")), dir.file("etcd")];
-  return stores.some(hasLog) ? [] : [problem("StoreLogMissing", stores[0]!)];
+  return stores.some(hasWal) ? [] : [problem("StoreLogMissing", stores[0]!)];
 }
 
 /** Checks the CAs, the keys and the store. Throws if this user may not read them. */

@@ -9,7 +9,7 @@ import { withTimeout } from "../../platform/time/wait.ts";
 import { findDamage } from "../../store/repair/scan.ts";
 import { expiryOf } from "../certificates/pki.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { Entries } from "../kubeconfig/entries.ts";
+import { KubeconfigDocument } from "../kubeconfig/entries.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
@@ -34,7 +34,7 @@ async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: Cl
   try {
     const text = readTextFile(file);
     if (!text.trim()) throw new Error("the file is empty");
-    const context = (await Entries.read(file, text)).contextOf(contextName(dir.path, cluster));
+    const context = (await KubeconfigDocument.read(file, text)).contextOf(contextName(dir.path, cluster));
     if (!context) return [problem("KubeconfigMissing", file, "has no context for this cluster")];
     const config = await parseKubeconfig(text, file, { context });
     const expiring = config.cert ? certificateProblems(`in ${file}`, expiryOf(config.cert), Date.now()) : [];
@@ -52,7 +52,7 @@ async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: Cl
 }
 
 /** Fetches the cluster's status and checks that its kubeconfig works. Returns undefined if the main process does not respond. */
-export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<HealthReport | undefined> {
+export async function checkRunningCluster(dir: DataDir, cluster: ClusterFile & RunState): Promise<HealthReport | undefined> {
   const status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;
   const problems = [...(status.problems ?? []), ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster))];
@@ -69,7 +69,7 @@ function damageProblems(dir: DataDir, cluster: ClusterFile): Problem[] {
 }
 
 /** Checks the data directory's files, as far as this user may read them. */
-export function examineFiles(dir: DataDir, cluster: ClusterFile): Problem[] {
+export function checkDataDirFiles(dir: DataDir, cluster: ClusterFile): Problem[] {
   try {
     const { supersededBy } = readMembership(dir) ?? {};
     if (supersededBy) return [problem("Superseded", supersededBy)];

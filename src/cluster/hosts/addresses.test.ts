@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { parseCidr } from "../model/cidr.ts";
 import { chooseHostNetwork, hostNetwork } from "./addresses.ts";
 
-const taken = (cidr: string, cluster?: string) => ({ link: "eth0", cidr: parseCidr(cidr), by: "", ...(cluster ? { cluster } : {}) });
+const taken = (cidr: string, cluster?: string) => ({
+  link: "eth0",
+  cidr: parseCidr(cidr),
+  description: "",
+  ...(cluster ? { cluster } : {}),
+});
 
 test("the network is derived from the cluster ID, so that clusters seldom collide", () => {
   expect(chooseHostNetwork("00000000", undefined, [])).toBe("100.64.0.0/24");

@@ -1,7 +1,7 @@
 // Allocates the network and addresses of the additional nodes' namespaces.
 
 import { formatNetwork, type Network, nthAddressInCidr, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
-import { type Claim, machineClaims } from "../machine/claims.ts";
+import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 
@@ -27,7 +27,7 @@ const hostRanges = ["100.64.0.0/10", "198.18.0.0/15"].map(parseNetwork);
  * Returns the stored network if it is still free, or else the first free /24 in `hostRanges`. The search starts at an offset derived
  * from the cluster ID. Throws RangeError if every /24 is taken.
  */
-export function chooseHostNetwork(clusterId: string, stored: string | undefined, taken: readonly Claim[]): string {
+export function chooseHostNetwork(clusterId: string, stored: string | undefined, taken: readonly UsedCidr[]): string {
   const isFree = (net: Network) => !taken.some((t) => overlaps(t.cidr, net));
   if (stored !== undefined && isFree(parseNetwork(stored))) return stored;
   const startIndex = Number.parseInt(clusterId, 16);
@@ -47,6 +47,11 @@ export function chooseHostNetwork(clusterId: string, stored: string | undefined,
 export function hostCidrOf(cluster: ClusterFile): string {
   // The cluster ID makes this a unique local network (RFC 4193).
   if (isIPv6Only(cluster)) return formatNetwork(parseNetwork(`fd6b:${cluster.id.slice(0, 4)}:${cluster.id.slice(4)}::/64`));
-  const own = [cluster.podCidr, cluster.serviceCidr].map((text) => ({ link: "", cidr: parseNetwork(text), by: "", cluster: cluster.id }));
-  return chooseHostNetwork(cluster.id, cluster.hostCidr, [...machineClaims(cluster.id), ...own]);
+  const own = [cluster.podCidr, cluster.serviceCidr].map((text) => ({
+    link: "",
+    cidr: parseNetwork(text),
+    description: "",
+    cluster: cluster.id,
+  }));
+  return chooseHostNetwork(cluster.id, cluster.hostCidr, [...cidrsUsedOnMachine(cluster.id), ...own]);
 }

@@ -3,13 +3,13 @@ import {
   describeFaults,
   type Faults,
   faultChains,
-  forget,
   formatRate,
-  isNone,
+  hasNoFaults,
   noFaults,
   partition,
   qdiscCommands,
-  shape,
+  withoutHost,
+  withShaping,
 } from "./faults.ts";
 
 const names = (host: number) => ["one", "two", "three", "four"][host]!;
@@ -45,8 +45,8 @@ test("a one-way partition is reported on both sides, and the reverse one complet
 });
 
 test("new shaping replaces a host's previous shaping, and is removed with the host", () => {
-  const before = shape(partition(noFaults, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
-  const faults = shape(before, [1], { loss: 0.1, rate: 1_500_000 });
+  const before = withShaping(partition(noFaults, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
+  const faults = withShaping(before, [1], { loss: 0.1, rate: 1_500_000 });
   expect(descriptions(faults)).toEqual([
     "delay 100ms 10ms; loss 12.5%",
     "cut off from three; loss 0.1%; rate 1.5mbit",
@@ -57,12 +57,12 @@ test("new shaping replaces a host's previous shaping, and is removed with the ho
     "from-hosts": ['iifname "kn1" numgen random mod 100000 < 100 drop'],
     "from-machine": ["numgen random mod 100000 < 12500 drop"],
   });
-  expect(descriptions(forget(faults, 1))).toEqual(["delay 100ms 10ms; loss 12.5%", "", "", ""]);
-  expect(isNone(forget(forget(faults, 1), 0))).toBe(true);
+  expect(descriptions(withoutHost(faults, 1))).toEqual(["delay 100ms 10ms; loss 12.5%", "", "", ""]);
+  expect(hasNoFaults(withoutHost(withoutHost(faults, 1), 0))).toBe(true);
 });
 
 test("packet loss can be total or very small", () => {
-  const lost = (loss: number) => rules(shape(noFaults, [1], { loss }))["from-hosts"];
+  const lost = (loss: number) => rules(withShaping(noFaults, [1], { loss }))["from-hosts"];
   expect([100, 99.9999, 0.0001].map(lost)).toEqual([
     ['iifname "kn1" drop'],
     ['iifname "kn1" numgen random mod 100000 < 99999 drop'],

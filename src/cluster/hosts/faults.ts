@@ -23,7 +23,7 @@ export interface Faults {
 export const faultsFile = ({ runDir }: { runDir: string }) => join(runDir, "faults.json");
 
 export const noFaults: Faults = { cuts: [], shaped: {} };
-export const isNone = ({ cuts, shaped }: Faults): boolean => cuts.length === 0 && Object.keys(shaped).length === 0;
+export const hasNoFaults = ({ cuts, shaped }: Faults): boolean => cuts.length === 0 && Object.keys(shaped).length === 0;
 
 const includes = (cuts: Faults["cuts"], from: number, to: number) => cuts.some(([a, b]) => a === from && b === to);
 
@@ -37,12 +37,12 @@ export function partition(faults: Faults, from: readonly number[], to: readonly 
 }
 
 /** Replaces the shaping of these hosts. */
-export function shape(faults: Faults, hosts: readonly number[], shaping: Shaping): Faults {
+export function withShaping(faults: Faults, hosts: readonly number[], shaping: Shaping): Faults {
   return { ...faults, shaped: { ...faults.shaped, ...Object.fromEntries(hosts.map((h) => [h, shaping])) } };
 }
 
 /** Drops a removed host's faults, because its index may be reused. */
-export function forget({ cuts, shaped }: Faults, host: number): Faults {
+export function withoutHost({ cuts, shaped }: Faults, host: number): Faults {
   const { [host]: _, ...others } = shaped;
   return { cuts: cuts.filter((c) => !c.includes(host)), shaped: others };
 }

@@ -9,8 +9,8 @@ import { readJson, writeAtomic } from "../../platform/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { hostNetwork } from "./addresses.ts";
-import { type Faults, faultChains, faultsFile, forget, isNone, noFaults, qdiscCommands, type Shaping } from "./faults.ts";
-import { FIRST_PLANE, insideHost, namespaceHostIndexes, outsideLink, uplinkOf } from "./namespaces.ts";
+import { type Faults, faultChains, faultsFile, hasNoFaults, noFaults, qdiscCommands, type Shaping, withoutHost } from "./faults.ts";
+import { bridgePortName, enterHostCommand, FIRST_CONTROL_PLANE_INDEX, namespaceHostIndexes, uplinkOf } from "./namespaces.ts";
 
 export interface ClusterHost {
   /** 0 is the machine itself. */
@@ -31,7 +31,8 @@ export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsF
 export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
   const namespaceIndexes = namespaceHostIndexes(cluster.id);
   const net = cluster.hostCidr && namespaceIndexes.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;
-  const name = (index: number) => (index < FIRST_PLANE ? nodeName(cluster, index) : `control-plane-${index - FIRST_PLANE + 1}`);
+  const name = (index: number) =>
+    index < FIRST_CONTROL_PLANE_INDEX ? nodeName(cluster, index) : `control-plane-${index - FIRST_CONTROL_PLANE_INDEX + 1}`;
   const address = (index: number) => (index === 0 ? net?.gateway : net?.address(index));
   return { cluster, hosts: [0, ...namespaceIndexes].map((index) => ({ index, name: name(index), address: address(index) })) };
 }
@@ -64,7 +65,7 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
   write(after);
   const table = new NftTable(
     tableOf(cluster),
-    faultChains(after, (host) => outsideLink(cluster.id, host)),
+    faultChains(after, (host) => bridgePortName(cluster.id, host)),
   );
   try {
     await new Nft().apply(table.script()!.text);
@@ -73,22 +74,22 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
     throw new Error(`the kernel can't filter between hosts: ${(cause as Error).message}`, { cause });
   }
   for (const host of changed) {
-    const ip = new IpRoute(host === 0 ? [] : insideHost(cluster.id, host));
+    const ip = new IpRoute(host === 0 ? [] : enterHostCommand(cluster.id, host));
     const link = uplinkOf(cluster.id, host);
     await ip.apply("tc", [`qdisc del dev ${link} root`]);
-    await ip.must("tc", qdiscCommands(link, after.shaped[host] ?? {}));
+    await ip.applyOrThrow("tc", qdiscCommands(link, after.shaped[host] ?? {}));
   }
-  if (!isNone(after)) return;
+  if (!hasNoFaults(after)) return;
   await new Nft().delete(tableOf(cluster));
   rmSync(faultsFile(cluster));
 }
 
 /** Removes all injected faults. */
-export async function heal(cluster: Cluster): Promise<void> {
+export async function clearFaults(cluster: Cluster): Promise<void> {
   if (existsSync(faultsFile(cluster))) await changeFaults(cluster, () => noFaults);
 }
 
 /** Removes a host's faults, so that the next host with this index does not inherit them. */
-export async function forgetHost(cluster: Cluster, host: number): Promise<void> {
-  if (existsSync(faultsFile(cluster))) await changeFaults(cluster, (faults) => forget(faults, host));
+export async function clearHostFaults(cluster: Cluster, host: number): Promise<void> {
+  if (existsSync(faultsFile(cluster))) await changeFaults(cluster, (faults) => withoutHost(faults, host));
 }

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { familyOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { routeCommand, type Wiring } from "../../network/kernel/links.ts";
+import { type LinkConfig, routeCommand } from "../../network/kernel/links.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -15,11 +15,12 @@ import type { HostNetwork } from "./addresses.ts";
 
 export const hostBridge = (clusterId: string) => `kn-${clusterId}`;
 /** Hosts from this index on run control planes. */
-export const FIRST_PLANE = 200;
-const hostName = (index: number) => (index < FIRST_PLANE ? `node${index + 1}` : `control-plane${index - FIRST_PLANE + 1}`);
+export const FIRST_CONTROL_PLANE_INDEX = 200;
+const hostName = (index: number) =>
+  index < FIRST_CONTROL_PLANE_INDEX ? `node${index + 1}` : `control-plane${index - FIRST_CONTROL_PLANE_INDEX + 1}`;
 export const hostNamespace = (clusterId: string, index: number) => `kubun-${clusterId}-${hostName(index)}`;
 /** The machine's end of a host's link. */
-export const outsideLink = (clusterId: string, index: number) => `kn${index}-${clusterId}`;
+export const bridgePortName = (clusterId: string, index: number) => `kn${index}-${clusterId}`;
 
 /**
  * The locally administered MAC address of node `index`, or of the bridge for 0. It is fixed, so that it survives a
@@ -50,12 +51,12 @@ export interface NamespaceHost {
  * Creates the bridge, the hosts and the pod routes that are missing, without disturbing existing ones.
  * @returns the machine's side of the network
  */
-export async function makeHosts(
+export async function ensureHostNamespaces(
   { id: clusterId, linkMtu = DEFAULT_MTU }: Pick<ClusterFile, "id" | "linkMtu">,
   net: HostNetwork,
   hosts: readonly NamespaceHost[],
   network?: Pick<PodNetwork, "routes">,
-): Promise<Wiring> {
+): Promise<LinkConfig> {
   if (hosts.length > 0 && which("nsenter") === undefined)
     throw new Error("nsenter not found, which --nodes and --control-planes need: install the package util-linux");
   const bridge = hostBridge(clusterId);
@@ -69,19 +70,19 @@ export async function makeHosts(
     return network?.routes(withPods).map(({ to, via }) => ({ dst: to, via })) ?? [];
   };
   const routes = routesTo(hosts).map((route) => ({ ...route, dev: bridge }));
-  const newHosts = hosts.filter(({ index }) => !existingLinks.has(outsideLink(clusterId, index)));
+  const newHosts = hosts.filter(({ index }) => !existingLinks.has(bridgePortName(clusterId, index)));
   for (const { index } of hosts) {
     const ns = hostNamespace(clusterId, index);
     if (!namespaceExists(ns)) await mustRun(["ip", "netns", "add", ns]);
   }
   setSysctl("net/ipv4/ip_forward", "1");
-  await new IpRoute().must("ip", [
+  await new IpRoute().applyOrThrow("ip", [
     ...(existingLinks.has(bridge) ? [] : [`link add ${bridge} address ${macAddress(clusterId, 0)} type bridge`]),
     `link set ${bridge} mtu ${linkMtu}`,
     ...nets.map(({ gateway }) => addressCommand(gateway, bridge)),
     `link set ${bridge} up`,
     ...newHosts.flatMap(({ index }) => {
-      const link = outsideLink(clusterId, index);
+      const link = bridgePortName(clusterId, index);
       return [
         `link add ${link} type veth peer name eth0 address ${macAddress(clusterId, index)} netns ${hostNamespace(clusterId, index)}`,
         `link set ${link} master ${bridge} up`,
@@ -89,11 +90,11 @@ export async function makeHosts(
         `link set ${link} type bridge_slave hairpin on`,
       ];
     }),
-    ...hosts.map(({ index }) => `link set ${outsideLink(clusterId, index)} mtu ${linkMtu}`),
+    ...hosts.map(({ index }) => `link set ${bridgePortName(clusterId, index)} mtu ${linkMtu}`),
     ...routes.map((route) => routeCommand("replace", route)),
   ]);
   for (const { index } of hosts) {
-    await new IpRoute(insideHost(clusterId, index)).must("ip", [
+    await new IpRoute(enterHostCommand(clusterId, index)).applyOrThrow("ip", [
       "link set lo up",
       `link set eth0 mtu ${linkMtu}`,
       ...nets.map(({ address }) => addressCommand(address(index), "eth0")),
@@ -104,7 +105,7 @@ export async function makeHosts(
   }
   return {
     bridges: [{ name: bridge, mac: macAddress(clusterId, 0), addresses: nets.map(({ gateway }) => withPrefix(gateway)) }],
-    ports: hosts.map(({ index }) => ({ name: outsideLink(clusterId, index), bridge })),
+    ports: hosts.map(({ index }) => ({ name: bridgePortName(clusterId, index), bridge })),
     routes,
   };
 }
@@ -119,7 +120,7 @@ export async function removeHost(clusterId: string, index: number, net: HostNetw
   const own = hostNamespace(clusterId, index);
   const gateways = [net?.address(index), net?.v6?.address(index)].filter((address) => address !== undefined);
   const others = namespaces(clusterId).filter((ns) => ns !== own);
-  for (const ip of [new IpRoute(), ...others.map((ns) => new IpRoute(inside(ns)))]) {
+  for (const ip of [new IpRoute(), ...others.map((ns) => new IpRoute(enterNamespaceCommand(ns)))]) {
     // Routes are deleted one by one, because `route flush` in `ip -batch` handles only IPv4.
     const [routes] = await ip.list<{ dst: string; gateway?: string }>("ip", ["route show table all"]);
     const routesViaHost = routes!.rows.filter(({ gateway = "" }) => gateways.includes(gateway));
@@ -128,7 +129,7 @@ export async function removeHost(clusterId: string, index: number, net: HostNetw
       routesViaHost.map(({ dst, gateway }) => `route del ${dst} via ${gateway}`),
     );
   }
-  await new IpRoute().apply("ip", [`link del ${outsideLink(clusterId, index)}`, `netns del ${own}`]);
+  await new IpRoute().apply("ip", [`link del ${bridgePortName(clusterId, index)}`, `netns del ${own}`]);
 }
 
 /** Removes the hosts, the bridge, their routes and their firewall rules, as far as they exist. */
@@ -139,15 +140,15 @@ export async function removeHosts(clusterId: string): Promise<void> {
   await new IpRoute().apply("ip", [...own.map((link) => `link del ${link}`), ...namespaces(clusterId).map((ns) => `netns del ${ns}`)]);
 }
 
-const inside = (namespace: string) => ["nsenter", `--net=/run/netns/${namespace}`, "--"];
+const enterNamespaceCommand = (namespace: string) => ["nsenter", `--net=/run/netns/${namespace}`, "--"];
 /** The indexes of the hosts other than the machine itself. */
 export const namespaceHostIndexes = (clusterId: string): number[] =>
   namespaces(clusterId)
     .flatMap((name) => {
       const [, kind, number] = /-(node|control-plane)(\d+)$/.exec(name) ?? [];
-      return kind ? [Number(number) - 1 + (kind === "node" ? 0 : FIRST_PLANE)] : [];
+      return kind ? [Number(number) - 1 + (kind === "node" ? 0 : FIRST_CONTROL_PLANE_INDEX)] : [];
     })
     .sort((a, b) => a - b);
 
 /** Wraps a command so that it runs in a host's network namespace. It shares all other namespaces with the machine. */
-export const insideHost = (clusterId: string, index: number): string[] => inside(hostNamespace(clusterId, index));
+export const enterHostCommand = (clusterId: string, index: number): string[] => enterNamespaceCommand(hostNamespace(clusterId, index));

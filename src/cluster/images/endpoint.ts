@@ -56,7 +56,7 @@ function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
 }
 
 /** Returns `{ result }` or `{ error }`. */
-export async function answerImageCall(runtimeSocket: string, nodeDir: string, method: string, args: unknown): Promise<object> {
+export async function handleImageCall(runtimeSocket: string, nodeDir: string, method: string, args: unknown): Promise<object> {
   const calls = imageCalls(runtimeSocket, join(nodeDir, "image-uploads"));
   if (!Object.hasOwn(calls, method) || !Array.isArray(args)) return { error: `invalid call ${JSON.stringify(method)}` };
   const call = calls[method as keyof ImageCalls] as (...args: unknown[]) => Promise<unknown>;

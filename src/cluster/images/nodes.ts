@@ -3,7 +3,7 @@
 import type { ImageTarget, ListedImage, NodeImages } from "../../runtime/targets/target.ts";
 import { copyImage } from "./copy.ts";
 
-export interface Nodes extends ImageTarget {
+export interface ClusterImages extends ImageTarget {
   /** Pulls an image on the first node, and where possible on the others. Resolves to whether all nodes now have the same image. */
   pullBase(name: string): Promise<boolean>;
   /** Removes the tagged images that no container on any node uses, and returns their IDs. */
@@ -11,22 +11,22 @@ export interface Nodes extends ImageTarget {
 }
 
 /** Combines nodes into one target. Writes go to every node, and reads to the first. */
-export function combineNodes(first: ImageTarget, others: readonly NodeImages[]): Nodes {
-  const each = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
+export function combineNodes(first: ImageTarget, others: readonly NodeImages[]): ClusterImages {
+  const onAllNodes = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
   /** Throws if the first node cannot pull the image. Returns the other nodes on which the pull failed. */
   async function pullWherePossible(name: string): Promise<NodeImages[]> {
     const [, results] = await Promise.all([first.pull(name), Promise.allSettled(others.map((node) => node.pull(name)))]);
     return others.filter((_, i) => results[i]!.status === "rejected");
   }
   return {
-    import: async (file, names) => (await each((node) => node.import(file, names)))[0]!,
-    remove: async (name) => (await each((node) => node.remove(name))).includes(true),
-    prune: async () => [...new Set((await each((node) => node.prune())).flat())],
+    import: async (file, names) => (await onAllNodes((node) => node.import(file, names)))[0]!,
+    remove: async (name) => (await onAllNodes((node) => node.remove(name))).includes(true),
+    prune: async () => [...new Set((await onAllNodes((node) => node.prune())).flat())],
     async pull(name) {
       // Copy the image to nodes that cannot pull it, such as those whose localhost is not the machine's.
       await copyImage(name, first, await pullWherePossible(name));
     },
-    transfers: async () => (await each((node) => node.transfers())).flat(),
+    transfers: async () => (await onAllNodes((node) => node.transfers())).flat(),
     unused: () => first.unused(),
     list: () => first.list(),
     find: (name) => first.find(name),
@@ -34,11 +34,11 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
     export: (name, options) => first.export(name, options),
     async pullBase(name) {
       await pullWherePossible(name);
-      const ids = await each(async (node) => (await node.find(name))?.id);
+      const ids = await onAllNodes(async (node) => (await node.find(name))?.id);
       return ids.every((id) => id === ids[0]);
     },
     async removeUnused() {
-      const nodes = await each(async (node) => ({ node, images: await node.list(), unused: await node.unused() }));
+      const nodes = await onAllNodes(async (node) => ({ node, images: await node.list(), unused: await node.unused() }));
       // Keep images that any node uses: a pod may move to another node, and an imported image cannot be pulled again.
       const needed = new Set(nodes.flatMap(({ images, unused }) => images.flatMap(({ id, names }) => (unused.includes(id) ? [] : names))));
       const removed: string[] = [];
@@ -47,7 +47,7 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
           if (unused.includes(id) && !names.some((name) => needed.has(name)) && (await node.remove(id))) removed.push(id);
       return removed;
     },
-    [Symbol.asyncDispose]: async () => void (await each(async (node) => node[Symbol.asyncDispose]())),
+    [Symbol.asyncDispose]: async () => void (await onAllNodes(async (node) => node[Symbol.asyncDispose]())),
   };
 }
 

@@ -4,7 +4,7 @@ import { isNotFound } from "../../api/status.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
-import { REAL_NODES } from "./real-nodes.ts";
+import { REAL_NODES_SELECTOR } from "./real-nodes.ts";
 import { remoteImages } from "./remote.ts";
 
 /** The timeout in milliseconds for listing the nodes, and for checking that each node is reachable. */
@@ -12,7 +12,7 @@ const PROBE_TIMEOUT = 10_000;
 /** Milliseconds that a call may take, such as the import of a large archive. */
 const CALL_TIMEOUT = 3_600_000;
 
-export interface OtherMachines extends Disposable {
+export interface RemoteNodes extends Disposable {
   byName: Map<string, NodeImages>;
   notReady: string[];
   /** The machines that could not be reached, with the reasons. */
@@ -20,9 +20,9 @@ export interface OtherMachines extends Disposable {
 }
 
 /** @param admin gives an administrator's credentials */
-export async function otherMachines(admin: () => Promise<RestConfig>, local: ReadonlySet<string>): Promise<OtherMachines> {
+export async function connectRemoteNodes(admin: () => Promise<RestConfig>, local: ReadonlySet<string>): Promise<RemoteNodes> {
   const connections = new DisposableStack();
-  const found: OtherMachines = { byName: new Map(), notReady: [], problems: [], [Symbol.dispose]: () => connections.dispose() };
+  const found: RemoteNodes = { byName: new Map(), notReady: [], problems: [], [Symbol.dispose]: () => connections.dispose() };
   try {
     const config = await admin();
     const connect = (timeout: number) => connections.adopt(new HttpTransport(config, { timeout }), (transport) => transport.close());
@@ -36,7 +36,7 @@ export async function otherMachines(admin: () => Promise<RestConfig>, local: Rea
         if (!isNotFound(error)) found.problems.push(`node ${name} is left out: ${(error as Error).message}`);
       }
     };
-    const { items } = await resource(probe, nodes).list({ labelSelector: REAL_NODES, resourceVersion: "0" });
+    const { items } = await resource(probe, nodes).list({ labelSelector: REAL_NODES_SELECTOR, resourceVersion: "0" });
     const others = items.filter(({ metadata }) => !local.has(metadata.name!));
     found.notReady = others.flatMap((node) => (isReady(node) ? [] : [node.metadata.name!]));
     await Promise.all(others.filter(isReady).map(({ metadata }) => open(metadata.name!)));

@@ -1,2 +1,2 @@
 /** A label selector that leaves out simulated nodes, which have no images. */
-export const REAL_NODES = "type!=kwok";
+export const REAL_NODES_SELECTOR = "type!=kwok";

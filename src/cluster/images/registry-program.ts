@@ -23,7 +23,7 @@ export interface RegistryProgramSettings {
 }
 
 /** Returns the name of a cluster image in the registry: Docker's short form, without the registry's host. */
-export function inRegistry({ name, id }: ImportedImage, port: number): SourceImage[] {
+export function toRegistryImages({ name, id }: ImportedImage, port: number): SourceImage[] {
   const { tag } = parseReference(name);
   const repository = name.replace(/:[^/]*$/, "").replace(new RegExp(`^(docker\\.io/(library/)?|localhost:${port}/)`), "");
   return tag !== undefined && isRepository(repository) ? [{ repository, tag, name, id }] : [];
@@ -35,7 +35,7 @@ function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
     async list() {
       if (!node) return [];
       await using images = await remoteTarget(node.runtimeSocket);
-      const found = (await importedImages(images, node.dir)).flatMap((image) => inRegistry(image, port));
+      const found = (await importedImages(images, node.dir)).flatMap((image) => toRegistryImages(image, port));
       // The images localhost:PORT/app and app map to the same repository. Sort localhost:PORT/app first, so that it takes precedence.
       return found.sort((a, b) => Number(b.name.startsWith("localhost:")) - Number(a.name.startsWith("localhost:")));
     },
@@ -58,7 +58,7 @@ function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
 export default function registryProgram(settings: RegistryProgramSettings): Component {
   const { dir, port, nodeIp, caFile, certFile } = settings;
   const read = (file: string) => readFileSync(file, "utf8");
-  const serving = new Renewal().followFiles(certFile, () => ({ cert: read(certFile), key: read(certFile.replace(/\.crt$/, ".key")) }));
+  const serving = new Renewal().watchFiles(certFile, () => ({ cert: read(certFile), key: read(certFile.replace(/\.crt$/, ".key")) }));
   const nodes = { host: nodeIp, ca: read(caFile), ...serving.current, group: AGENT_GROUP };
   const registry = new Registry({ dir, port, source: clusterImages(settings), nodes });
   serving.onRenewed((pair) => registry.useCertificate(pair));

@@ -9,7 +9,7 @@ import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
-import { REAL_NODES } from "./real-nodes.ts";
+import { REAL_NODES_SELECTOR } from "./real-nodes.ts";
 
 /** The backoff between attempts, in milliseconds. */
 const retryBackoff = { initial: 2000, max: 300_000 };
@@ -28,7 +28,7 @@ export class ImageSync implements Component {
   readonly #backoff = new Backoff(retryBackoff);
 
   constructor(api: ApiTransport, dataDir: string, firstNode: string) {
-    this.#nodes = new Informer<core.Node>(api, nodes, { labelSelector: REAL_NODES, log });
+    this.#nodes = new Informer<core.Node>(api, nodes, { labelSelector: REAL_NODES_SELECTOR, log });
     this.#dataDir = dataDir;
     this.#firstNode = firstNode;
   }

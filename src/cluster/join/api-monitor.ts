@@ -31,7 +31,7 @@ export class ApiMonitor {
   readonly #pool: Pick<ServerPool, "current">;
   readonly #down = Promise.withResolvers<undefined>();
   /** Resolves at the first outage. */
-  readonly wentDown: Promise<undefined> = this.#down.promise;
+  readonly firstOutage: Promise<undefined> = this.#down.promise;
   #successes = Number.POSITIVE_INFINITY;
 
   /** Runs until the signal aborts. Each of `apis` has a connection of its own. */

@@ -7,7 +7,7 @@ import { adminApi, etcdMembersOf, knownServers, PROBE_TIMEOUT, storedPeers } fro
 import { EtcdMembers } from "../control-plane/machines/etcd-members.ts";
 import { findSuccessor } from "../control-plane/machines/fence.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { deleteRecord, type MachineRecords, readRecords } from "../control-plane/machines/records.ts";
+import { deleteRecord, type MachineRecords, readMachineRecords } from "../control-plane/machines/records.ts";
 import { removeMember } from "../control-plane/machines/removal.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -18,11 +18,11 @@ import { remedy } from "../model/remedy.ts";
 
 async function fetchRecords(dir: DataDir, cluster: ClusterFile, timeout?: number): Promise<MachineRecords> {
   using api = adminApi(dir, cluster, knownServers(dir, cluster), timeout);
-  return await readRecords(api);
+  return await readMachineRecords(api);
 }
 
 /** The other control plane machines. Rejects unless the cluster has a quorum. */
-export async function otherMachines(dir: DataDir, cluster: ClusterFile): Promise<MachineRecords> {
+export async function otherControlPlaneMachines(dir: DataDir, cluster: ClusterFile): Promise<MachineRecords> {
   const records = new Map(await fetchRecords(dir, cluster));
   records.delete(nodeName(cluster, 0));
   return records;
@@ -55,7 +55,7 @@ export async function leaveControlPlane(
   if (others.size === 0) throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
   const servers = Array.from(others.values(), ({ server }) => server);
   using api = adminApi(dir, cluster, servers);
-  await readRecords(api).catch((error: Error) => {
+  await readMachineRecords(api).catch((error: Error) => {
     throw new UsageError(`no other control plane machine responds (${error.message}), and the cluster needs one`);
   });
   const etcd = etcdMembersOf(dir, others);

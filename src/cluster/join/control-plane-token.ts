@@ -6,10 +6,10 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
-import { COPIES } from "../components/model/paths.ts";
+import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { Bundle } from "../control-plane/machines/bundle.ts";
 import { newMembership, readMembership, writeMembership } from "../control-plane/machines/membership.ts";
-import { readRecords } from "../control-plane/machines/records.ts";
+import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
@@ -52,7 +52,12 @@ export function checkCanAddControlPlane({ controlPlanes = 1, etcd, podCidr }: Cl
 /** Makes the running control plane open etcd to peers and use leader election. Idempotent. */
 export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: ApiTransport): Promise<void> {
   if (!readMembership(dir)) writeMembership(dir, newMembership());
-  if (await pollUntil(async () => (await readRecords(api)).has(nodeName(cluster, 0)), { interval: POLL_INTERVAL, timeout: READY_TIMEOUT }))
+  if (
+    await pollUntil(async () => (await readMachineRecords(api)).has(nodeName(cluster, 0)), {
+      interval: POLL_INTERVAL,
+      timeout: READY_TIMEOUT,
+    })
+  )
     return;
   throw new Error(
     `the control plane did not get ready for more machines: see ${remedy("logs")}, and restart it if an earlier version of kubun runs it`,
@@ -67,7 +72,7 @@ function filesBelow(dir: DataDir, name: string): string[] {
 
 /** Collects the keys and the spec for a joining machine. Call this after `prepareForPeers`, which creates etcd's CA. */
 export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bundle {
-  const paths = [...sharedKeys.map((name) => `pki/${name}`), ENCRYPTION_FILE, ...filesBelow(dir, COPIES)];
+  const paths = [...sharedKeys.map((name) => `pki/${name}`), ENCRYPTION_FILE, ...filesBelow(dir, SPEC_FILES_DIR)];
   const sources = new Map(paths.map((path) => [path, dir.file(path)] as const).filter(([, source]) => existsSync(source)));
   const etcd: EtcdSettings | undefined = cluster.etcd && { ...cluster.etcd };
   for (const key of ["caFile", "certFile", "keyFile"] as const) {

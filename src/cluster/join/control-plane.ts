@@ -12,16 +12,16 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import { adminSpec } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { adminApi } from "../control-plane/machines/admin.ts";
-import { type Bundle, downloadBundle, WORKER_TOKEN } from "../control-plane/machines/bundle.ts";
+import { type Bundle, downloadBundle, WORKER_TOKEN_MESSAGE } from "../control-plane/machines/bundle.ts";
 import { EtcdMembers } from "../control-plane/machines/etcd-members.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { checkVoters } from "../control-plane/machines/learner.ts";
 import { type Membership, newMembership, readMembership, writeMembership } from "../control-plane/machines/membership.ts";
-import { readRecords } from "../control-plane/machines/records.ts";
-import { BEFORE_RECOVERY } from "../control-plane/machines/recover.ts";
+import { readMachineRecords } from "../control-plane/machines/records.ts";
+import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
 import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
-import { machineClaims } from "../machine/claims.ts";
+import { cidrsUsedOnMachine } from "../machine/claims.ts";
 import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { multiMachineConflict } from "../model/cluster-settings.ts";
@@ -35,8 +35,8 @@ import { SpecError } from "../model/spec-error.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import type { JoinToken } from "../tokens/text.ts";
-import type { Discovered } from "./discovery.ts";
-import { addressOf, networkProblem, type WorkerChoices } from "./enroll.ts";
+import type { DiscoveryResult } from "./discovery.ts";
+import { type JoinNodeOptions, networkProblem, resolveNodeAddress } from "./enroll.ts";
 
 function unpack(dir: DataDir, { files }: Bundle): void {
   for (const [path, content] of Object.entries(files)) {
@@ -63,10 +63,10 @@ async function checkEtcd(dir: DataDir, endpoints: readonly string[], name: strin
 }
 
 /** A server whose CA and token have been verified. */
-export interface Invitation {
+export interface VerifiedJoinTarget {
   server: string;
   token: JoinToken;
-  found: Discovered;
+  discovery: DiscoveryResult;
 }
 
 /**
@@ -74,30 +74,32 @@ export interface Invitation {
  *
  * @param previous this machine's cluster file, if the machine rejoins after the cluster was restored or recovered
  */
-async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, previous?: ClusterFile) {
-  if (token.key === undefined) throw new UsageError(WORKER_TOKEN);
+async function prepare(dir: DataDir, { server, token, discovery }: VerifiedJoinTarget, options: JoinNodeOptions, previous?: ClusterFile) {
+  if (token.key === undefined) throw new UsageError(WORKER_TOKEN_MESSAGE);
   // A machine that moves to a newer generation already has routes to these CIDRs.
-  const problem = multiMachineConflict(found.settings) ?? networkProblem(found.settings, previous ? [] : machineClaims(undefined));
+  const problem =
+    multiMachineConflict(discovery.settings) ?? networkProblem(discovery.settings, previous ? [] : cidrsUsedOnMachine(undefined));
   if (problem) throw new UsageError(problem);
-  const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
-  if (name !== (found.nodeName ?? name)) throw new SpecError(`{nodes.name} ${name}: the token is only for the node ${found.nodeName}`);
-  const bundle = await downloadBundle(found.transport, token.id, token.key);
+  const name = options.nodeName ?? discovery.nodeName ?? nodeNameOf();
+  if (name !== (discovery.nodeName ?? name))
+    throw new SpecError(`{nodes.name} ${name}: the token is only for the node ${discovery.nodeName}`);
+  const bundle = await downloadBundle(discovery.transport, token.id, token.key);
   const { spec, port } = bundle;
   if (port !== previous?.port)
     await freePort("0.0.0.0", port).catch(() => {
       throw new UsageError(`TCP port ${port} is in use on this machine, and all API servers of a cluster need the same port`);
     });
   checkSupported(spec, "the cluster");
-  const joinedControlPlane = { address: await addressOf(server, choices.nodeIp) };
+  const joinedControlPlane = { address: await resolveNodeAddress(server, options.nodeIp) };
   // The generation is not taken from the bundle, because a token can outlive a recovery.
-  const generation = (await fetchGeneration(server, found.ca)) || undefined;
+  const generation = (await fetchGeneration(server, discovery.ca)) || undefined;
   const etcd = spec.etcd && locateEtcdFiles(dir, spec.etcd);
-  return { bundle, settings: { ...spec, ...choices, etcd, nodeName: name, joinedControlPlane, port, generation } };
+  return { bundle, settings: { ...spec, ...options, etcd, nodeName: name, joinedControlPlane, port, generation } };
 }
 
 /** Builds the membership record without changing anything. Throws a UsageError if the node's name is taken. */
 async function buildMembership(api: ApiTransport, server: string, name: string, mayReplaceNode: boolean): Promise<Membership> {
-  const records = await readRecords(api);
+  const records = await readMachineRecords(api);
   if (records.has(name) || (!mayReplaceNode && (await resource(api, nodes).get(name).catch(ignoreNotFound)))) {
     throw new SpecError(
       `the cluster already has a node named ${name}: choose another name with {nodes.name}, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
@@ -113,16 +115,16 @@ async function buildMembership(api: ApiTransport, server: string, name: string, 
  * Creates the data directory of a joining control plane machine. In the cluster, it changes only the list of removed nodes. If it fails,
  * nothing new is left on the machine.
  */
-export async function enrollControlPlane(dir: DataDir, invitation: Invitation, choices: WorkerChoices): Promise<void> {
-  const { server, found } = invitation;
-  const { bundle, settings } = await prepare(dir, invitation, choices);
+export async function enrollControlPlane(dir: DataDir, target: VerifiedJoinTarget, options: JoinNodeOptions): Promise<void> {
+  const { server, discovery } = target;
+  const { bundle, settings } = await prepare(dir, target, options);
   const name = settings.nodeName;
   const cluster = dir.create(settings);
   try {
     unpack(dir, bundle);
     Pki.open(dir.file("pki")).leaf(adminSpec);
     using api = adminApi(dir, cluster, [server]);
-    const membership = await buildMembership(api, server, name, found.nodeName === name);
+    const membership = await buildMembership(api, server, name, discovery.nodeName === name);
     if (!settings.etcd) await checkEtcd(dir, membership.joining!.endpoints, name);
     await readmitNode(api, name);
     // The record is written last. Without it, the directory counts as the remains of an interrupted join.
@@ -135,28 +137,28 @@ export async function enrollControlPlane(dir: DataDir, invitation: Invitation, c
 
 /**
  * Stops a control plane machine, and prepares it to join a newer generation of its cluster. It keeps its node,
- * images and volumes, and its etcd data in {@link BEFORE_RECOVERY}. If it is interrupted, it can be run again.
+ * images and volumes, and its etcd data in {@link PRE_RECOVERY_DIR}. If it is interrupted, it can be run again.
  */
-export async function moveControlPlane(
+export async function rejoinControlPlane(
   dir: DataDir,
   previous: ClusterFile,
-  invitation: Invitation,
+  target: VerifiedJoinTarget,
   stop: () => Promise<unknown>,
 ): Promise<void> {
-  const { server } = invitation;
+  const { server } = target;
   const { runtime, runtimeEndpoint, nodeIp, nodes: count = 1 } = previous;
   if (runtime === "none" || count > 1)
     throw new UsageError(`a machine that joins has exactly one node: run ${remedy("leave --force --keep-volumes")} first`);
   const name = nodeName(previous, 0);
-  const { bundle, settings } = await prepare(dir, invitation, { nodeIp, nodeName: name }, previous);
+  const { bundle, settings } = await prepare(dir, target, { nodeIp, nodeName: name }, previous);
   using api = adminApi(dir, { ...previous, generation: settings.generation }, [server]);
   const membership = await buildMembership(api, server, name, true);
   await readmitNode(api, name);
   await stop();
   writeMembership(dir, { ...readMembership(dir)!, supersededBy: server });
   if (existsSync(dir.file("etcd"))) {
-    await removeTree(dir.file(BEFORE_RECOVERY));
-    renameSync(dir.file("etcd"), dir.file(BEFORE_RECOVERY));
+    await removeTree(dir.file(PRE_RECOVERY_DIR));
+    renameSync(dir.file("etcd"), dir.file(PRE_RECOVERY_DIR));
   }
   for (const path of [HISTORY_DIR, SERVERS_FILE, "pki/etcd"]) await removeTree(dir.file(path));
   unpack(dir, bundle);

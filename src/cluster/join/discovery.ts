@@ -24,7 +24,7 @@ const TIMEOUT = 10_000;
 
 const NEW_TOKEN = "run 'kubun token create' on the control plane for a new one";
 
-export interface Discovered {
+export interface DiscoveryResult {
   /** PEM of the CA certificate. */
   ca: string;
   /** The API, authenticated with the token. */
@@ -106,7 +106,7 @@ export async function fetchNodeSettings(api: ApiTransport): Promise<ClusterSetti
  * Verifies the server's CA and the token, and fetches the cluster's settings. Throws an error that names the cause if this machine can't
  * join.
  */
-export async function discover(server: string, token: JoinToken): Promise<Discovered> {
+export async function discover(server: string, token: JoinToken): Promise<DiscoveryResult> {
   const { ca, now: serverTime } = await fetchCa(server, token);
   const skew = clockProblem(Date.now(), serverTime);
   if (skew) throw new UsageError(skew);

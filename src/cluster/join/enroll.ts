@@ -7,8 +7,8 @@ import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { isAlreadyExists, StatusError } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
-import { type Claim, machineClaims } from "../machine/claims.ts";
-import { chooseAddress, uplinkWith } from "../machine/uplink.ts";
+import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
+import { chooseAddress, uplinkWithAddress } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -20,29 +20,29 @@ import { remedy, stopRemedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { createNode } from "../node/registration.ts";
 import { bearerOf, isOwnCa, type JoinToken } from "../tokens/text.ts";
-import { type Discovered, discover } from "./discovery.ts";
+import { type DiscoveryResult, discover } from "./discovery.ts";
 import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 /** What the user chose for this machine. */
-export type WorkerChoices = NodeFlags & Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd" };
+export type JoinNodeOptions = NodeFlags & Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd" };
 
 /** Explains why the cluster's CIDRs conflict with this machine's. A wider route, such as a VPN's to 10.0.0.0/8, is no conflict. */
-export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims: readonly Claim[]): string | undefined {
+export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, usedCidrs: readonly UsedCidr[]): string | undefined {
   const [pods, services] = [parseNetwork(podCidr), parseNetwork(serviceCidr)];
-  const clash = claims.find(({ cidr, cluster }) =>
+  const conflict = usedCidrs.find(({ cidr, cluster }) =>
     cluster === undefined ? overlaps(cidr, pods) && cidr.prefix >= pods.prefix : overlaps(cidr, pods) || overlaps(cidr, services),
   );
-  if (!clash) return undefined;
-  const advice = clash.cluster
-    ? `stop that cluster with ${stopRemedy(clash.cluster, clash.dataDir)}, or join from another machine`
+  if (!conflict) return undefined;
+  const advice = conflict.cluster
+    ? `stop that cluster with ${stopRemedy(conflict.cluster, conflict.dataDir)}, or join from another machine`
     : "create the cluster with another --pod-cidr";
-  return `the cluster's ${overlaps(clash.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${clash.by}: ${advice}`;
+  return `the cluster's ${overlaps(conflict.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${conflict.description}: ${advice}`;
 }
 
-export async function addressOf(server: string, nodeIp: string | undefined, family: Family = "IPv4"): Promise<string> {
+export async function resolveNodeAddress(server: string, nodeIp: string | undefined, family: Family = "IPv4"): Promise<string> {
   if (nodeIp !== undefined && familyOf(nodeIp) !== family)
     throw new SpecError(`{nodes.ip} ${nodeIp}: the nodes of this cluster need an ${family} address`);
-  if (nodeIp !== undefined && !(await uplinkWith(nodeIp)))
+  if (nodeIp !== undefined && !(await uplinkWithAddress(nodeIp)))
     throw new SpecError(`{nodes.ip} ${nodeIp}: no interface of this machine has this ${family} address`);
   const address = nodeIp ?? (await chooseAddress(server, family));
   if (address === undefined) throw new UsageError(`this machine has no ${family} address besides loopback, and a node needs one`);
@@ -54,16 +54,16 @@ export async function enroll(
   dir: DataDir,
   server: string,
   token: JoinToken,
-  found: Discovered,
-  choices: WorkerChoices,
+  discovery: DiscoveryResult,
+  options: JoinNodeOptions,
 ): Promise<{ isNewNode: boolean }> {
-  const { ca, settings } = found;
-  const problem = multiMachineConflict(settings) ?? networkProblem(settings, machineClaims(undefined));
+  const { ca, settings } = discovery;
+  const problem = multiMachineConflict(settings) ?? networkProblem(settings, cidrsUsedOnMachine(undefined));
   if (problem) throw new UsageError(problem);
-  const worker = { ca, settings, address: await addressOf(server, choices.nodeIp, familyOf(settings.podCidr)) };
-  const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
+  const worker = { ca, settings, address: await resolveNodeAddress(server, options.nodeIp, familyOf(settings.podCidr)) };
+  const name = options.nodeName ?? discovery.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
-  const created = dir.create({ podCidr, serviceCidr, clusterDomain, ...choices, nodeName: name, nodes: 1, server, worker });
+  const created = dir.create({ podCidr, serviceCidr, clusterDomain, ...options, nodeName: name, nodes: 1, server, worker });
   const cluster = withSettings({ ...created, server, worker }, settings);
   try {
     dir.write(cluster);
@@ -72,7 +72,8 @@ export async function enroll(
     await session.identity.start();
     const node = await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
-      if (found.nodeName !== name) throw new SpecError(`another machine has just joined as ${name}: choose another name with {nodes.name}`);
+      if (discovery.nodeName !== name)
+        throw new SpecError(`another machine has just joined as ${name}: choose another name with {nodes.name}`);
     });
     return { isNewNode: node !== undefined };
   } catch (error) {
@@ -91,7 +92,7 @@ export function checkSameCluster({ worker, server, formerCas }: WorkerFile, toke
  * Repeats the join of a machine that has joined before. The token is used only if the node's certificate is missing or has expired, or
  * the node was removed, so the command that `token create` printed keeps working.
  */
-export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: JoinToken): Promise<void> {
+export async function reenroll(dir: DataDir, cluster: WorkerFile, token: JoinToken): Promise<void> {
   await using session = openSession(dir, cluster, bearerOf(token));
   const { identity } = session;
   if (!identity.kubeletCertificate.isValid(Date.now())) {

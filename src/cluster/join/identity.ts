@@ -9,8 +9,8 @@ import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/n
 import type { HttpTransport } from "../../client/http.ts";
 import { waitToRetry } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
-import { CertificateStore, lifetimePoint, runRotation } from "../../kubelet/certificates/rotation.ts";
+import { type CertificateRequest, CsrFailedError, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
+import { CertificateStore, runRotation, timeAtLifetimeFraction } from "../../kubelet/certificates/rotation.ts";
 import type { Component } from "../../platform/component.ts";
 import { certificatesIn, findIssuer, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
@@ -78,7 +78,7 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
   async renew(transport: ApiTransport, signal: AbortSignal): Promise<void> {
     const timeout = AbortSignal.timeout(ISSUE_TIMEOUT);
     const pair = await requestCertificate(transport, this.#request, AbortSignal.any([signal, timeout])).catch((error: unknown) => {
-      if (error instanceof CertificateRefused) throw new UsageError(error.reason);
+      if (error instanceof CsrFailedError) throw new UsageError(error.reason);
       if (timeout.aborted) throw new Error("the control plane issued no certificate within a minute: check 'kubun status' there");
       throw error;
     });
@@ -90,7 +90,12 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
   }
 
   #use(pair: KeyPair): void {
-    this.#state = { pair, from: lifetimePoint(0, pair.cert), due: this.rotationDeadline(pair.cert), expiry: lifetimePoint(1, pair.cert) };
+    this.#state = {
+      pair,
+      from: timeAtLifetimeFraction(0, pair.cert),
+      due: this.rotationDeadline(pair.cert),
+      expiry: timeAtLifetimeFraction(1, pair.cert),
+    };
   }
 }
 

@@ -12,18 +12,18 @@ function formatDuration(milliseconds: number): string {
 }
 
 /** Both times are milliseconds since the epoch. */
-export function clockProblem(own: number, server: number): string | undefined {
-  const skew = Math.abs(own - server);
+export function clockProblem(local: number, server: number): string | undefined {
+  const skew = Math.abs(local - server);
   if (skew <= MAX_CLOCK_SKEW) return undefined;
-  const [here, there] = [own, server].map((time) => new Date(time).toISOString().replace(/\.\d+/, ""));
-  return `this machine's clock is ${formatDuration(skew)} ${own < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
+  const [here, there] = [local, server].map((time) => new Date(time).toISOString().replace(/\.\d+/, ""));
+  return `this machine's clock is ${formatDuration(skew)} ${local < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
 }
 
 /** Both versions are as in /version: "v1.35.12+kubun". */
-export function versionProblem(server: string, own: string = releaseOf(nearestVersion(server))): string | undefined {
-  const behind = minorOf(server) - minorOf(own);
+export function versionProblem(server: string, local: string = releaseOf(nearestVersion(server))): string | undefined {
+  const behind = minorOf(server) - minorOf(local);
   if (behind >= 0 && behind <= MAX_VERSION_SKEW) return undefined;
-  const versions = `this kubun is Kubernetes version ${own} and the API server is ${server}`;
+  const versions = `this kubun is Kubernetes version ${local} and the API server is ${server}`;
   return behind < 0
     ? `${versions}: a node must not be newer than its control plane, so upgrade that first`
     : `${versions}: a node may be at most ${MAX_VERSION_SKEW} minor versions older, so install a newer kubun here`;

@@ -35,13 +35,13 @@ function serve(end: TunnelEnd, request: string): void {
   if (!host || !(Number(port) > 0 && Number(port) < 65_536)) return end.close();
   const socket = connect({ host, port: Number(port), lookup, noDelay: true });
   const timer = setTimeout(() => socket.destroy(new Error(`connecting to ${host}:${port} timed out`)), TARGET_TIMEOUT);
-  const refuse = (error: Error): void => end.send(error.message);
+  const sendError = (error: Error): void => end.send(error.message);
   end.events = { line: () => end.close(), closed: () => socket.destroy() };
-  socket.on("error", refuse).once("close", () => clearTimeout(timer));
+  socket.on("error", sendError).once("close", () => clearTimeout(timer));
   socket.once("connect", () => {
     clearTimeout(timer);
     end.send(CONNECTED);
-    end.splice(new NodeChannel(socket.off("error", refuse)));
+    end.splice(new NodeChannel(socket.off("error", sendError)));
   });
 }
 
@@ -95,7 +95,7 @@ export class ApiTunnel implements Component {
         const { channel } = await dialUpgrade(target, [["Upgrade", TUNNEL_PROTOCOL]]);
         state.failure = undefined;
         backoff.reset();
-        if (await untilUsed(channel, signal)) continue;
+        if (await waitForDialRequest(channel, signal)) continue;
       } catch (error) {
         const failure = `cannot connect to ${server}: ${(error as Error).message}`;
         if (!signal.aborted && state.failure === undefined)
@@ -108,7 +108,7 @@ export class ApiTunnel implements Component {
 }
 
 /** Resolves with true when the API server sends a dial request on the connection, or with false if the connection closes unused. */
-function untilUsed(channel: NodeChannel, signal: AbortSignal): Promise<boolean> {
+function waitForDialRequest(channel: NodeChannel, signal: AbortSignal): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const end: TunnelEnd = new TunnelEnd(channel, {
     line(request) {

@@ -20,9 +20,9 @@ import { certificateProblems, diskProblems } from "../health/data-dir.ts";
 import { nodeProblems } from "../health/nodes.ts";
 import { componentProblem, nodeRows } from "../health/report.ts";
 import { restrictionProblems } from "../health/restrictions.ts";
-import { claimNetworks } from "../machine/neighbours.ts";
+import { recordClusterAllocation } from "../machine/neighbours.ts";
 import { prepareForPods } from "../machine/prepare.ts";
-import { chooseAddress, nodeUplink, uplinkWith } from "../machine/uplink.ts";
+import { chooseAddress, nodeUplink, uplinkWithAddress } from "../machine/uplink.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { withOfflineFallback } from "../model/offline.ts";
@@ -30,11 +30,11 @@ import { problem } from "../model/problems.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
 import { requestRestart } from "../processes/restart.ts";
-import { type ClusterStatus, componentRows } from "../processes/status-socket.ts";
+import { type ClusterStatus, componentStatuses } from "../processes/status-socket.ts";
 import { restartProblems } from "../processes/supervisor.ts";
 import { Progress, type StepEvent } from "../progress/progress.ts";
 import { RotationParticipant, workerRole } from "../rotation/participant.ts";
-import { beginRun, saveSpec } from "../spec/save.ts";
+import { recordPendingStart, saveSpec } from "../spec/save.ts";
 import { ApiMonitor } from "./api-monitor.ts";
 import { fetchNodeSettings } from "./discovery.ts";
 import type { NodeIdentity } from "./identity.ts";
@@ -66,7 +66,7 @@ class DetachableProgress extends Progress {
 
 /** Returns undefined while the machine has no address that a node can use. */
 const currentAddress = async ({ nodeIp, server, podCidr, worker }: WorkerFile): Promise<string | undefined> =>
-  nodeIp ? (await uplinkWith(nodeIp))?.address : chooseAddress(server, familyOf(podCidr), worker.address);
+  nodeIp ? (await uplinkWithAddress(nodeIp))?.address : chooseAddress(server, familyOf(podCidr), worker.address);
 
 /** Records the start with the machine's current address. Waits for an address, because the DHCP server may still be booting too. */
 async function recordStart(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<WorkerFile> {
@@ -74,13 +74,13 @@ async function recordStart(dir: DataDir, stored: WorkerFile, progress: Progress)
     (await pollUntil(() => currentAddress(stored), { interval: 500, timeout: ADDRESS_TIMEOUT })) ??
     (await nodeUplink(stored.nodeIp ?? stored.worker.address)).address;
   const address = (await currentAddress(stored)) ?? (await progress.run("node address", waitForAddress));
-  const cluster = beginRun(dir, stored, { worker: { ...stored.worker, address } });
-  claimNetworks(dir.path, { ...cluster, port: undefined });
+  const cluster = recordPendingStart(dir, stored, { worker: { ...stored.worker, address } });
+  recordClusterAllocation(dir.path, { ...cluster, port: undefined });
   return cluster;
 }
 
 /** Restarts on an address change, because the kubelet, its certificate and the pod network read the address only at startup. */
-const followAddress = (cluster: WorkerFile): (() => Promise<void>) =>
+const restartOnAddressChange = (cluster: WorkerFile): (() => Promise<void>) =>
   watchAddresses(async () => {
     const [before, address] = [cluster.worker.address, await currentAddress(cluster)];
     if (address && address !== before) requestRestart(`the machine's address has changed from ${before} to ${address}`);
@@ -102,10 +102,10 @@ async function statusOf(
   isDown: boolean,
 ): Promise<ClusterStatus> {
   // Fail fast while the API server is down, or `join NEW-URL`, which waits for this status, would consider the node hung.
-  const answer = isDown
+  const nodeStatus = isDown
     ? Promise.reject(new Error("connections to it fail"))
     : withTimeout(fetchNodeStatus(identity), STATUS_TIMEOUT, () => new Error("timed out"));
-  const { nodes, problems = [] } = await answer.catch((error: Error) => ({
+  const { nodes, problems = [] } = await nodeStatus.catch((error: Error) => ({
     nodes: [],
     problems: [
       error instanceof StatusError
@@ -113,7 +113,7 @@ async function statusOf(
         : problem("ApiServerUnreachable", cluster.server, error.message),
     ],
   }));
-  const components = componentRows(members, identity.nodeName);
+  const components = componentStatuses(members, identity.nodeName);
   return {
     id: cluster.id,
     ready: components.every(({ healthy }) => healthy) && nodes[0]?.ready === true,
@@ -152,13 +152,13 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   const session = openSession(dir, cluster);
   const { identity } = session;
   const group = new ComponentGroup(progress);
-  const end = new AbortController();
-  const unwatch = followAddress(cluster);
+  const abort = new AbortController();
+  const unwatch = restartOnAddressChange(cluster);
   let rotation: RotationParticipant | undefined;
   let monitor: ApiMonitor;
   let node: RunningNode | undefined;
   const stop = async (): Promise<void> => {
-    end.abort();
+    abort.abort();
     await unwatch();
     await rotation?.stop();
     await node?.stop();
@@ -169,7 +169,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await prepareForPods(dir, cluster, await podNetwork(cluster), reporter);
     const host = await machineHost(dir, cluster, cluster.worker.address);
     const agent = withOfflineCache(identity.agent, { dir: join(host.dir, "last-known"), isApiServerDown: () => monitor.isDown });
-    node = await startNode({ ...identity, agent }, host, nodeSettingsOf(cluster), reporter, end.signal);
+    node = await startNode({ ...identity, agent }, host, nodeSettingsOf(cluster), reporter, abort.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL belongs to another machine.
     await saveSpec(dir, cluster, { worker: cluster.worker, runtimeEndpoint: node.runtimeEndpoint, port: undefined });
@@ -178,21 +178,21 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   };
   try {
     await group.start(identity);
-    session.servers.follow(identity.agent);
+    session.servers.watchRecords(identity.agent);
     await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
-    monitor = new ApiMonitor([identity.agent, identity.kubelet], session.servers.pool, end.signal);
+    monitor = new ApiMonitor([identity.agent, identity.kubelet], session.servers.pool, abort.signal);
     const reporter = new DetachableProgress();
     reporter.observer = progress;
     const current = await withOfflineFallback(fetchNodeSettings(identity.agent), null);
     if (current) cluster = withSettings(cluster, current);
     const started = run(reporter);
     const check = () => started.then(() => checkNode(node!, identity, reporter)).then(() => true);
-    if (!current || !(await progress.interruptible(Promise.race([check(), monitor.wentDown])))) {
+    if (!current || !(await progress.interruptible(Promise.race([check(), monitor.firstOutage])))) {
       reporter.observer = undefined;
       const note = `${cluster.server} does not answer; running pods are not affected, and the node connects when it is back`;
       progress.step({ name: "API server", state: "failed", note, took: 0 });
       started.catch((error: unknown) => {
-        if (end.signal.aborted) return;
+        if (abort.signal.aborted) return;
         log.error("Failed to start the node", error);
         // The supervisor restarts this process.
         process.exit(1);

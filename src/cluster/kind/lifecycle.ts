@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type RunResult, run } from "../../platform/process.ts";
 import { knownClusters } from "../catalog/catalog.ts";
-import { byName } from "../catalog/select.ts";
+import { findByName } from "../catalog/select.ts";
 import { downCommand, upCommand } from "../lifecycle/launch-options.ts";
 import { environmentVersion } from "../model/default-version.ts";
 import { runsAsRoot } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
-import { namedDir, SYSTEM_STATE_DIR } from "../model/state-dir.ts";
+import { namedClusterDir, SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 import { isRoot } from "../model/user.ts";
 import { findKindCluster, type KindCluster } from "./clusters.ts";
 import { type Translation, translate } from "./config/translate.ts";
@@ -46,7 +46,7 @@ export async function reserveName(name: string): Promise<Disposable> {
   const scope = createHash("sha256").update(`${process.env.KUBUN_HOME}/${name}`).digest("hex");
   const lock = createServer().listen(`\0kubun-kind-${scope}`);
   await once(lock, "listening").catch((error: NodeJS.ErrnoException) => Promise.reject(error.code === "EADDRINUSE" ? existsError : error));
-  if (!byName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
+  if (!findByName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
   lock.close();
   throw findKindCluster(name) ? existsError : new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
 }
@@ -54,14 +54,14 @@ export async function reserveName(name: string): Promise<Disposable> {
 /** Translates the configuration, and chooses between this user and sudo. Changes nothing. */
 export async function planCreation(config: KindConfig, name: string, image: string | undefined): Promise<CreationPlan> {
   const planIn = async (dataDir: string, usesSudo: boolean): Promise<CreationPlan> => {
-    const options = { name, image, substitute: environmentVersion(), cwd: process.cwd(), logDir: join(dataDir, "log") };
+    const options = { name, image, fallbackVersion: environmentVersion(), cwd: process.cwd(), logDir: join(dataDir, "log") };
     return { ...(await translate(config, options)), name, dataDir, usesSudo };
   };
-  const userPlan = await planIn(namedDir(name), false);
+  const userPlan = await planIn(namedClusterDir(name), false);
   const reason = whyNotRootless(userPlan.values);
   if (!reason) return userPlan;
   await checkSudo(reason);
-  return planIn(process.env.KUBUN_HOME ? userPlan.dataDir : namedDir(name, SYSTEM_STATE_DIR), true);
+  return planIn(process.env.KUBUN_HOME ? userPlan.dataDir : namedClusterDir(name, SYSTEM_STATE_DIR), true);
 }
 
 /** Resolves with the output of `up` once the cluster is ready. */

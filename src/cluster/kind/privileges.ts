@@ -8,7 +8,7 @@ import { packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 import type { SpecValues } from "../model/spec.ts";
-import { specFrom } from "../model/spec-values.ts";
+import { specFromValues } from "../model/spec-values.ts";
 import { isRoot } from "../model/user.ts";
 
 /** The variables that a cluster reads, and that sudo would remove. */
@@ -21,7 +21,7 @@ export function whyNotRootless(values: SpecValues): string {
   const privileged = values.portMappings?.find(({ hostPort }) => hostPort && hostPort < lowestPort);
   if (privileged) return `Only root can listen on port ${privileged.hostPort}.\n`;
   if ((values.controlPlanes ?? 1) > 1) return "Several control plane nodes need root.\n";
-  if (isIPv6Only(specFrom(values))) return "An IPv6-only cluster needs root.\n";
+  if (isIPv6Only(specFromValues(values))) return "An IPv6-only cluster needs root.\n";
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
   return problems.length > 0 ? `To run nodes without root, this machine needs:\n${renderChecks(problems)}` : "";
 }

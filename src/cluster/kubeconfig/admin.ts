@@ -8,7 +8,7 @@ import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { startRemedy } from "../model/remedy.ts";
 import { clusterTitle } from "../model/title.ts";
-import { type ClusterAccess, Entries } from "./entries.ts";
+import { type ClusterAccess, KubeconfigDocument } from "./entries.ts";
 import { addKubeconfig, adminAccess, contextName, kubeconfigText } from "./kubeconfig.ts";
 import { currentContext, kubeconfigToExtend } from "./user-config.ts";
 
@@ -23,7 +23,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
   const failures: string[] = [];
   for (const file of new Set([cluster.kubeconfig, ...(cluster.kubeconfigs ?? [])])) {
     try {
-      const context = (await Entries.read(file, readTextFile(file))).contextOf(contextName(dir.path, cluster));
+      const context = (await KubeconfigDocument.read(file, readTextFile(file))).contextOf(contextName(dir.path, cluster));
       if (context) return { file, context };
       failures.push(`${file} has no context for it`);
     } catch (error) {

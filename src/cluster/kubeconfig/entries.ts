@@ -14,17 +14,17 @@ export interface ClusterAccess {
   /** See `ClusterConfig.formerCas`. */
   formerCas?: readonly string[] | undefined;
   /** The ID of a restored cluster, which distinguishes its entries from those of the original with the same CA. */
-  copyId?: string | undefined;
+  restoredClusterId?: string | undefined;
   certPem: string;
   keyPem: string;
 }
 
-type Identity = Pick<ClusterAccess, "caPem" | "formerCas" | "copyId">;
+type Identity = Pick<ClusterAccess, "caPem" | "formerCas" | "restoredClusterId">;
 export type Credentials = Identity & Pick<ClusterAccess, "certPem" | "keyPem">;
 
-const COPY_EXTENSION = "kubun.dev/restored";
+const RESTORED_EXTENSION = "kubun.dev/restored";
 
-export const copyExtension = (id: string): object => ({ name: COPY_EXTENSION, extension: { id } });
+export const restoredClusterExtension = (id: string): object => ({ name: RESTORED_EXTENSION, extension: { id } });
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
@@ -32,7 +32,7 @@ type Yaml = typeof import("../../api/config/syntax-tree.ts");
 type Kind = "cluster" | "user" | "context";
 
 /** The clusters, users and contexts of a kubeconfig. */
-export class Entries {
+export class KubeconfigDocument {
   readonly #document: Document;
   readonly #json: boolean;
   readonly #yaml: Yaml;
@@ -43,23 +43,23 @@ export class Entries {
     this.#yaml = yaml;
   }
 
-  static async read(file: string, text: string): Promise<Entries> {
+  static async read(file: string, text: string): Promise<KubeconfigDocument> {
     const yaml = await import("../../api/config/syntax-tree.ts");
     const { document, error } = yaml.parseTree(text, "preserving");
-    const refuse = (why: string) => new UsageError(`${file} is not a kubeconfig, and was not changed: ${why}`);
-    if (error) throw refuse(`line ${error.line}: ${error.message}`);
-    if (document.contents && !yaml.isMap(document.contents)) throw refuse("its top level is not a mapping");
-    return new Entries(document, text.trimStart().startsWith("{"), yaml);
+    const invalidFileError = (why: string) => new UsageError(`${file} is not a kubeconfig, and was not changed: ${why}`);
+    if (error) throw invalidFileError(`line ${error.line}: ${error.message}`);
+    if (document.contents && !yaml.isMap(document.contents)) throw invalidFileError("its top level is not a mapping");
+    return new KubeconfigDocument(document, text.trimStart().startsWith("{"), yaml);
   }
 
   /** Updates this cluster's entries under any name, since users and earlier versions named them differently. */
   refresh(access: ClusterAccess): void {
     for (const cluster of this.#clustersOf(access)) cluster.setIn(["cluster", "server"], access.server);
-    this.renew(access);
+    this.updateCertificates(access);
   }
 
   /** Replaces earlier certificates of this user and of the CA, and nothing else. Returns whether the file has any. */
-  renew(access: Credentials): boolean {
+  updateCertificates(access: Credentials): boolean {
     const users = this.#usersOf(access);
     for (const user of users) this.#setCredentials(user, access);
     const clusters = access.formerCas ? this.#clustersOf(access) : [];
@@ -85,8 +85,9 @@ export class Entries {
     const cluster = this.#ensureEntry("cluster", name);
     cluster.setIn(["cluster", "server"], access.server);
     cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
-    if (access.copyId) cluster.setIn(["cluster", "extensions"], this.#document.createNode([copyExtension(access.copyId)]));
-    else if (this.#copyIdOf(cluster)) cluster.deleteIn(["cluster", "extensions"]);
+    if (access.restoredClusterId)
+      cluster.setIn(["cluster", "extensions"], this.#document.createNode([restoredClusterExtension(access.restoredClusterId)]));
+    else if (this.#restoredClusterIdOf(cluster)) cluster.deleteIn(["cluster", "extensions"]);
     this.#setCredentials(this.#ensureEntry("user", name), access);
     const matching = this.#contextsOf(name);
     const context = matching.find((c) => c.get("name") === name) ?? matching[0] ?? this.#ensureEntry("context", name);
@@ -143,13 +144,13 @@ export class Entries {
 
   #clustersOf(identity: Identity): YAMLMap[] {
     const hasCa = (c: YAMLMap) => isCaOf(identity, String(c.getIn(["cluster", "certificate-authority-data"])));
-    return this.#list("cluster").filter((c) => hasCa(c) && this.#copyIdOf(c) === identity.copyId);
+    return this.#list("cluster").filter((c) => hasCa(c) && this.#restoredClusterIdOf(c) === identity.restoredClusterId);
   }
 
-  #copyIdOf(cluster: YAMLMap): unknown {
+  #restoredClusterIdOf(cluster: YAMLMap): unknown {
     const extensions = cluster.getIn(["cluster", "extensions"]);
     const all = this.#yaml.isSeq(extensions) ? extensions.items.filter((item): item is YAMLMap => this.#yaml.isMap(item)) : [];
-    return all.find((e) => e.get("name") === COPY_EXTENSION)?.getIn(["extension", "id"]);
+    return all.find((e) => e.get("name") === RESTORED_EXTENSION)?.getIn(["extension", "id"]);
   }
 
   /** Users of this cluster's contexts whose certificate has the same subject. */

@@ -9,8 +9,8 @@ import type { Certificate } from "../certificates/renewal.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { Owner } from "../model/owner.ts";
-import { type ClusterAccess, type Credentials, copyExtension, Entries } from "./entries.ts";
-import { changeShared, editShared } from "./shared-file.ts";
+import { type ClusterAccess, type Credentials, KubeconfigDocument, restoredClusterExtension } from "./entries.ts";
+import { updateSharedFile, updateSharedFileIfExists } from "./shared-file.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
@@ -27,18 +27,18 @@ export function contextName(dataDir: string, { name, contextPrefix = "kubun" }: 
   return ["kubun", ...(label && label !== "kubun" ? [label] : []), digits].join("-");
 }
 
-type Check = (entries: Entries, access: ClusterAccess) => void;
+type Check = (entries: KubeconfigDocument, access: ClusterAccess) => void;
 
-const copyIdOf = (cluster: ClusterFile | undefined): string | undefined => (cluster?.restoredFrom ? cluster.id : undefined);
+const restoredClusterIdOf = (cluster: ClusterFile | undefined): string | undefined => (cluster?.restoredFrom ? cluster.id : undefined);
 
 /** A kubeconfig with one cluster, one user and one context, all certificates inside. */
-export const kubeconfigText = ({ name, server, caPem, copyId, certPem, keyPem }: ClusterAccess): string => `apiVersion: v1
+export const kubeconfigText = ({ name, server, caPem, restoredClusterId, certPem, keyPem }: ClusterAccess): string => `apiVersion: v1
 kind: Config
 clusters:
 - name: ${name}
   cluster:
     server: ${server}
-    certificate-authority-data: ${base64(caPem)}${copyId ? `\n    extensions: ${JSON.stringify([copyExtension(copyId)])}` : ""}
+    certificate-authority-data: ${base64(caPem)}${restoredClusterId ? `\n    extensions: ${JSON.stringify([restoredClusterExtension(restoredClusterId)])}` : ""}
 contexts:
 - name: ${name}
   context:
@@ -61,27 +61,27 @@ export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Own
   const fresh = kubeconfigText(access);
   const change = async (before: string | undefined) => {
     if (!before?.trim() || before === fresh) return fresh;
-    const entries = await Entries.read(file, before);
+    const entries = await KubeconfigDocument.read(file, before);
     check?.(entries, access);
     entries.refresh(access);
     entries.add(access);
     return entries.text();
   };
   const isForOwner = (current: Owner, text: string) => current.uid === 0 && text === fresh && !file.startsWith("/root/.kube/");
-  return changeShared(file, change, { ownerOf: (current, text) => (owner && isForOwner(current, text) ? owner : current) });
+  return updateSharedFile(file, change, { ownerOf: (current, text) => (owner && isForOwner(current, text) ? owner : current) });
 }
 
 /**
  * Replaces the previous certificate in a kubeconfig with the renewed one. Other content is preserved, and a deleted file is not recreated.
  */
 export function renewKubeconfig(file: string, credentials: Credentials): Promise<void> {
-  return editShared(file, async (before) => {
+  return updateSharedFileIfExists(file, async (before) => {
     // Compare whole values, because one CA's text can be part of a bundle's.
     const values = new Set(before.split(/[^\w+/=]+/));
     const has = (pem: string) => values.has(base64(pem));
     if (has(credentials.caPem) ? has(credentials.certPem) : !credentials.formerCas) return before;
-    const entries = await Entries.read(file, before);
-    return entries.renew(credentials) ? entries.text() : before;
+    const entries = await KubeconfigDocument.read(file, before);
+    return entries.updateCertificates(credentials) ? entries.text() : before;
   });
 }
 
@@ -96,7 +96,7 @@ export async function maintainKubeconfigs(
   const credentials = ({ cert, key }: KeyPair): Credentials => ({
     caPem,
     formerCas: cluster?.formerCas,
-    copyId: copyIdOf(cluster),
+    restoredClusterId: restoredClusterIdOf(cluster),
     certPem: cert,
     keyPem: key,
   });
@@ -122,7 +122,12 @@ export function recordKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kub
 /** Reads the admin credentials of a cluster that has been started at least once. Throws if this user may not read the keys. */
 export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, "server">): ClusterAccess {
   const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
-  const credentials = { caPem: read("ca.crt"), copyId: copyIdOf(cluster), certPem: read("admin.crt"), keyPem: read("admin.key") };
+  const credentials = {
+    caPem: read("ca.crt"),
+    restoredClusterId: restoredClusterIdOf(cluster),
+    certPem: read("admin.crt"),
+    keyPem: read("admin.key"),
+  };
   return { name: contextName(dir.path, cluster), server: cluster.server, ...credentials };
 }
 
@@ -138,7 +143,7 @@ export async function removeFromKubeconfigs(dir: DataDir): Promise<string[]> {
   if (!cluster || !caPem) return [];
   const problems: string[] = [];
   for (const file of cluster.kubeconfigs ?? [cluster.kubeconfig ?? ""]) {
-    if (file) await removeFromKubeconfig(file, caPem, copyIdOf(cluster)).catch((error: Error) => problems.push(error.message));
+    if (file) await removeFromKubeconfig(file, caPem, restoredClusterIdOf(cluster)).catch((error: Error) => problems.push(error.message));
   }
   return problems;
 }
@@ -155,21 +160,21 @@ users: []
 /** Preflight check: throws UsageError if a cluster cannot be added to the file. */
 export async function checkKubeconfig(file: string): Promise<void> {
   if (!existsSync(file)) return;
-  await changeShared(file, async (before) => {
+  await updateSharedFile(file, async (before) => {
     accessSync(file, constants.W_OK);
-    if (before?.trim()) await Entries.read(file, before);
+    if (before?.trim()) await KubeconfigDocument.read(file, before);
     return before;
   });
 }
 
 /** Removes the cluster with this CA from a file. Deletes a file that kubun created if it becomes empty. */
-export async function removeFromKubeconfig(file: string, caPem: string, copyId?: string): Promise<void> {
+export async function removeFromKubeconfig(file: string, caPem: string, restoredClusterId?: string): Promise<void> {
   if (!existsSync(file)) return;
   const remove = async (before: string | undefined) => {
     if (!before?.includes(base64(caPem))) return before;
-    const entries = await Entries.read(file, before);
-    entries.remove({ caPem, copyId });
+    const entries = await KubeconfigDocument.read(file, before);
+    entries.remove({ caPem, restoredClusterId });
     return entries.text();
   };
-  await changeShared(file, remove, { empty: EMPTY });
+  await updateSharedFile(file, remove, { deleteIfEquals: EMPTY });
 }

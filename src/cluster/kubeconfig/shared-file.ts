@@ -27,17 +27,22 @@ export interface ChangeOptions {
   /** Chooses the owner of a new file, or a new owner for a plain one (see `isPlain`). */
   ownerOf?: (current: Owner, text: string) => Owner;
   /** If the new content equals this text, the file is deleted instead, provided that kubun created it (see `isPlain`). */
-  empty?: string;
+  deleteIfEquals?: string;
 }
 
-function store(path: string, before: string | undefined, text: string, { ownerOf = (current) => current, empty }: ChangeOptions): void {
+function store(
+  path: string,
+  before: string | undefined,
+  text: string,
+  { ownerOf = (current) => current, deleteIfEquals }: ChangeOptions,
+): void {
   const file = realPath(path);
   const current = statSync(before === undefined ? dirname(file) : file);
   const { uid, gid } = isRoot() ? ownerOf(current, text) : current;
   const create = () => writeAtomic(file, text, 0o600, (fd) => isRoot() && fchownSync(fd, uid, gid));
   if (before === undefined || (uid !== current.uid && isPlain(path))) return create();
   if (text === before) return;
-  if (text === empty && isPlain(path)) rmSync(file);
+  if (text === deleteIfEquals && isPlain(path)) rmSync(file);
   else editFile(file, text);
 }
 
@@ -46,7 +51,7 @@ function store(path: string, before: string | undefined, text: string, { ownerOf
  * its content. A new one is private, and belongs to the owner of its directory.
  * @throws UsageError with the system's error if the file cannot be read or written
  */
-export async function changeShared(
+export async function updateSharedFile(
   path: string,
   change: (before: string | undefined) => Promise<string | undefined>,
   options: ChangeOptions = {},
@@ -68,11 +73,11 @@ export async function changeShared(
   }
 }
 
-/** As `changeShared`, for a file that exists. Most calls change nothing, and those take no lock. */
-export async function editShared(path: string, change: (before: string) => Promise<string>): Promise<void> {
+/** As `updateSharedFile`, for a file that exists. Most calls change nothing, and those take no lock. */
+export async function updateSharedFileIfExists(path: string, change: (before: string) => Promise<string>): Promise<void> {
   if (!existsSync(path)) return;
   const currentText = readTextFile(path);
-  if ((await change(currentText)) !== currentText) await changeShared(path, async (before) => before && change(before));
+  if ((await change(currentText)) !== currentText) await updateSharedFile(path, async (before) => before && change(before));
 }
 
 /** Locks by exclusive file creation, as kubectl and kind do. */

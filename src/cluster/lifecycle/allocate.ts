@@ -5,39 +5,39 @@ import { isDeepStrictEqual } from "node:util";
 import { familyOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { isLinux } from "../../platform/system.ts";
-import { reservedBy } from "../catalog/catalog.ts";
+import { clustersToAvoid } from "../catalog/catalog.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import type { Choice } from "../machine/choose-networks.ts";
+import type { ChosenCidrs } from "../machine/choose-networks.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { choosePort } from "../machine/choose-port.ts";
-import { type Claim, claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
-import { canListen, holderOf, listeners, processOf } from "../machine/listeners.ts";
-import { claimNetworks, lockNetworkAllocation, type Neighbour, neighbours } from "../machine/neighbours.ts";
+import { cidrsUsedByClusters, cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
+import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
+import { type ClusterAllocation, localClusterAllocations, lockNetworkAllocation, recordClusterAllocation } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { alreadyStarting, isRunning } from "../model/data-dir.ts";
+import { alreadyStartingError, isRunning } from "../model/data-dir.ts";
 import { checkIPv6 } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
-import { pickSpec, portOf } from "../model/spec-values.ts";
+import { apiServerPortOf, pickSpec } from "../model/spec-values.ts";
 import { otherClusterTitle } from "../model/title.ts";
 import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 
 /**
- * Describes what holds a port, or returns undefined if it is free. `own` is the calling cluster. A port that a starting
+ * Describes what holds a port, or returns undefined if it is free. `clusterId` is the caller's cluster. A port that a starting
  * or crashed cluster has only recorded counts as taken, unless the user asked for it.
  */
 function portHolder(
-  own: string | undefined,
+  clusterId: string | undefined,
   onAllAddresses: boolean,
   isRequested: boolean,
-  reserved: readonly Neighbour[],
+  reserved: readonly ClusterAllocation[],
 ): (port: number) => string | undefined {
   const all = listeners();
-  const clusters = [...neighbours(), ...reserved].filter((c) => c.id !== own);
+  const clusters = [...localClusterAllocations(), ...reserved].filter((c) => c.id !== clusterId);
   return (port) => {
-    const holder = holderOf(port, all, onAllAddresses);
+    const holder = conflictingListener(port, all, onAllAddresses);
     const cluster = clusters.find((c) => c.port === port);
     const isTaken = isLinux ? holder !== undefined : !canListen(port);
     if (!isTaken && (isRequested || !cluster)) return undefined;
@@ -50,24 +50,24 @@ function allocateNetworks(
   stored: ClusterFile | undefined,
   spec: ResolvedSpec,
   request: SpecValues,
-  reserved: readonly Neighbour[],
-): Choice {
+  reserved: readonly ClusterAllocation[],
+): ChosenCidrs {
   const { podCidr, serviceCidr, runtime } = spec;
   // The machine has no route to isolated nodes. Default CIDRs still avoid its networks, so that pods can reach those.
   if (spec.isolateNodes && stored) return { podCidr, serviceCidr, notes: [] };
-  const isRequested = ({ cidr }: Claim) =>
+  const isRequested = ({ cidr }: UsedCidr) =>
     (["podCidr", "serviceCidr"] as const).some((kind) => request[kind] && overlaps(cidr, parseNetwork(spec[kind])));
-  const claims = machineClaims(stored?.id).filter((claim) => !(spec.isolateNodes && (claim.cluster || isRequested(claim))));
+  const usedCidrs = cidrsUsedOnMachine(stored?.id).filter((used) => !(spec.isolateNodes && (used.cluster || isRequested(used))));
   if (!stored) {
     const fixed = { podCidr: request.podCidr && podCidr, serviceCidr: request.serviceCidr && serviceCidr };
-    const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" || spec.isolateNodes ? [] : claimsOfNeighbours(reserved);
-    return chooseNetworks(fixed, [...claims, ...avoided], familyOf(podCidr));
+    const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" || spec.isolateNodes ? [] : cidrsUsedByClusters(reserved);
+    return chooseNetworks(fixed, [...usedCidrs, ...avoided], familyOf(podCidr));
   }
   const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
   // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for conflicting routes.
   const bridgeExists = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
   // A cluster without a node does not route its CIDRs, so they cannot conflict.
-  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, claims) };
+  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, usedCidrs) };
 }
 
 function allocatePort(
@@ -75,9 +75,9 @@ function allocatePort(
   stored: ClusterFile | undefined,
   spec: ResolvedSpec,
   request: SpecValues,
-  reserved: readonly Neighbour[],
+  reserved: readonly ClusterAllocation[],
 ): { port: number; notes: string[] } {
-  if (stored && spec.port === portOf(stored)) {
+  if (stored && spec.port === apiServerPortOf(stored)) {
     // The load balancer of a highly available cluster outlives the main process, and keeps its port.
     if ((stored.controlPlanes ?? 1) > 1) return { port: request.port ?? spec.port, notes: [] };
     if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored))) return { port: spec.port, notes: [] };
@@ -92,18 +92,18 @@ function allocatePort(
  *
  * @throws UsageError if a CIDR or port that was requested explicitly, or that cannot change, is in use
  */
-export function allocate(
+export function allocateCidrsAndPort(
   dir: DataDir,
   stored: ClusterFile | undefined,
   spec: ResolvedSpec,
   request: SpecValues,
 ): { spec: ResolvedSpec; notes: string[] } {
-  const reserved = stored ? [] : reservedBy(spec.name);
+  const reserved = stored ? [] : clustersToAvoid(spec.name);
   const { notes, ...networks } = allocateNetworks(stored, spec, request, reserved);
   podCidrOf(networks.podCidr, spec.nodes - 1);
   checkIPv6(
     spec.ipv6 ?? {},
-    neighbours().flatMap((other) => (other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other))),
+    localClusterAllocations().flatMap((other) => (other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other))),
   );
   const { port, notes: portNotes } = allocatePort(dir, stored, spec, request, reserved);
   return { spec: { ...spec, ...networks, port }, notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...portNotes] };
@@ -114,7 +114,7 @@ export function allocate(
  * its fixed settings.
  * @param newOwner undefined keeps the cluster's owner, and root removes it
  */
-export function reserve(
+export function reserveCidrsAndPort(
   dir: DataDir,
   stored: ClusterFile | undefined,
   desired: ResolvedSpec,
@@ -122,12 +122,12 @@ export function reserve(
   newOwner?: Owner,
 ): ResolvedSpec {
   using _ = lockNetworkAllocation();
-  if (!stored && dir.read()) throw alreadyStarting(dir);
-  const { spec, notes } = allocate(dir, stored, desired, request);
+  if (!stored && dir.read()) throw alreadyStartingError(dir);
+  const { spec, notes } = allocateCidrsAndPort(dir, stored, desired, request);
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
   const cluster = stored ?? dir.create({ ...pickSpec(spec, ({ change }) => change !== "restart"), owner });
   if (!isDeepStrictEqual(owner, cluster.owner)) dir.write({ ...dir.read()!, owner });
-  if (spec.runtime !== "none") claimNetworks(dir.path, { ...cluster, ...spec });
+  if (spec.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, ...spec });
   for (const note of notes) process.stdout.write(`${note}\n`);
   return spec;
 }

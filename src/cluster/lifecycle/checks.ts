@@ -11,12 +11,12 @@ import { isDeno } from "../../platform/runtime/name.ts";
 import { isLinux } from "../../platform/system.ts";
 import { gateWarnings } from "../components/model/gate-warnings.ts";
 import { checkMemberSpec, readMembership } from "../control-plane/machines/membership.ts";
-import { checkFewerNodes } from "../deletion.ts";
+import { checkScaleDown } from "../deletion.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import { faultsFile } from "../hosts/faults.ts";
-import { clockBehind, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
-import { holderOf, listeners } from "../machine/listeners.ts";
+import { clockBehindWarning, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
+import { conflictingListener, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -28,18 +28,18 @@ import type { Problem } from "../model/problems.ts";
 import { isError, preventsStart } from "../model/problems.ts";
 import { remedy } from "../model/remedy.ts";
 import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model/spec.ts";
-import { fieldOf, hasArguments } from "../model/spec.ts";
+import { fieldPlaceholder, hasComponentArguments } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { valuesOf } from "../model/spec-values.ts";
+import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
-import { nameOrPlace } from "../model/title.ts";
+import { nameOrDirectory } from "../model/title.ts";
 import { versionOf } from "../model/upgrade.ts";
 import type { Owner } from "../model/user.ts";
 import { isInClusterNamespaces, isRoot } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
-import { droppedItems } from "../spec/resolve.ts";
+import { droppedItemWarnings } from "../spec/resolve.ts";
 
 /** Throws a UsageError for a spec that this user, operating system or JavaScript runtime cannot start. */
 export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): void {
@@ -73,9 +73,11 @@ async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<stri
 
 function checkAddress(key: SettingKey, ip: string | undefined, alternative: string): void {
   if (ip === undefined || ip.startsWith("127.") || isInClusterNamespaces()) return;
-  const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
-  if (!own.includes(ip))
-    throw new SpecError(`${fieldOf(key)} ${ip}: this machine has no such address: choose one of ${own.join(", ")}, or ${alternative}`);
+  const localAddresses = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
+  if (!localAddresses.includes(ip))
+    throw new SpecError(
+      `${fieldPlaceholder(key)} ${ip}: this machine has no such address: choose one of ${localAddresses.join(", ")}, or ${alternative}`,
+    );
 }
 
 function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec): void {
@@ -84,15 +86,15 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
     throw new SpecError(`{addons.manifests} ${manifests}: no such directory: create it, or choose another`);
   const missing = !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
   if (missing) throw new SpecError(`{nodes.mounts}: ${missing.hostPath} does not exist: create it, or remove the mount`);
-  const values = valuesOf(spec);
+  const values = specToValues(spec);
   for (const key of ["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const)
-    if (values[key] && !existsSync(values[key])) throw new SpecError(`${fieldOf(key)} ${values[key]}: no such file`);
+    if (values[key] && !existsSync(values[key])) throw new SpecError(`${fieldPlaceholder(key)} ${values[key]}: no such file`);
 }
 
 /** Checks the files, addresses and arguments that a spec names. Returns warnings, as templates of a SpecError; throws a UsageError. */
 export async function checkSpec(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
   if (stored) checkMemberSpec(dir, stored, spec);
-  if (stored) checkFewerNodes(dir, stored, spec.nodes);
+  if (stored) checkScaleDown(dir, stored, spec.nodes);
   checkEncryption(spec, stored, dir);
   checkAddress("bindAddress", boundAddress(spec), "local");
   checkAddress("nodeIp", spec.nodeIp, '"" for the default');
@@ -101,8 +103,8 @@ export async function checkSpec(dir: DataDir, stored: ClusterFile | undefined, s
   if (spec.runtime !== "none") chooseMtu(spec, undefined);
   return [
     ...(await checkGates(spec, request)),
-    ...(stored ? droppedItems(stored, request) : []),
-    ...(hasArguments(spec) ? await checkArguments(spec, dir.path) : []),
+    ...(stored ? droppedItemWarnings(stored, request) : []),
+    ...(hasComponentArguments(spec) ? await checkArguments(spec, dir.path) : []),
   ];
 }
 
@@ -133,12 +135,12 @@ export async function checkData(dir: DataDir, stored: ClusterFile | undefined, {
     stored &&
     existsSync(faultsFile(stored)) &&
     `network faults are injected between hosts: ${remedy("hosts list")} shows them, ${remedy("hosts heal")} removes them`;
-  return [faults, clockBehind(Date.now(), installTime())].filter((note) => typeof note === "string");
+  return [faults, clockBehindWarning(Date.now(), installTime())].filter((note) => typeof note === "string");
 }
 
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */
 export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec): Promise<void> {
-  const state = `\nThe cluster ${nameOrPlace(dir)} is still running, and was not changed.`;
+  const state = `\nThe cluster ${nameOrDirectory(dir)} is still running, and was not changed.`;
   throwIfProblem(diskProblems(dir).find(isError), state);
   const status = await fetchStatus(stored.runDir).catch(() => undefined);
   throwIfProblem(
@@ -146,6 +148,6 @@ export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: 
     state,
   );
   const port = spec.registry && spec.registryPort;
-  if (port && port !== Number(readText(dir.file("registry/port"))) && holderOf(port, listeners(), false))
+  if (port && port !== Number(readText(dir.file("registry/port"))) && conflictingListener(port, listeners(), false))
     throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}${state}`);
 }

@@ -5,9 +5,9 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { adminApi, PROBE_TIMEOUT } from "../control-plane/machines/admin.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE, readMembership } from "../control-plane/machines/membership.ts";
-import { readRecords } from "../control-plane/machines/records.ts";
-import { BEFORE_RECOVERY } from "../control-plane/machines/recover.ts";
-import { enrollControlPlane, moveControlPlane } from "../join/control-plane.ts";
+import { readMachineRecords } from "../control-plane/machines/records.ts";
+import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
+import { enrollControlPlane, rejoinControlPlane } from "../join/control-plane.ts";
 import { abandonJoin } from "../join/control-plane-leave.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
@@ -15,25 +15,25 @@ import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { sudoUser } from "../model/owner.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
-import { interactiveStop } from "../node/stop-pods.ts";
+import { interactiveStopOptions } from "../node/stop-pods.ts";
 import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import { isOwnCa } from "../tokens/text.ts";
 import { checkDiskSpace } from "./checks.ts";
-import type { Join } from "./join-worker.ts";
-import { resolveOnMachine } from "./launch.ts";
+import type { JoinRequest } from "./join-worker.ts";
+import { resolveLocalSpec } from "./launch.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
 import type { Reporter } from "./up.ts";
 import { up } from "./up.ts";
 
-const holdsOwnCluster = (dir: DataDir): UsageError =>
+const dataDirInUseError = (dir: DataDir): UsageError =>
   new UsageError(`${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
 
 /** Throws a UsageError if the server's cluster no longer lists this machine, as after its removal. */
 async function checkListed(dir: DataDir, stored: ClusterFile, server: string): Promise<void> {
   if (!readMembership(dir)?.peers) return;
   using api = adminApi(dir, stored, [server], PROBE_TIMEOUT);
-  const records = await readRecords(api).catch(() => undefined);
+  const records = await readMachineRecords(api).catch(() => undefined);
   if (records?.has(nodeName(stored, 0)) === false)
     throw new UsageError(
       `this machine was removed from the cluster at ${server}: run ${remedy("leave --force --keep-volumes")}, and join again`,
@@ -44,7 +44,7 @@ async function checkListed(dir: DataDir, stored: ClusterFile, server: string): P
  * Handles `join` on a machine that has already joined. The URL and token may repeat the original join, as after a reboot, or point to
  * a newer generation of the cluster (after a restore or recovery), which the machine then joins. Otherwise throws a UsageError.
  */
-async function handleRejoin({ dir, server, token, choices }: Join, stored: ClusterFile): Promise<void> {
+async function handleRejoin({ dir, server, token, nodeOptions }: JoinRequest, stored: ClusterFile): Promise<void> {
   const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
   if (token && !isOwnCa(token.caHash, ca, stored.formerCas))
     throw new UsageError(`this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`);
@@ -64,16 +64,16 @@ async function handleRejoin({ dir, server, token, choices }: Join, stored: Clust
     throw new UsageError(
       `the cluster was restored or recovered at ${server}: add a --token from 'kubun token create --control-plane' there`,
     );
-  const found = await discover(server, token);
-  await checkNodeArguments(choices, found.settings);
-  resolveOnMachine(dir, stored, choices);
+  const discovery = await discover(server, token);
+  await checkNodeArguments(nodeOptions, discovery.settings);
+  resolveLocalSpec(dir, stored, nodeOptions);
   checkDiskSpace(dir);
-  await moveControlPlane(dir, stored, { server, token, found }, () => takeDown(dir, interactiveStop()));
-  process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(BEFORE_RECOVERY)}\n`);
+  await rejoinControlPlane(dir, stored, { server, token, discovery }, () => takeDown(dir, interactiveStopOptions()));
+  process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(PRE_RECOVERY_DIR)}\n`);
 }
 
 /** Removes everything that a failed first start created, above all the CA keys, unless etcd may depend on this machine. */
-async function undo(dir: DataDir): Promise<void> {
+async function rollBackJoin(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster || !readMembership(dir)?.joining) return;
   await takeDown(dir, { gracePeriod: 0 });
@@ -81,33 +81,35 @@ async function undo(dir: DataDir): Promise<void> {
   else process.stderr.write(`The join could not be undone: run the same line again to complete it, or ${remedy("leave")}.\n`);
 }
 
-export async function joinControlPlane(join: Join, report: Reporter): Promise<number> {
-  const { dir, server, token, choices } = join;
+export async function joinControlPlane(join: JoinRequest, report: Reporter): Promise<number> {
+  const { dir, server, token, nodeOptions } = join;
   const stored = dir.read();
   if (stored?.worker) throw new UsageError(`this machine is a worker node: run ${remedy("leave")} first`);
-  if (stored && roleOf(stored) === "first" && !readMembership(dir)) throw holdsOwnCluster(dir);
+  if (stored && roleOf(stored) === "first" && !readMembership(dir)) throw dataDirInUseError(dir);
   if (stored && (readMembership(dir) || isRunning(stored))) {
     await handleRejoin(join, stored);
-    if (roleOf(dir.read()) === "first") throw holdsOwnCluster(dir);
-    return up(dir, choices, join, report);
+    if (roleOf(dir.read()) === "first") throw dataDirInUseError(dir);
+    return up(dir, nodeOptions, join, report);
   }
   if (!server || !token)
     throw new UsageError(
       "a first join needs a URL and --token: 'kubun token create --control-plane' on a control plane machine prints the line",
     );
-  const found = await discover(server, token);
-  await checkNodeArguments(choices, found.settings);
+  const discovery = await discover(server, token);
+  await checkNodeArguments(nodeOptions, discovery.settings);
   if (stored?.server)
     throw new UsageError(`${dir.file(MEMBERSHIP_FILE)} is missing: run ${remedy("leave --keep-volumes")}, and join again`);
   // An earlier join was killed while it wrote the keys.
   if (stored) await dir.purge({ keepsVolumes: true });
   const checklist = new Checklist();
   await checklist
-    .run("cluster keys", () => enrollControlPlane(dir, { server, token, found }, { runtime: "embedded", owner: sudoUser(), ...choices }))
+    .run("cluster keys", () =>
+      enrollControlPlane(dir, { server, token, discovery }, { runtime: "embedded", owner: sudoUser(), ...nodeOptions }),
+    )
     .finally(() => checklist.close());
   try {
     return await up(dir, {}, join, report);
   } finally {
-    await undo(dir);
+    await rollBackJoin(dir);
   }
 }

@@ -5,8 +5,8 @@ import { familyOf } from "../../api/rules/ip.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { resetServers, SERVERS_FILE, storedGeneration } from "../control-plane/machines/server-list.ts";
 import { checkServer, discover } from "../join/discovery.ts";
-import type { WorkerChoices } from "../join/enroll.ts";
-import { addressOf, checkSameCluster, enroll, enrollAgain } from "../join/enroll.ts";
+import type { JoinNodeOptions } from "../join/enroll.ts";
+import { checkSameCluster, enroll, reenroll, resolveNodeAddress } from "../join/enroll.ts";
 import { tryDeregister } from "../join/leave.ts";
 import type { WorkerFile } from "../join/worker-dir.ts";
 import { isWorker } from "../join/worker-dir.ts";
@@ -21,17 +21,17 @@ import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import type { JoinToken } from "../tokens/text.ts";
 import { checkNode } from "./checks.ts";
-import { launch, resolveOnMachine } from "./launch.ts";
+import { launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
-import { keepsRunning, readAfterStart } from "./version.ts";
+import { isRunningAndResponsive, readAfterStart } from "./version.ts";
 
-export interface Join extends LaunchOptions {
+export interface JoinRequest extends LaunchOptions {
   dir: DataDir;
   server: string | undefined;
   token: JoinToken | undefined;
   /** Only the options that the user set. The others keep their values. */
-  choices: WorkerChoices;
+  nodeOptions: JoinNodeOptions;
 }
 
 /** Undoes a failed first start, on the machine and in the cluster. */
@@ -42,28 +42,28 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await dir.purge({ keepsVolumes: true });
 }
 
-const mainProcess = ({ dir, verbosity }: Join, spec: ResolvedSpec, onReady: () => Promise<void>): MainProcess => ({
+const mainProcess = ({ dir, verbosity }: JoinRequest, spec: ResolvedSpec, onReady: () => Promise<void>): MainProcess => ({
   dir,
   command: "join",
   plan: { spec, kubeconfig: "", verbosity },
   onReady,
 });
 
-async function joinFirstTime(join: Join, onReady: () => Promise<void>): Promise<number> {
-  const { dir, server, token, choices } = join;
+async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
+  const { dir, server, token, nodeOptions } = join;
   if (!server || !token)
     throw new UsageError("a first join needs a URL and --token: 'kubun token create' on the control plane prints the line");
-  const found = await discover(server, token);
-  await checkNodeArguments(choices, found.settings);
-  const needsRuntimeFs = await checkNode(dir, { ...found.settings, ...choices });
+  const discovery = await discover(server, token);
+  await checkNodeArguments(nodeOptions, discovery.settings);
+  const needsRuntimeFs = await checkNode(dir, { ...discovery.settings, ...nodeOptions });
   const checklist = new Checklist();
   const { isNewNode } = await checklist
-    .run("TLS bootstrap", () => enroll(dir, server, token, found, { runtime: "embedded", owner: sudoUser(), ...choices }))
+    .run("TLS bootstrap", () => enroll(dir, server, token, discovery, { runtime: "embedded", owner: sudoUser(), ...nodeOptions }))
     .finally(() => checklist.close());
   let wasReady = false;
   try {
     if (needsRuntimeFs) enableRuntimeFs(dir);
-    const main = mainProcess(join, resolveOnMachine(dir, dir.read(), {}), () => {
+    const main = mainProcess(join, resolveLocalSpec(dir, dir.read(), {}), () => {
       wasReady = true;
       return onReady();
     });
@@ -74,7 +74,7 @@ async function joinFirstTime(join: Join, onReady: () => Promise<void>): Promise<
 }
 
 /** Stops the main process, which still uses the previous URLs. Throws a UsageError first unless the new URL serves the cluster's CA. */
-async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise<void> {
+async function switchServer(server: string, dir: DataDir, stored: WorkerFile): Promise<void> {
   const generation = await checkServer(server, stored.worker.ca, storedGeneration(dir.file(SERVERS_FILE)));
   await cancelRestart(dir, stored);
   resetServers(dir.file(SERVERS_FILE), server, generation);
@@ -85,21 +85,21 @@ async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise
 const hasNewerGeneration = async (dir: DataDir, { server, worker }: WorkerFile): Promise<boolean> =>
   (await fetchGeneration(server, worker.ca).catch(() => 0)) > storedGeneration(dir.file(SERVERS_FILE));
 
-async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<void>): Promise<number> {
-  const { dir, server = stored.server, token, choices } = join;
+async function restart(join: JoinRequest, stored: WorkerFile, onReady: () => Promise<void>): Promise<number> {
+  const { dir, server = stored.server, token, nodeOptions } = join;
   if (token) checkSameCluster(stored, token);
-  await checkNodeArguments(choices, stored.worker.settings);
-  const isUp = await keepsRunning(stored);
+  await checkNodeArguments(nodeOptions, stored.worker.settings);
+  const isUp = await isRunningAndResponsive(stored);
   // A --node-ip that equals the node's current address does not count as a changed setting.
-  const spec = resolveOnMachine(
+  const spec = resolveLocalSpec(
     dir,
-    choices.nodeIp === stored.worker.address ? { ...stored, nodeIp: choices.nodeIp } : stored,
-    choices,
+    nodeOptions.nodeIp === stored.worker.address ? { ...stored, nodeIp: nodeOptions.nodeIp } : stored,
+    nodeOptions,
     isUp,
   );
   const changesServer = server !== stored.server || (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
   if (isUp && !changesServer) {
-    if (token) await enrollAgain(dir, stored, token);
+    if (token) await reenroll(dir, stored, token);
     process.stdout.write(`already running (process ${stored.pid})\n`);
     await onReady();
     return 0;
@@ -109,14 +109,14 @@ async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<vo
       `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );
   await checkNode(dir, spec);
-  if (choices.nodeIp) await addressOf(server, choices.nodeIp, familyOf(spec.podCidr));
-  if (changesServer) await moveTo(server, dir, stored);
-  if (token) await enrollAgain(dir, { ...stored, server }, token);
+  if (nodeOptions.nodeIp) await resolveNodeAddress(server, nodeOptions.nodeIp, familyOf(spec.podCidr));
+  if (changesServer) await switchServer(server, dir, stored);
+  if (token) await reenroll(dir, { ...stored, server }, token);
   return launch(mainProcess(join, spec, onReady), stored, join.detach || isUp);
 }
 
 /** Resolves with the exit code. */
-export async function joinWorker(join: Join, onReady: () => Promise<void>): Promise<number> {
+export async function joinWorker(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
   const stored = await readAfterStart(join.dir);
   if (!stored) return joinFirstTime(join, onReady);
   if (!isWorker(stored))

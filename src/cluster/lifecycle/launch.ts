@@ -5,27 +5,27 @@ import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
-import type { MainProcess, Preloaded } from "../main-process.ts";
+import type { MainProcess, PreloadedProcess } from "../main-process.ts";
 import { detach, receivePlan, redirectErrorsToLog, runAsDetachedChild, runInForeground } from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
-import { setSubject, startRemedy } from "../model/remedy.ts";
+import { setTargetCluster, startRemedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { settingRows } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { isSameValue, valuesOf } from "../model/spec-values.ts";
+import { isSameValue, specToValues } from "../model/spec-values.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
 
-export function resolveOnMachine(dir: DataDir, stored: ClusterFile | undefined, request: SpecValues, staysRunning = false): ResolvedSpec {
+export function resolveLocalSpec(dir: DataDir, stored: ClusterFile | undefined, request: SpecValues, staysRunning = false): ResolvedSpec {
   return resolveSpec(stored, request, {
     path: dir.path,
     state: staysRunning ? "running" : stored?.pid === undefined ? "stopped" : "containers",
     nodeName: nodeNameOf(),
-    lostRuntime: !staysRunning && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
+    isRuntimeSocketMissing: !staysRunning && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
   });
 }
 
@@ -37,13 +37,13 @@ function savedPlan(dir: DataDir, verbosity: number): StartPlan {
   const stored = dir.read();
   if (!stored) throw new UsageError(`no cluster in ${dir.path}`);
   checkEncryption(stored, stored, dir);
-  return { spec: resolveOnMachine(dir, stored, {}), kubeconfig: lastKubeconfig(dir, stored), verbosity };
+  return { spec: resolveLocalSpec(dir, stored, {}), kubeconfig: lastKubeconfig(dir, stored), verbosity };
 }
 
 const noop = async (): Promise<void> => {};
 
 /** Starts a detached main process with the saved spec. */
-export const startSaved = (command: MainProcess["command"], dir: DataDir, verbosity = 0): Promise<number> =>
+export const startWithSavedSpec = (command: MainProcess["command"], dir: DataDir, verbosity = 0): Promise<number> =>
   detach({ dir, command, plan: savedPlan(dir, verbosity), onReady: noop });
 
 /** The detached process. Without a plan from its parent, as after a crash, it starts the saved spec. */
@@ -67,7 +67,7 @@ export async function runDetached(
   const plan = receivePlan();
   if (isPreloaded && !plan) return 0;
   const dir = new DataDir(dataDir);
-  setSubject(dir);
+  setTargetCluster(dir);
   if (isPreloaded) redirectErrorsToLog(dir);
   return runAsDetachedChild({ dir, command, plan: plan ?? savedPlan(dir, verbosity), onReady: noop });
 }
@@ -80,7 +80,7 @@ export function appendToError(error: unknown, line: string): unknown {
 }
 
 function describeState(dir: DataDir, before: ClusterFile, after: ClusterFile): string {
-  const [earlier, current] = [valuesOf(before), valuesOf(after)];
+  const [earlier, current] = [specToValues(before), specToValues(after)];
   const changed = settingRows.flatMap(([key, { field }]) =>
     isSameValue(key, earlier[key], current[key]) ? [] : `${field} ${JSON.stringify(current[key])}`,
   );
@@ -99,7 +99,7 @@ export async function launch(
   main: MainProcess,
   stored: ClusterFile | undefined,
   detaches: boolean,
-  preloaded?: Preloaded,
+  preloaded?: PreloadedProcess,
 ): Promise<number> {
   const { dir, plan } = main;
   const wasRunning = stored?.pid !== undefined && isSupervised(stored);
@@ -111,7 +111,7 @@ export async function launch(
     try {
       if (wasRunning) {
         process.stdout.write("the start failed; going back to the earlier settings\n");
-        await startSaved(main.command, dir, plan.verbosity);
+        await startWithSavedSpec(main.command, dir, plan.verbosity);
       }
     } catch (rollbackError) {
       process.stderr.write(`kubun: failed to start with the earlier settings: ${(rollbackError as Error).message}\n`);

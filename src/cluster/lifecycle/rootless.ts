@@ -7,17 +7,17 @@ import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
 import { freePort } from "../machine/free-port.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
-import { boundAddress, LOCAL } from "../model/bind-address.ts";
+import { BIND_LOCAL, boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { alreadyStarting } from "../model/data-dir.ts";
+import { alreadyStartingError } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { isRoot, type Owner, sudoUser } from "../model/user.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { canUseNamespaces, createNamespaces, hasNamespaces, removeNamespaces, runInNamespaces } from "../rootless/namespaces.ts";
-import { reserve } from "./allocate.ts";
+import { reserveCidrsAndPort } from "./allocate.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { upCommand } from "./launch-options.ts";
 
@@ -25,10 +25,10 @@ const USAGE_EXIT_CODE = 2;
 
 /** Throws UsageError, before anything is created, for what this user cannot start here. */
 function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): void {
-  const refuse = (what: string) => needsRoot(`${what} needs root`);
-  if (spec.runtime === "containerd" || spec.runtime === "external") throw refuse("a container runtime other than the embedded one");
-  if (spec.etcd) throw refuse("a node with an external etcd");
-  if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes)) throw refuse("a node on one address of this machine");
+  const needsRootError = (what: string) => needsRoot(`${what} needs root`);
+  if (spec.runtime === "containerd" || spec.runtime === "external") throw needsRootError("a container runtime other than the embedded one");
+  if (spec.etcd) throw needsRootError("a node with an external etcd");
+  if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes)) throw needsRootError("a node on one address of this machine");
   if (stored && hasNamespaces(stored)) return;
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
   if (problems.length === 0) return;
@@ -48,8 +48,13 @@ async function prepare(
 ): Promise<number> {
   if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
-  return reserve(dir, dir.read(), { bindAddress: LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) }, request, owner)
-    .port;
+  return reserveCidrsAndPort(
+    dir,
+    dir.read(),
+    { bindAddress: BIND_LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) },
+    request,
+    owner,
+  ).port;
 }
 
 /** Does the machine-wide setup that is not possible inside the cluster's namespaces: bridge netfilter and the shutdown hook. */
@@ -63,11 +68,11 @@ function lockCreation(dir: DataDir): Disposable {
   const lock = tryLockDirectory(dir.path);
   if (lock && !canUseNamespaces(dir.read()!)) return lock;
   lock?.[Symbol.dispose]();
-  throw alreadyStarting(dir);
+  throw alreadyStartingError(dir);
 }
 
 /** Cleans up after a start that failed before it had a node, so that `sudo kubun up` can still use the directory. */
-async function abandon(dir: DataDir, isNew: boolean): Promise<void> {
+async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
   const cluster = dir.read();
   if (!cluster || nodeHomes(dir, cluster).length > 0) return;
   dir.write({ ...cluster, rootless: undefined });
@@ -97,7 +102,7 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
     // After a usage error, keep the namespaces if a different `up` command created them.
     if (cluster && cluster.pid === undefined && (needsNewNamespaces || code !== USAGE_EXIT_CODE)) {
       await removeNamespaces(dir, cluster);
-      await abandon(dir, stored === undefined);
+      await cleanUpFailedStart(dir, stored === undefined);
     }
   }
 }

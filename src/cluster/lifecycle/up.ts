@@ -5,7 +5,7 @@ import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
-import type { Preloaded } from "../main-process.ts";
+import type { PreloadedProcess } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
 import { type ClusterFile, namespacesOf, type RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
@@ -18,11 +18,11 @@ import { checkUpgrade, versionOf } from "../model/upgrade.ts";
 import { isInClusterNamespaces, isRoot, sudoUser } from "../model/user.ts";
 import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
-import { allocate, reserve } from "./allocate.ts";
+import { allocateCidrsAndPort, reserveCidrsAndPort } from "./allocate.ts";
 import { checkData, checkNode, checkPlatform, checkRestartable, checkServiceSpec, checkSpec } from "./checks.ts";
-import { lastKubeconfig, launch, resolveOnMachine } from "./launch.ts";
+import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
-import { keepsRunning, peersOf, readAfterStart, upgradeOf } from "./version.ts";
+import { fetchPeerVersions, isRunningAndResponsive, readAfterStart, upgradeTargetVersion } from "./version.ts";
 
 /** Milliseconds that a process which holds the start lock gets to record its PID in cluster.json. */
 const PID_RECORD_TIMEOUT = 5000;
@@ -63,7 +63,7 @@ export async function up(
   request: SpecValues,
   options: LaunchOptions,
   report: Reporter,
-  spawned?: Preloaded,
+  spawned?: PreloadedProcess,
 ): Promise<number> {
   try {
     return await tryUp(dir, request, options, report, spawned);
@@ -75,16 +75,22 @@ export async function up(
   }
 }
 
-async function tryUp(dir: DataDir, request: SpecValues, options: LaunchOptions, report: Reporter, spawned?: Preloaded): Promise<number> {
+async function tryUp(
+  dir: DataDir,
+  request: SpecValues,
+  options: LaunchOptions,
+  report: Reporter,
+  spawned?: PreloadedProcess,
+): Promise<number> {
   checkMayChange(dir.read());
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir)) await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
   // The main process of a rootless or isolated cluster can be checked only from inside its namespaces, where `up` runs again.
   const isOutsideNamespaces = !isInClusterNamespaces() && namespacesOf(stored).cgroup !== undefined;
-  const upgrade = stored && (await upgradeOf(dir, stored, request.kubernetesVersion));
-  const staysRunning = stored !== undefined && !upgrade && !isOutsideNamespaces && (await keepsRunning(stored));
+  const upgrade = stored && (await upgradeTargetVersion(dir, stored, request.kubernetesVersion));
+  const staysRunning = stored !== undefined && !upgrade && !isOutsideNamespaces && (await isRunningAndResponsive(stored));
   const changes = { ...(await withStoredPaths(request, dir)), ...(upgrade && { kubernetesVersion: upgrade }) };
-  const desired = resolveOnMachine(dir, stored, changes, staysRunning);
+  const desired = resolveLocalSpec(dir, stored, changes, staysRunning);
 
   checkPlatform(desired, options.owner);
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
@@ -104,7 +110,7 @@ async function tryUp(dir: DataDir, request: SpecValues, options: LaunchOptions, 
   const needsRuntimeFs = await checkNode(dir, desired);
   for (const note of await checkData(dir, stored, desired)) process.stdout.write(`${note}\n`);
 
-  const spec = reserve(dir, stored, desired, changes, options.owner ?? sudoUser());
+  const spec = reserveCidrsAndPort(dir, stored, desired, changes, options.owner ?? sudoUser());
   if (needsRuntimeFs) enableRuntimeFs(dir);
   if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
   const takenPort = stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
@@ -116,14 +122,14 @@ async function tryUp(dir: DataDir, request: SpecValues, options: LaunchOptions, 
 export async function checkServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
   const stored = dir.read();
   checkMayChange(stored);
-  if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, await peersOf(dir, stored));
+  if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, await fetchPeerVersions(dir, stored));
   const changes = await withStoredPaths(request, dir);
-  const spec = resolveOnMachine(dir, stored, changes);
+  const spec = resolveLocalSpec(dir, stored, changes);
   checkServiceSpec(spec);
   const warnings = await checkSpec(dir, stored, spec, changes);
   if (isRunning(stored)) await checkRestartable(dir, stored, spec);
   await checkNode(dir, spec);
   await checkData(dir, stored, spec);
-  allocate(dir, stored, spec, changes);
+  allocateCidrsAndPort(dir, stored, spec, changes);
   return warnings;
 }

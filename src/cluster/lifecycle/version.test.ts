@@ -8,8 +8,8 @@ import { newMembership, writeMembership } from "../control-plane/machines/member
 import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
-import { type ClusterStatus, serveControl } from "../processes/status-socket.ts";
-import { readAfterStart, upgradeOf } from "./version.ts";
+import { type ClusterStatus, serveStatusSocket } from "../processes/status-socket.ts";
+import { readAfterStart, upgradeTargetVersion } from "./version.ts";
 
 /** A control plane machine of 1.36 whose peer has 1.37. Its main process lasts until `exit`, and has no status socket. */
 function machine() {
@@ -39,17 +39,17 @@ function machine() {
 
 test.each([[undefined], ["1.37"]] as const)("a start upgrades while the previous process is still stopping (flag: %p)", async (asked) => {
   await using m = machine();
-  const upgrade = upgradeOf(m.dir, m.stored, asked);
+  const upgrade = upgradeTargetVersion(m.dir, m.stored, asked);
   m.exit();
   expect(await upgrade).toBe("1.37");
 });
 
 test("a machine that keeps running does not follow its peer, and is not upgraded in the foreground", async () => {
   await using m = machine();
-  const control = serveControl(m.stored.runDir, async () => ({ ready: true }) as ClusterStatus);
+  const control = serveStatusSocket(m.stored.runDir, async () => ({ ready: true }) as ClusterStatus);
   using _ = { [Symbol.dispose]: control.stop };
-  expect(await upgradeOf(m.dir, m.stored, undefined)).toBeUndefined();
-  await expect(upgradeOf(m.dir, m.stored, "1.37")).rejects.toThrow("runs in the foreground");
+  expect(await upgradeTargetVersion(m.dir, m.stored, undefined)).toBeUndefined();
+  await expect(upgradeTargetVersion(m.dir, m.stored, "1.37")).rejects.toThrow("runs in the foreground");
 });
 
 test("the saved spec is read even if a start ends just after the first read", async () => {

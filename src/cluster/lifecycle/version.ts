@@ -3,15 +3,15 @@ import type { KubernetesVersion } from "../../api/version.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { isResponding } from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type DataDir, isRunning, startFileOf } from "../model/data-dir.ts";
+import { type DataDir, isRunning, pendingSpecFile } from "../model/data-dir.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../model/upgrade.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
 
-export async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
+export async function fetchPeerVersions(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
   if (!readMembership(dir)) return new Map();
-  const { versions, silent } = await (await import("../control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster);
-  for (const server of silent)
+  const { versions, unresponsive } = await (await import("../control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster);
+  for (const server of unresponsive)
     process.stderr.write(
       `the API server at ${server} did not report its Kubernetes version; once it responds, restart kubun on the machine that has the older one, if they differ\n`,
     );
@@ -19,14 +19,14 @@ export async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerV
 }
 
 /** Whether the main process is running and responds. If it is stopping, as after `kill PID`, waits for its exit and returns false. */
-export const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
+export const isRunningAndResponsive = async (cluster: ClusterFile): Promise<boolean> =>
   isRunning(cluster) && !isRestarting(cluster) && (await isResponding(cluster));
 
 /** Reads cluster.json after waiting for a start in progress, such as that of a killed command. The spec is saved only when a start ends. */
 export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefined> {
   const cluster = dir.read();
   if (!isRunning(cluster)) return cluster;
-  if (existsSync(startFileOf(cluster.runDir))) await keepsRunning(cluster);
+  if (existsSync(pendingSpecFile(cluster.runDir))) await isRunningAndResponsive(cluster);
   // Even without the start file: the start may have ended just after the first read.
   return dir.read();
 }
@@ -35,7 +35,7 @@ export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefi
  * The version that an existing cluster is upgraded to by this start, if any: the one asked for, or that of the
  * cluster's other control plane machines. Throws a UsageError for an upgrade that is not possible.
  */
-export async function upgradeOf(
+export async function upgradeTargetVersion(
   dir: DataDir,
   stored: ClusterFile,
   requested: KubernetesVersion | undefined,
@@ -43,9 +43,11 @@ export async function upgradeOf(
   const currentVersion = versionOf(stored);
   if (requested === currentVersion) return undefined;
   if (!requested)
-    return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(currentVersion, await peersOf(dir, stored));
-  checkUpgrade(currentVersion, requested, await peersOf(dir, stored));
-  if (!isSupervised(stored) && (await keepsRunning(stored)))
+    return !readMembership(dir) || (await isRunningAndResponsive(stored))
+      ? undefined
+      : versionToFollow(currentVersion, await fetchPeerVersions(dir, stored));
+  checkUpgrade(currentVersion, requested, await fetchPeerVersions(dir, stored));
+  if (!isSupervised(stored) && (await isRunningAndResponsive(stored)))
     throw new SpecError(
       `{kubernetesVersion} ${requested}: the cluster runs in the foreground or as a service: for a service, pass the flag to 'kubun install'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );

@@ -2,7 +2,7 @@
 // component's parts, and earlier releases, also log under other names.
 import { componentNames, rowTitle } from "../model/component-names.ts";
 
-export const components: Readonly<Record<string, readonly string[]>> = {
+export const loggersByComponent: Readonly<Record<string, readonly string[]>> = {
   "kube-apiserver": ["kube-apiserver"],
   etcd: ["etcd", "etcd-client"],
   "kube-controller-manager": ["kube-controller-manager", "controller-manager"],
@@ -27,15 +27,15 @@ export const components: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Rows of `status` for the parts of kubun's own processes, which have no logger of their own. */
-const ownParts = [
+const internalComponents = [
   ...["API server list", "backups", "certificates", "control plane machine", "control planes", "fence", "join listener"],
   ...["kernel settings", "node object", "port forwarding", "rotation", "store socket", "system-pods", "worker nodes"],
 ];
 
 /** Other names that are accepted: upstream's, the rows of `status`, and the loggers' own. */
 export const componentAliases: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(Object.entries(components).flatMap(([name, loggers]) => loggers.map((logger) => [logger, name]))),
-  ...Object.fromEntries(ownParts.map((part) => [part, "kubun"])),
+  ...Object.fromEntries(Object.entries(loggersByComponent).flatMap(([name, loggers]) => loggers.map((logger) => [logger, name]))),
+  ...Object.fromEntries(internalComponents.map((part) => [part, "kubun"])),
   ...componentNames,
   coredns: "kube-dns",
   flanneld: "flannel",
@@ -45,4 +45,4 @@ export const componentAliases: Readonly<Record<string, string>> = {
 };
 
 /** The logger names of a component, by any of its names. */
-export const loggersOf = (name: string): readonly string[] | undefined => components[componentAliases[rowTitle(name)] ?? name];
+export const loggersOf = (name: string): readonly string[] | undefined => loggersByComponent[componentAliases[rowTitle(name)] ?? name];

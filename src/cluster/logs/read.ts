@@ -1,8 +1,8 @@
 // Reads and follows the records of some components in a cluster's log files.
 import { createReadStream, statSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { type LogRecord, last, merged, records } from "./records.ts";
-import { appended } from "./tail.ts";
+import { type LogRecord, mergeByTime, parseRecords, tailRecords } from "./records.ts";
+import { followAppendedLines } from "./tail.ts";
 
 export interface LogQuery {
   /** The names of the loggers. Default: all. */
@@ -21,7 +21,7 @@ export interface LogQuery {
 export async function* readLogs(files: readonly string[], query: LogQuery): AsyncGenerator<string> {
   const { loggers, since = 0, tail = -1, followUntil, format } = query;
   async function* select(file: string, lines: Iterable<string> | AsyncIterable<string>): AsyncGenerator<LogRecord> {
-    for await (const record of records(lines, new Date()))
+    for await (const record of parseRecords(lines, new Date()))
       if (record.time >= since && (loggers?.includes(record.component) ?? true)) yield { ...record, text: format(record, file) };
   }
   const sizes = files.map((file): [string, number] => [file, statSync(file, { throwIfNoEntry: false })?.size ?? 0]);
@@ -31,9 +31,10 @@ export async function* readLogs(files: readonly string[], query: LogQuery): Asyn
     const input = streams.adopt(createReadStream(file, { end: size - 1 }), (stream) => void stream.destroy());
     yield* select(file, createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }));
   });
-  for await (const { text } of last(tail, merged(logs))) yield text;
+  for await (const { text } of tailRecords(tail, mergeByTime(logs))) yield text;
   if (!followUntil) return;
   // Rotated files are not followed: rotation fills them with lines that were already read.
   const offsets = new Map(sizes.filter(([file]) => !file.endsWith(".1")));
-  for await (const { file, lines } of appended(offsets, followUntil)) for await (const { text } of select(file, lines)) yield text;
+  for await (const { file, lines } of followAppendedLines(offsets, followUntil))
+    for await (const { text } of select(file, lines)) yield text;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type LogRecord, last, merged, records } from "./records.ts";
+import { type LogRecord, mergeByTime, parseRecords, tailRecords } from "./records.ts";
 
 const now = new Date(2026, 0, 2, 12);
 async function* lines(text: string) {
@@ -16,17 +16,17 @@ I0102 10:00:02.000000       2 kubelet] two
 I0102 10:00:04.000000       2 runtime] four`;
 
 test("a record has its component, its time in the last year that fits, and the lines that follow", async () => {
-  const [first, second] = await Array.fromAsync(records(lines(MAIN), now));
+  const [first, second] = await Array.fromAsync(parseRecords(lines(MAIN), now));
   expect(first).toEqual({ component: "kubelet", time: new Date(2026, 0, 2, 10).getTime(), text: MAIN.split("\n")[0]! });
   expect(second!.text).toBe(MAIN.split("\n").slice(1, 3).join("\n"));
-  const [old] = await Array.fromAsync(records(lines(NODE), now));
+  const [old] = await Array.fromAsync(parseRecords(lines(NODE), now));
   expect(new Date(old!.time).getFullYear()).toBe(2025);
 });
 
 test("the logs of several processes are merged by time", async () => {
-  const both = () => merged([MAIN, NODE].map((text) => records(lines(text), now)));
+  const both = () => mergeByTime([MAIN, NODE].map((text) => parseRecords(lines(text), now)));
   const words = (texts: string[]) => texts.map((text) => /\] (last|\w+)/.exec(text)![1]!);
   expect(words(await all(both()))).toEqual(["last", "one", "two", "three", "four", "five"]);
-  expect(words(await all(last(2, both())))).toEqual(["four", "five"]);
-  expect(await all(last(0, both()))).toEqual([]);
+  expect(words(await all(tailRecords(2, both())))).toEqual(["four", "five"]);
+  expect(await all(tailRecords(0, both()))).toEqual([]);
 });

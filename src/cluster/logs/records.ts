@@ -23,7 +23,7 @@ function timeOf(match: RegExpExecArray, now: Date): number {
 }
 
 /** Groups lines into records. */
-export async function* records(lines: Iterable<string> | AsyncIterable<string>, now: Date): AsyncGenerator<LogRecord> {
+export async function* parseRecords(lines: Iterable<string> | AsyncIterable<string>, now: Date): AsyncGenerator<LogRecord> {
   let last: LogRecord | undefined;
   for await (const line of lines) {
     const match = HEADER.exec(line);
@@ -38,7 +38,7 @@ export async function* records(lines: Iterable<string> | AsyncIterable<string>, 
 }
 
 /** Merges the records of several logs by time. Each log's records keep their order. */
-export async function* merged(logs: readonly AsyncGenerator<LogRecord>[]): AsyncGenerator<LogRecord> {
+export async function* mergeByTime(logs: readonly AsyncGenerator<LogRecord>[]): AsyncGenerator<LogRecord> {
   const heads = await Promise.all(logs.map(async (log) => ({ log, next: await log.next() })));
   for (;;) {
     const open = heads.filter(({ next }) => !next.done);
@@ -50,7 +50,7 @@ export async function* merged(logs: readonly AsyncGenerator<LogRecord>[]): Async
 }
 
 /** The last `count` records, or all if it is negative. */
-export async function* last(count: number, all: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+export async function* tailRecords(count: number, all: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
   if (count < 0) return yield* all;
   let kept: LogRecord[] = [];
   for await (const record of all) {

@@ -6,7 +6,10 @@ import { setTimeout as delay } from "node:timers/promises";
 const POLL_INTERVAL = 200;
 
 /** Yields complete lines appended after the given offsets, until the signal aborts. */
-export async function* appended(offsets: Map<string, number>, signal: AbortSignal): AsyncGenerator<{ file: string; lines: string[] }> {
+export async function* followAppendedLines(
+  offsets: Map<string, number>,
+  signal: AbortSignal,
+): AsyncGenerator<{ file: string; lines: string[] }> {
   while (!signal.aborted) {
     for (const [file, offset] of offsets) {
       if (!existsSync(file)) continue;

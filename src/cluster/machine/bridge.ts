@@ -3,7 +3,7 @@
 import { familyOf, formatNetwork, nthAddressInCidr, parseNetwork } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { routeCommand, type Wiring, wiringChanges } from "../../network/kernel/links.ts";
+import { type LinkConfig, linkConfigChanges, routeCommand } from "../../network/kernel/links.ts";
 import { readNetwork } from "../../network/watcher.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 
@@ -33,7 +33,7 @@ const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
   network?.name === "none" ? nthAddressInCidr(podCidr, 1) : `${nthAddressInCidr(podCidr, 1)}/${podCidr.split("/")[1]}`;
 
 /** Returns the desired pod bridge, with fallback routes that keep Service IPs routable on a machine without a default route. */
-export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { address, podCidrs }: BridgedNode): Wiring {
+export function desiredBridgeConfig({ id, serviceCidr, ipv6, network }: Cluster, { address, podCidrs }: BridgedNode): LinkConfig {
   const [dev, table] = [bridgeName(id), tableOf(id)];
   // Without an explicit MAC address, a bridge's address changes with its ports.
   const mac = ["02", "ff", ...id.match(/../g)!].join(":");
@@ -47,10 +47,13 @@ export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { addr
 }
 
 /** Creates the pod bridge with its addresses, routes and rules. Idempotent. */
-export async function makeBridge(cluster: Cluster, node: BridgedNode): Promise<void> {
-  const { routes = [], ...rest } = bridgeWiring(cluster, node);
+export async function ensurePodBridge(cluster: Cluster, node: BridgedNode): Promise<void> {
+  const { routes = [], ...rest } = desiredBridgeConfig(cluster, node);
   // A route of an earlier start may have another source address.
-  await new IpRoute().must("ip", [...wiringChanges(rest, await readNetwork()), ...routes.map((route) => routeCommand("replace", route))]);
+  await new IpRoute().applyOrThrow("ip", [
+    ...linkConfigChanges(rest, await readNetwork()),
+    ...routes.map((route) => routeCommand("replace", route)),
+  ]);
 }
 
 /** Disconnects the bridge's pods, which makes the runtime stop their sandboxes. */

@@ -11,7 +11,7 @@ export interface OriginalValues {
   read(): Record<string, string>;
   /** Never overwrites a recorded value, since the first is the original. */
   add(before: Readonly<Record<string, string>>): void;
-  forget(): void;
+  clear(): void;
 }
 
 export function originalValues(name: string): OriginalValues {
@@ -25,7 +25,7 @@ export function originalValues(name: string): OriginalValues {
       mkdirSync(SHARED_DIR, { recursive: true });
       writeAtomic(file, JSON.stringify({ ...before, ...saved }));
     },
-    forget: () => rmSync(file, { force: true }),
+    clear: () => rmSync(file, { force: true }),
   };
 }
 
@@ -33,7 +33,7 @@ export function originalValues(name: string): OriginalValues {
 const MARKER_SUFFIX = ".needs";
 
 /** Marks whether a standalone component needs the changed settings. While it is marked, even after it exits, they are not restored. */
-export function setNeeded(component: string, needed: boolean): void {
+export function markHostSettingsInUse(component: string, needed: boolean): void {
   const file = join(SHARED_DIR, `${component}${MARKER_SUFFIX}`);
   if (!needed) return rmSync(file, { force: true });
   mkdirSync(SHARED_DIR, { recursive: true });
@@ -41,7 +41,7 @@ export function setNeeded(component: string, needed: boolean): void {
 }
 
 /** Whether clusters or components are left on this machine that need its settings. */
-export const isUsed = (): boolean =>
+export const areHostSettingsInUse = (): boolean =>
   existsSync(SHARED_DIR) &&
   readdirSync(SHARED_DIR, { withFileTypes: true }).some((entry) => entry.isDirectory() || entry.name.endsWith(MARKER_SUFFIX));
 

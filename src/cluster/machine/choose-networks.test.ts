@@ -1,15 +1,15 @@
 import { describe, expect, test } from "bun:test";
 import { parseCidr } from "../model/cidr.ts";
 import { checkNetworks, chooseNetworks } from "./choose-networks.ts";
-import { type Claim, claimsOfNeighbours, claimsOfRoutes, nameServers, outermost } from "./claims.ts";
+import { cidrsUsedByClusters, cidrsUsedByRoutes, nameServers, type UsedCidr, withoutNestedCidrs } from "./claims.ts";
 import { networksOfTable } from "./neighbours.ts";
 
-const routes = (...list: string[]) => claimsOfRoutes(list.map((dst) => ({ dst, dev: "tun0" })));
+const routes = (...list: string[]) => cidrsUsedByRoutes(list.map((dst) => ({ dst, dev: "tun0" })));
 const cluster = (id: string, podCidr: string, serviceCidr: string) =>
-  claimsOfNeighbours([{ id, dataDir: `/home/${id}`, podCidr, serviceCidr }]);
+  cidrsUsedByClusters([{ id, dataDir: `/home/${id}`, podCidr, serviceCidr }]);
 
 describe("a new cluster's networks", () => {
-  const rows: [name: string, claims: Claim[], pods: string, services: string][] = [
+  const rows: [name: string, claims: UsedCidr[], pods: string, services: string][] = [
     [
       "are the usual ones on a machine that uses neither",
       routes("192.0.2.0/24", "10.0.1.0/24", "172.17.0.0/16"),
@@ -67,7 +67,7 @@ describe("a new cluster's networks", () => {
 
 describe("an existing cluster's networks", () => {
   const own = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12" };
-  const check = (claims: Claim[]) => checkNetworks(own, ["10.244.0.0/24", "10.244.1.0/24"], claims);
+  const check = (claims: UsedCidr[]) => checkNetworks(own, ["10.244.0.0/24", "10.244.1.0/24"], claims);
 
   test("are kept if a VPN has appeared since, with a warning about the overlap", () => {
     expect(check(routes("10.100.1.0/24", "10.244.9.0/24"))).toEqual([]);
@@ -97,13 +97,13 @@ describe("the ranges in use on a machine", () => {
       { type: "broadcast", dst: "192.0.2.255", dev: "eth0", table: "local" },
       { dst: "10.9.0.0/24", dev: "kb-0badcafe" },
     ];
-    expect(claimsOfRoutes(printed)).toEqual([
-      { cidr: parseCidr("100.64.0.0/10"), link: "tailscale0", by: "a network that tailscale0 of this machine leads to" },
-      { cidr: parseCidr("192.0.2.2/32"), link: "eth0", by: "an address of eth0" },
+    expect(cidrsUsedByRoutes(printed)).toEqual([
+      { cidr: parseCidr("100.64.0.0/10"), link: "tailscale0", description: "a network that tailscale0 of this machine leads to" },
+      { cidr: parseCidr("192.0.2.2/32"), link: "eth0", description: "an address of eth0" },
       {
         cidr: parseCidr("10.9.0.0/24"),
         link: "kb-0badcafe",
-        by: "a network of the kubun cluster 0badcafe",
+        description: "a network of the kubun cluster 0badcafe",
         cluster: "0badcafe",
       },
     ]);
@@ -118,7 +118,7 @@ describe("the ranges in use on a machine", () => {
 
   test("are listed without nested ranges, as nftables requires", () => {
     const all = ["10.1.0.0/16", "10.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12"].map(parseCidr);
-    expect(outermost(all)).toEqual([all[1]!, all[3]!]);
+    expect(withoutNestedCidrs(all)).toEqual([all[1]!, all[3]!]);
   });
 
   test("are read from the nftables table of a cluster without networks.json", () => {

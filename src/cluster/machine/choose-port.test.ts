@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { choosePort } from "./choose-port.ts";
-import { holderOf, parseListeners } from "./listeners.ts";
+import { conflictingListener, parseListeners } from "./listeners.ts";
 
 describe("the port", () => {
   const taken = new Map([
@@ -33,8 +33,8 @@ describe("the port", () => {
       parseListeners(head + l),
     );
     expect(any).toEqual([{ scope: "all", port: 6443, inode: "4711" }]);
-    expect([any, local, other].map((l) => holderOf(6443, l!, true) !== undefined)).toEqual([true, true, true]);
-    expect([any, local, other].map((l) => holderOf(6443, l!, false) !== undefined)).toEqual([true, true, false]);
+    expect([any, local, other].map((l) => conflictingListener(6443, l!, true) !== undefined)).toEqual([true, true, true]);
+    expect([any, local, other].map((l) => conflictingListener(6443, l!, false) !== undefined)).toEqual([true, true, false]);
     expect(parseListeners(head + line("0100007F:192B", "01"))).toEqual([]);
   });
 });

@@ -7,18 +7,18 @@ const SEARCH_RANGE = 100;
 export function choosePort(
   wanted: number,
   isRequested: boolean,
-  holder: (port: number) => string | undefined,
+  portOwner: (port: number) => string | undefined,
 ): { port: number; notes: string[] } {
-  const heldBy = wanted === 0 ? undefined : holder(wanted);
-  if (heldBy === undefined) return { port: wanted, notes: [] };
+  const usedBy = wanted === 0 ? undefined : portOwner(wanted);
+  if (usedBy === undefined) return { port: wanted, notes: [] };
   const last = Math.min(wanted + SEARCH_RANGE, 65535);
   let port = wanted + 1;
-  while (port <= last && holder(port) !== undefined) port++;
+  while (port <= last && portOwner(port) !== undefined) port++;
   // If all of them are taken, any free port is used.
   if (port > last) port = 0;
   if (isRequested)
     throw new SpecError(
-      `{apiServer.port} ${wanted} is in use by another process (${heldBy}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
+      `{apiServer.port} ${wanted} is in use by another process (${usedBy}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
     );
-  return { port, notes: [`the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${heldBy} has ${wanted}`] };
+  return { port, notes: [`the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${usedBy} has ${wanted}`] };
 }

@@ -6,14 +6,14 @@ import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isLinux } from "../../platform/system.ts";
 import { otherClusterTitle } from "../model/title.ts";
-import { type Neighbour, neighbours } from "./neighbours.ts";
+import { type ClusterAllocation, localClusterAllocations } from "./neighbours.ts";
 
-export interface Claim {
+export interface UsedCidr {
   cidr: Network;
   /** The route's interface, or empty. */
   link: string;
   /** A description for messages. */
-  by: string;
+  description: string;
   /** The id of the kubun cluster that it belongs to. */
   cluster?: string;
   /** That cluster's data directory, if it is known. */
@@ -35,15 +35,15 @@ const MIN_PREFIX_LENGTH = 8;
 const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
 
 /** The destinations of all but default routes. */
-export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
+export function cidrsUsedByRoutes(routes: readonly Route[]): UsedCidr[] {
   return routes.flatMap(({ dst, dev, type = "unicast" }) => {
     if (dst === "default" || dev === undefined || !["unicast", "local"].includes(type)) return [];
     const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${addressBits(familyOf(dst))}`);
     if (cidr.prefix < MIN_PREFIX_LENGTH) return [];
     const cluster = CLUSTER_LINK.exec(dev)?.[1];
-    if (cluster) return [{ cidr, link: dev, by: `a network of the kubun cluster ${cluster}`, cluster }];
+    if (cluster) return [{ cidr, link: dev, description: `a network of the kubun cluster ${cluster}`, cluster }];
     const isAddress = type === "local" && cidr.prefix === addressBits(cidr.family);
-    return [{ cidr, link: dev, by: isAddress ? `an address of ${dev}` : `a network that ${dev} of this machine leads to` }];
+    return [{ cidr, link: dev, description: isAddress ? `an address of ${dev}` : `a network that ${dev} of this machine leads to` }];
   });
 }
 
@@ -55,15 +55,15 @@ export const nameServers = (resolvConf: string): string[] =>
 const proxyAddress = (url: string | undefined): string | undefined =>
   /^(?:[a-z0-9]+:\/\/)?(?:[^@/]*@)?(\d+\.\d+\.\d+\.\d+)(?::|\/|$)/i.exec(url ?? "")?.[1];
 
-export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
+export function cidrsUsedByClusters(clusters: readonly ClusterAllocation[]): UsedCidr[] {
   return clusters.flatMap(({ id, dataDir, podCidr, serviceCidr, ipv6 }) => {
     const where = dataDir ? otherClusterTitle(dataDir) : `the kubun cluster ${id}`;
     return [
-      { cidr: podCidr, by: `the pods' network of ${where}` },
-      { cidr: serviceCidr, by: `the services' network of ${where}` },
-      { cidr: ipv6?.podCidr, by: `the pods' network of ${where}` },
-      { cidr: ipv6?.serviceCidr, by: `the services' network of ${where}` },
-    ].flatMap(({ cidr, by }) => (cidr ? [{ cidr: parseNetwork(cidr), link: "", by, cluster: id, dataDir }] : []));
+      { cidr: podCidr, description: `the pods' network of ${where}` },
+      { cidr: serviceCidr, description: `the services' network of ${where}` },
+      { cidr: ipv6?.podCidr, description: `the pods' network of ${where}` },
+      { cidr: ipv6?.serviceCidr, description: `the services' network of ${where}` },
+    ].flatMap(({ cidr, description }) => (cidr ? [{ cidr: parseNetwork(cidr), link: "", description, cluster: id, dataDir }] : []));
   });
 }
 
@@ -88,27 +88,27 @@ const resolvConfs = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
 const proxyVariables = ["http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "all_proxy"];
 
 /** All ranges in use, except by the cluster `ownId`. */
-export function machineClaims(ownId: string | undefined): Claim[] {
-  const address = (text: string, by: string): Claim[] => {
+export function cidrsUsedOnMachine(ownId: string | undefined): UsedCidr[] {
+  const address = (text: string, description: string): UsedCidr[] => {
     const found = parseAddress(text);
-    return found ? [{ cidr: networkOf(found, 32), link: "", by }] : [];
+    return found ? [{ cidr: networkOf(found, 32), link: "", description }] : [];
   };
   const servers = resolvConfs.filter((f) => existsSync(f)).flatMap((f) => nameServers(readFileSync(f, "utf8")));
   const proxies = proxyVariables.flatMap((name) => proxyAddress(process.env[name]) ?? []);
   return [
-    ...claimsOfNeighbours(neighbours()),
-    ...claimsOfRoutes(readRoutes()),
+    ...cidrsUsedByClusters(localClusterAllocations()),
+    ...cidrsUsedByRoutes(readRoutes()),
     ...[...new Set(servers)].flatMap((ip) => address(ip, "a DNS server of this machine")),
     ...[...new Set(proxies)].flatMap((ip) => address(ip, "the proxy of this machine")),
   ].filter((c) => ownId === undefined || c.cluster !== ownId);
 }
 
 /** Drops the CIDRs that another one contains. */
-export const outermost = (cidrs: readonly Network[]): Network[] =>
+export const withoutNestedCidrs = (cidrs: readonly Network[]): Network[] =>
   cidrs.filter((c, i) => !cidrs.some((o, j) => overlaps(o, c) && (o.prefix < c.prefix || (o.prefix === c.prefix && j < i))));
 
 /** Returns a function that lists the machine's networks that overlap `cidr`. Its result is cached until routes or DNS servers change. */
-export function claimsWithin(cidr: string, cluster: string): () => readonly string[] {
+export function usedCidrsWithin(cidr: string, cluster: string): () => readonly string[] {
   const all = parseNetwork(cidr);
   const files = ["/proc/net/fib_trie", ...resolvConfs];
   let cacheKey: string | undefined;
@@ -117,8 +117,8 @@ export function claimsWithin(cidr: string, cluster: string): () => readonly stri
     const currentKey = files.map((f) => (existsSync(f) ? readFileSync(f, "latin1") : "")).join("\0");
     if (currentKey === cacheKey) return found;
     // Other clusters' CIDRs are skipped, because their own kube-proxy handles them.
-    const claims = machineClaims(cluster).filter((c) => c.cluster === undefined && overlaps(c.cidr, all));
-    found = outermost(claims.map((c) => c.cidr))
+    const used = cidrsUsedOnMachine(cluster).filter((c) => c.cluster === undefined && overlaps(c.cidr, all));
+    found = withoutNestedCidrs(used.map((c) => c.cidr))
       .map(formatNetwork)
       .sort();
     cacheKey = currentKey;

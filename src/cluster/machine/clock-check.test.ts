@@ -3,14 +3,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../certificates/pki.ts";
-import { clockBehind, clockProblem, installTime, validitiesOf } from "./clock-check.ts";
+import { clockBehindWarning, clockProblem, installTime, validitiesOf } from "./clock-check.ts";
 
 const HOUR = 3_600_000;
 const at = (text: string) => Date.parse(`${text}Z`);
 
 test("a clock outside the certificates' validity is reported", () => {
-  const authority = { from: at("2026-01-01T10:00"), to: at("2036-01-01T10:00") };
-  const leaf = { from: at("2026-06-01T10:00"), to: at("2027-06-01T10:00") };
+  const authority = { notBefore: at("2026-01-01T10:00"), notAfter: at("2036-01-01T10:00") };
+  const leaf = { notBefore: at("2026-06-01T10:00"), notAfter: at("2027-06-01T10:00") };
   expect(clockProblem(at("2026-07-01T00:00"), [authority, leaf])).toBeUndefined();
   // An expired leaf certificate is simply renewed.
   expect(clockProblem(at("2028-07-01T00:00"), [authority, leaf])).toBeUndefined();
@@ -37,8 +37,8 @@ test("certificates are backdated by a day, and damaged ones are skipped", async 
 });
 
 test("a clock that is behind the program's install time is reported", () => {
-  expect(clockBehind(Date.now(), installTime())).toBeUndefined();
-  expect(clockBehind(at("1970-01-01T00:02"), installTime())).toStartWith(
+  expect(clockBehindWarning(Date.now(), installTime())).toBeUndefined();
+  expect(clockBehindWarning(at("1970-01-01T00:02"), installTime())).toStartWith(
     "this machine's clock says 1970-01-01 00:02 UTC, before this copy of kubun was written",
   );
 });

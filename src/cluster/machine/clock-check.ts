@@ -6,18 +6,18 @@ import { launcher } from "../../platform/program.ts";
 
 export interface Validity {
   /** Milliseconds since the epoch. */
-  from: number;
-  to: number;
+  notBefore: number;
+  notAfter: number;
 }
 
 const formatTime = (ms: number) => new Date(ms).toISOString().slice(0, 16).replace("T", " ");
 
 /** Describes the problem if a certificate is not valid yet or the CA has expired. The CA comes first in `validities`. */
 export function clockProblem(now: number, validities: readonly Validity[]): string | undefined {
-  const from = Math.max(...validities.map((v) => v.from));
+  const from = Math.max(...validities.map((v) => v.notBefore));
   if (now < from)
     return `this machine's clock says ${formatTime(now)} UTC, and the cluster's certificates are valid from ${formatTime(from)} on: set the clock, such as by 'timedatectl set-ntp true'`;
-  const end = validities[0]?.to;
+  const end = validities[0]?.notAfter;
   if (end !== undefined && now > end)
     return `this machine's clock says ${formatTime(now)} UTC, and the cluster's CA expired at ${formatTime(end)}: set the clock, or make another cluster`;
   return undefined;
@@ -30,7 +30,7 @@ export function validitiesOf(dir: string): Validity[] {
   return ["ca.crt", ...files].flatMap((file) => {
     try {
       const { validFrom, validTo } = new X509Certificate(readFileSync(join(dir, file)));
-      return [{ from: Date.parse(validFrom), to: Date.parse(validTo) }];
+      return [{ notBefore: Date.parse(validFrom), notAfter: Date.parse(validTo) }];
     } catch {
       // A file can be empty after a power failure.
       return [];
@@ -44,7 +44,7 @@ export const installTime = (): number => statSync(launcher()).mtimeMs;
 const DAY = 86_400_000;
 
 /** Returns a warning if the clock is over a day behind, since new certificates would expire early. */
-export function clockBehind(now: number, written: number): string | undefined {
-  if (now > written - DAY) return undefined;
+export function clockBehindWarning(now: number, installedAt: number): string | undefined {
+  if (now > installedAt - DAY) return undefined;
   return `this machine's clock says ${formatTime(now)} UTC, before this copy of kubun was written: set it, and then start again, or certificates expire too early`;
 }

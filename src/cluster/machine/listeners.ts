@@ -30,8 +30,8 @@ export const listeners = (): Listener[] =>
   ["/proc/net/tcp", "/proc/net/tcp6"].filter((f) => existsSync(f)).flatMap((f) => parseListeners(readFileSync(f, "utf8")));
 
 /** The socket that prevents binding this port on all addresses, or on loopback. */
-export const holderOf = (port: number, all: readonly Listener[], everywhere: boolean): Listener | undefined =>
-  all.find((l) => l.port === port && (everywhere || l.scope !== "other"));
+export const conflictingListener = (port: number, all: readonly Listener[], onAllAddresses: boolean): Listener | undefined =>
+  all.find((l) => l.port === port && (onAllAddresses || l.scope !== "other"));
 
 /** Tests a port by binding it, for systems without /proc. BSD lets 127.0.0.1 and 0.0.0.0 bind the same port, so both are tried. */
 export function canListen(port: number): boolean {

@@ -7,19 +7,19 @@ import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { NetworksV6 } from "../model/dual-stack.ts";
+import type { CidrsV6 } from "../model/dual-stack.ts";
 import { tryMakeStateDir } from "../model/state-index.ts";
 import { isMachineRoot } from "../model/user.ts";
 
 const SHARED_DIR = "/run/kubun";
 
-export interface Neighbour {
+export interface ClusterAllocation {
   /** Eight hex digits. */
   id: string;
   dataDir?: string;
   podCidr?: string;
   serviceCidr?: string;
-  ipv6?: NetworksV6;
+  ipv6?: CidrsV6;
   /** The API server port, or 0 if not known yet. */
   port?: number;
 }
@@ -27,16 +27,18 @@ export interface Neighbour {
 const networksFile = (runDir: string) => join(runDir, "networks.json");
 
 /** Records this cluster's networks for clusters that start later. */
-export function recordForNeighbours(runDir: string, self: Neighbour): void {
+export function writeClusterAllocation(runDir: string, self: ClusterAllocation): void {
   mkdirSync(runDir, { recursive: true, mode: 0o700 });
   writeAtomic(networksFile(runDir), JSON.stringify(self));
 }
 
-export const claimNetworks = (dataDir: string, { id, runDir, podCidr, serviceCidr, ipv6, port, isolateNodes }: ClusterFile): void =>
-  recordForNeighbours(runDir, { id, dataDir, ...(isolateNodes ? {} : { podCidr, serviceCidr, ipv6 }), port });
+export const recordClusterAllocation = (
+  dataDir: string,
+  { id, runDir, podCidr, serviceCidr, ipv6, port, isolateNodes }: ClusterFile,
+): void => writeClusterAllocation(runDir, { id, dataDir, ...(isolateNodes ? {} : { podCidr, serviceCidr, ipv6 }), port });
 
 /** Reads the CIDRs from the proxy's nftables table, for versions that wrote no networks.json. */
-export function networksOfTable(table: string): Pick<Neighbour, "podCidr" | "serviceCidr"> {
+export function networksOfTable(table: string): Pick<ClusterAllocation, "podCidr" | "serviceCidr"> {
   const first = (pattern: RegExp) => pattern.exec(table)?.[1];
   const podCidr = first(/ip saddr (?:\{ )?([\d./]+)[^\n]* masquerade/);
   const serviceCidr = first(/ip daddr (?:\{ )?([\d./]+)(?: \})? reject with icmp/);
@@ -49,17 +51,17 @@ function readTable(id: string): string {
 }
 
 /** False for a stale record, whose data directory and bridge are both gone. */
-const stillExists = ({ id, dataDir }: Neighbour) =>
+const stillExists = ({ id, dataDir }: ClusterAllocation) =>
   dataDir === undefined || existsSync(join(dataDir, "cluster.json")) || existsSync(`/proc/sys/net/ipv4/conf/kb-${id}`);
 
 /** Clusters that run here, or crashed and were not taken down. */
-export function neighbours(): Neighbour[] {
+export function localClusterAllocations(): ClusterAllocation[] {
   if (!isMachineRoot() || !existsSync(SHARED_DIR)) return [];
   return readdirSync(SHARED_DIR, { withFileTypes: true })
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {
       const recordFile = networksFile(join(SHARED_DIR, id));
-      if (existsSync(recordFile)) return JSON.parse(readFileSync(recordFile, "utf8")) as Neighbour;
+      if (existsSync(recordFile)) return JSON.parse(readFileSync(recordFile, "utf8")) as ClusterAllocation;
       return { id, ...networksOfTable(readTable(id)) };
     })
     .filter(stillExists);

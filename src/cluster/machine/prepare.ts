@@ -9,10 +9,10 @@ import { hasIPv6 } from "../model/dual-stack.ts";
 import { nodeHome, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../progress/progress.ts";
-import { type BridgedNode, bridgeWiring } from "./bridge.ts";
+import { type BridgedNode, desiredBridgeConfig } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
 import { mountRuntimeFs } from "./runtime-fs.ts";
-import { forwarding, repairSysctls, setSysctl } from "./sysctls.ts";
+import { forwardingSysctlsV4, repairSysctls, setSysctl } from "./sysctls.ts";
 import { transitTables } from "./transit.ts";
 
 /** Prepares the kernel and the file system, before anything else is changed. */
@@ -33,8 +33,8 @@ export async function firewallReconciler(
 ): Promise<Component> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
   return new FirewallReconciler(proxyTable(cluster.id), links, {
-    repair: () => repairSysctls(forwarding, setSysctl),
-    wiring: node && bridgeWiring(cluster, node),
+    repair: () => repairSysctls(forwardingSysctlsV4, setSysctl),
+    linkConfig: node && desiredBridgeConfig(cluster, node),
     tables: transitTables(hasIPv6(cluster)),
   });
 }

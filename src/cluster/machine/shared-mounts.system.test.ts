@@ -4,7 +4,7 @@ import { lacks } from "../../testing/needs.ts";
 
 /** Runs a program in its own mount namespace, with an empty /run. */
 async function alone(script: string): Promise<unknown> {
-  const program = `import { restoreMachine } from "${join(import.meta.dir, "machine.ts")}";
+  const program = `import { restoreHostSettings } from "${join(import.meta.dir, "machine.ts")}";
     import { shareMounts } from "${join(import.meta.dir, "shared-mounts.ts")}";
     import { mount, MountFlag } from "${join(import.meta.dir, "../../platform/linux/mount.ts")}";
     import { mountOf } from "${join(import.meta.dir, "../../platform/linux/mount-table.ts")}";
@@ -27,10 +27,10 @@ test.skipIf(lacks("root", "unshare"))(
     shareMounts();
     states.push(propagation("/", "/run", "/run/own"));
     mkdirSync("/run/kubun/cluster", { recursive: true });
-    restoreMachine();
+    restoreHostSettings();
     states.push(propagation("/", "/run", "/run/own"));
     require("node:fs").rmdirSync("/run/kubun/cluster");
-    restoreMachine();
+    restoreHostSettings();
     states.push(propagation("/", "/run", "/run/own"));
     console.log(JSON.stringify(states));
   `)) as string[][];

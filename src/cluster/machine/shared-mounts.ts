@@ -28,5 +28,5 @@ export function shareMounts(): void {
 
 export function restoreMounts(): void {
   for (const [mountPoint, before] of Object.entries(originals.read())) setPropagation(mountPoint, flags[before]!);
-  originals.forget();
+  originals.clear();
 }

@@ -12,10 +12,10 @@ const originals = originalValues("sysctls.json");
 export const procFile = (key: string) => join("/proc/sys", key);
 
 /** The forwarding sysctls that every host needs, even one without pods. */
-export const forwarding: Sysctls = { "net/ipv4/ip_forward": "1" };
+export const forwardingSysctlsV4: Sysctls = { "net/ipv4/ip_forward": "1" };
 
 /** Enables IPv6 forwarding. A forwarding host ignores router advertisements unless accept_ra is 2, and would lose its default route. */
-export function forwardingV6(): Sysctls {
+export function forwardingSysctlsV6(): Sysctls {
   const dir = procFile("net/ipv6/conf");
   if (!existsSync(dir)) throw new Error("this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1");
   const linksAcceptingRa = readdirSync(dir).filter((link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1");
@@ -63,5 +63,5 @@ export const valueBeforeKubun = (key: string): string | undefined =>
 
 export function restoreSysctls(): void {
   for (const [key, value] of Object.entries(originals.read())) if (existsSync(procFile(key))) writeFileSync(procFile(key), value);
-  originals.forget();
+  originals.clear();
 }

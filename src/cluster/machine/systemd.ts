@@ -30,7 +30,7 @@ const shutdownScript = ({ runDir }: Cluster): string => join(runDir, "shutdown.s
 const canManageUnits = (): boolean => isRoot() && existsSync("/run/systemd/system") && readText("/proc/1/comm")?.trim() === "systemd";
 
 /** Moves this process, and so all that it starts later, out of the login session. Logs a failure. */
-export async function leaveSession(cluster: Cluster): Promise<void> {
+export async function moveToSystemdScope(cluster: Cluster): Promise<void> {
   if (!canManageUnits()) return;
   // The scope of an earlier start may still hold conmon processes.
   const scope = `kubun-${cluster.id}-${process.pid}.scope`;

@@ -74,5 +74,5 @@ export function transitTables(hasIPv6: boolean): StaticTables {
 export function removeTransitTables(): void {
   // Ignore the exit code: nft fails if the table is already gone.
   for (const family of Object.keys(guardedLinks.read())) runSync(["nft", "delete", "table", family, TABLE]);
-  guardedLinks.forget();
+  guardedLinks.clear();
 }

@@ -17,7 +17,7 @@ interface ListedLink {
 }
 
 /** The interface that has this address, if any. */
-export async function uplinkWith(address: string): Promise<MachineUplink | undefined> {
+export async function uplinkWithAddress(address: string): Promise<MachineUplink | undefined> {
   const [links] = await new IpRoute().list<ListedLink>("ip", ["address show"]);
   const link = links!.rows.find(({ addr_info }) =>
     addr_info.some((a) => a.local === address && a.scope !== "host" && (a.family === "inet" || a.scope === "global")),
@@ -34,7 +34,7 @@ async function routeTo(destination: string): Promise<{ prefsrc?: string; gateway
 /** The interface of the route to an address. Undefined without a route, and for loopback. Sends no packet. */
 export async function uplinkTo(destination: string): Promise<MachineUplink | undefined> {
   const { prefsrc } = await routeTo(destination);
-  return prefsrc === undefined ? undefined : uplinkWith(prefsrc);
+  return prefsrc === undefined ? undefined : uplinkWithAddress(prefsrc);
 }
 
 /** The host of a URL, without the brackets of an IPv6 address. */
@@ -45,13 +45,13 @@ export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\
  * The previous address (`before`) is kept while the machine still has it, unless another interface is in the server's subnet.
  */
 export async function chooseAddress(server: string | undefined, family: Family, before?: string): Promise<string | undefined> {
-  const previousUplink = before === undefined ? undefined : await uplinkWith(before);
+  const previousUplink = before === undefined ? undefined : await uplinkWithAddress(before);
   const host = server && hostOf(server);
   // Skip the DNS lookup, which can take seconds, while the machine still has its address.
   const ip =
     !host || isIP(host) ? host : !previousUplink && (await lookup(host, family === "IPv4" ? 4 : 6).catch(() => undefined))?.address;
   const { prefsrc, gateway } = ip && familyOf(ip) === family ? await routeTo(ip) : {};
-  const routedUplink = prefsrc === undefined ? undefined : await uplinkWith(prefsrc);
+  const routedUplink = prefsrc === undefined ? undefined : await uplinkWithAddress(prefsrc);
   if (previousUplink) return routedUplink && !gateway && routedUplink.link !== previousUplink.link ? routedUplink.address : before;
   // Between two DHCP leases, the only address may be that of Docker's bridge.
   return routedUplink?.address ?? (before === undefined || defaultRouteLink(family) ? nodeAddress(family) : undefined);
@@ -59,7 +59,7 @@ export async function chooseAddress(server: string | undefined, family: Family, 
 
 /** Returns the interface that has the node's address. Throws if there is none. */
 export async function nodeUplink(address: string): Promise<MachineUplink> {
-  const uplink = await uplinkWith(address);
+  const uplink = await uplinkWithAddress(address);
   if (uplink) return uplink;
   throw new Error(
     `no interface of this machine has the node's address ${address}: restore it, or run ${remedy("down")} and choose another with --node-ip`,

@@ -3,21 +3,21 @@ import { type Option, optionalText } from "../../api/options/option.ts";
 import { isIP } from "../../platform/ip-version.ts";
 
 /** Loopback and the cluster's own links, on which its pods and nodes reach the API server. */
-export const LOCAL = "local";
+export const BIND_LOCAL = "local";
 
 const LOOPBACK = "127.0.0.1";
 
-interface Bound {
+interface BindSpec {
   readonly bindAddress?: string | undefined;
 }
 
 export const bindAddress: Option<string | undefined> = {
   ...optionalText(
     "IP",
-    `address that the API server listens on besides loopback and the cluster's own links: 0.0.0.0 for all, "${LOCAL}" for no other (default: 0.0.0.0, but ${LOCAL} for a named cluster or a control plane alone)`,
+    `address that the API server listens on besides loopback and the cluster's own links: 0.0.0.0 for all, "${BIND_LOCAL}" for no other (default: 0.0.0.0, but ${BIND_LOCAL} for a named cluster or a control plane alone)`,
   ),
   parse(text) {
-    if (text !== LOCAL && isIP(text) === 0) throw new Error(`must be an IP address of this machine, 0.0.0.0, or "${LOCAL}"`);
+    if (text !== BIND_LOCAL && isIP(text) === 0) throw new Error(`must be an IP address of this machine, 0.0.0.0, or "${BIND_LOCAL}"`);
     return text;
   },
 };
@@ -25,15 +25,15 @@ export const bindAddress: Option<string | undefined> = {
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
 /** Returns the bind address if it is a specific IP. Undefined for "local", 127.0.0.1 and wildcard addresses. */
-export const boundAddress = ({ bindAddress = LOCAL }: Bound): string | undefined =>
-  bindAddress === LOCAL || bindAddress === LOOPBACK || isWildcard(bindAddress) ? undefined : bindAddress;
+export const boundAddress = ({ bindAddress = BIND_LOCAL }: BindSpec): string | undefined =>
+  bindAddress === BIND_LOCAL || bindAddress === LOOPBACK || isWildcard(bindAddress) ? undefined : bindAddress;
 
 /**
  * The addresses to listen on; the first one serves 127.0.0.1.
  * @param links this machine's addresses on the cluster's own links
  */
-export function listenHosts(spec: Bound, hasNode: boolean, links: readonly string[]): string[] {
-  const { bindAddress = hasNode ? "0.0.0.0" : LOCAL } = spec;
+export function listenHosts(spec: BindSpec, hasNode: boolean, links: readonly string[]): string[] {
+  const { bindAddress = hasNode ? "0.0.0.0" : BIND_LOCAL } = spec;
   // A socket on :: accepts IPv4 too.
   if (isWildcard(bindAddress)) return [links.some((ip) => isIP(ip) === 6) ? "::" : bindAddress];
   return [...new Set([LOOPBACK, ...links, boundAddress(spec) ?? LOOPBACK])];

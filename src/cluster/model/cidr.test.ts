@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { checkPair, parseCidr } from "./cidr.ts";
+import { checkClusterCidrs, parseCidr } from "./cidr.ts";
 
 test("a CIDR with host bits set is rejected with a suggestion", () => {
   expect(() => parseCidr("10.1.2.3/16")).toThrow("did you mean 10.1.0.0/16?");
@@ -12,9 +12,9 @@ test.each(["10.244.1", "10.244.0.0", "fd00::/129", "x/8", "10.0.0.0/33", "10.0.0
 
 describe("networks that collide are refused", () => {
   test("pods and services", () => {
-    expect(() => checkPair("10.96.0.0/16", "10.96.0.0/12")).toThrow("overlap");
+    expect(() => checkClusterCidrs("10.96.0.0/16", "10.96.0.0/12")).toThrow("overlap");
   });
   test("pod networks without room for a node", () => {
-    expect(() => checkPair("10.244.0.0/25", "10.96.0.0/12")).toThrow("must be a /24 or larger");
+    expect(() => checkClusterCidrs("10.244.0.0/25", "10.96.0.0/12")).toThrow("must be a /24 or larger");
   });
 });

@@ -17,7 +17,7 @@ export function parseCidr(text: string): Network {
 }
 
 /** Throws UsageError for a network of the wrong size, and for two that overlap. */
-export function checkPair(podCidr: string, serviceCidr: string): void {
+export function checkClusterCidrs(podCidr: string, serviceCidr: string): void {
   const [pods, services] = [parseCidr(podCidr), parseCidr(serviceCidr)];
   if (pods.family !== services.family)
     throw new SpecError(`{networking.podCIDR} ${podCidr} and {networking.serviceCIDR} ${serviceCidr} must be of the same IP family`);

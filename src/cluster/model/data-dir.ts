@@ -26,9 +26,9 @@ import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf } from "./format.ts";
 import { isClusterFile, isNodeDir } from "./layout.ts";
-import { Access, isMachineRoot, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
+import { Access, grantAccess, grantAccessToFd, isMachineRoot, isRoot, makeDirectories } from "./owner.ts";
 import { remedy } from "./remedy.ts";
-import { readableJson, readableNames, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
+import { StateSubdir, SYSTEM_STATE_DIR, tryReadDir, tryReadJson } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { clusterTitle } from "./title.ts";
 import { checkSupported } from "./upgrade.ts";
@@ -43,10 +43,10 @@ export const PROBE_PREFIX = ".kubun-probe-";
 const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
 
 /** A copy of cluster.json, by which a running cluster is stopped after its data directory was deleted. */
-export const runCopyOf = (runDir: string): string => join(runDir, "cluster.json");
+export const runDirClusterFile = (runDir: string): string => join(runDir, "cluster.json");
 
 /** The file that holds the spec of a start that has not succeeded yet. `down` deletes it with the run directory. */
-export const startFileOf = (runDir: string): string => join(runDir, "starting.json");
+export const pendingSpecFile = (runDir: string): string => join(runDir, "starting.json");
 
 /** Rewrites the paths that point into the data directory's previous location. */
 function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
@@ -103,7 +103,7 @@ export class DataDir {
   readActive(): ClusterFile | undefined {
     const saved = this.read();
     if (saved?.pid === undefined) return saved;
-    const starting = readableJson<ClusterFile>(startFileOf(saved.runDir));
+    const starting = tryReadJson<ClusterFile>(pendingSpecFile(saved.runDir));
     // Read again, since the start may have succeeded meanwhile.
     return starting?.pid === saved.pid ? starting : this.read();
   }
@@ -150,12 +150,12 @@ export class DataDir {
       // A user's own cluster stays the user's after `sudo kubun down`.
       const before = statSync(file, { throwIfNoEntry: false });
       if (before && before.uid !== 0 && isRoot()) fchownSync(fd, before.uid, before.gid);
-      shareOpenFile(fd, cluster.owner, Access.read);
+      grantAccessToFd(fd, cluster.owner, Access.read);
     };
     try {
       writeDurable(file, text, 0o600, prepare);
       if (!existsSync(this.file(".gitignore"))) writeAtomic(this.file(".gitignore"), GITIGNORE);
-      if (existsSync(cluster.runDir)) writeAtomic(runCopyOf(cluster.runDir), text, 0o600, prepare);
+      if (existsSync(cluster.runDir)) writeAtomic(runDirClusterFile(cluster.runDir), text, 0o600, prepare);
     } catch (e) {
       throw new UsageError(`--data-dir ${this.path} can't be written: ${(e as Error).message}`);
     }
@@ -166,10 +166,10 @@ export class DataDir {
   openLog(name: string): number {
     const owner = this.read()?.owner;
     mkdirSync(this.file("log"), { recursive: true, mode: 0o700 });
-    share(this.file("log"), owner, Access.list);
+    grantAccess(this.file("log"), owner, Access.list);
     const { O_WRONLY, O_APPEND, O_CREAT, O_NOFOLLOW } = constants;
     const fd = openSync(this.file("log", name), O_WRONLY | O_APPEND | O_CREAT | (owner ? O_NOFOLLOW : 0), 0o600);
-    share(this.file("log", name), owner, Access.read);
+    grantAccess(this.file("log", name), owner, Access.read);
     return fd;
   }
 
@@ -184,9 +184,9 @@ export class DataDir {
     // An existing directory that all users can enter keeps its permissions.
     if (uid === 0 && (mode & 0o001) === 0) {
       chmodSync(handle.path, 0o1700);
-      share(this.path, owner, Access.all);
+      grantAccess(this.path, owner, Access.all);
     }
-    if (existsSync(runDir)) share(realPath(runDir), owner, Access.search);
+    if (existsSync(runDir)) grantAccess(realPath(runDir), owner, Access.search);
   }
 
   /** The directory's entries, except lost+found and the state subdirectories. */
@@ -206,21 +206,21 @@ export class DataDir {
   }
 
   #hasOnlyVolumes(name: string): boolean {
-    return isNodeDir(name) && readableNames(this.file(name)).join() === "volumes";
+    return isNodeDir(name) && tryReadDir(this.file(name)).join() === "volumes";
   }
 
   /** Returns the paths to delete below an entry so that only volumes remain. */
   #withoutVolumes(name: string): string[] {
-    if (!isNodeDir(name) || readableNames(this.file(name, "volumes")).length === 0) return [name];
+    if (!isNodeDir(name) || tryReadDir(this.file(name, "volumes")).length === 0) return [name];
     return readdirSync(this.file(name)).flatMap((child) => (child === "volumes" ? [] : join(name, child)));
   }
 
   /** Deletes the cluster. Keeps unrelated files and returns their names. */
   async purge({ keepsVolumes = false } = {}): Promise<string[]> {
     const [names, cluster] = [this.#names(), this.read()];
-    const own = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
+    const clusterFiles = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
     // Delete cluster.json last, so that a failed purge can be retried.
-    for (const name of own.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
+    for (const name of clusterFiles.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
       for (const path of keepsVolumes ? this.#withoutVolumes(name) : [name]) await removeTree(this.file(path));
     try {
       rmdirSync(this.path);
@@ -229,7 +229,7 @@ export class DataDir {
       if (!["ENOTEMPTY", "EBUSY"].includes((e as NodeJS.ErrnoException).code ?? "")) throw e;
     }
     if (cluster) removeFromIndex(cluster.id);
-    return names.filter((name) => !own.includes(name)).sort();
+    return names.filter((name) => !clusterFiles.includes(name)).sort();
   }
 }
 
@@ -274,5 +274,5 @@ export function isRunning(cluster: ClusterFile | undefined): cluster is ClusterF
 /** Another process won the race to start the cluster. */
 export class ConcurrentStartError extends UsageError {}
 
-export const alreadyStarting = (dir: DataDir): ConcurrentStartError =>
+export const alreadyStartingError = (dir: DataDir): ConcurrentStartError =>
   new ConcurrentStartError(`another 'kubun up' is starting ${clusterTitle(dir)}; ${remedy("status")} shows when it is ready`);

@@ -11,10 +11,10 @@ export interface DnsEndpoint {
   port: number;
 }
 
-export const DNS = "kube-dns";
+export const DNS_SERVICE_NAME = "kube-dns";
 
-export const MANAGED_BY = "endpointslice.kubernetes.io/managed-by";
-export const MANAGER = "kubun.dev";
+export const MANAGED_BY_LABEL = "endpointslice.kubernetes.io/managed-by";
+export const DNS_SLICE_MANAGER = "kubun.dev";
 
 export const dnsPorts = (port: number) => [
   { name: "dns", protocol: "UDP" as const, port },
@@ -26,7 +26,7 @@ export const dnsPorts = (port: number) => [
 export const dnsSlice = (name: string, { host, port }: DnsEndpoint, ready: boolean): discovery.EndpointSlice => ({
   apiVersion: "discovery.k8s.io/v1",
   kind: "EndpointSlice",
-  metadata: { namespace: "kube-system", name, labels: { [SERVICE_NAME_LABEL]: DNS, [MANAGED_BY]: MANAGER } },
+  metadata: { namespace: "kube-system", name, labels: { [SERVICE_NAME_LABEL]: DNS_SERVICE_NAME, [MANAGED_BY_LABEL]: DNS_SLICE_MANAGER } },
   addressType: familyOf(host),
   endpoints: [{ addresses: [host], conditions: { ready, serving: ready, terminating: false } }],
   ports: dnsPorts(port),

@@ -3,7 +3,7 @@
 import type { ClusterFile } from "./cluster-file.ts";
 import { roleOf } from "./cluster-file.ts";
 import type { SettingKey } from "./spec.ts";
-import { isSameValue, valuesOf } from "./spec-values.ts";
+import { isSameValue, specToValues } from "./spec-values.ts";
 import { needsVersionedFormat } from "./upgrade.ts";
 
 /** The newest format that this release reads. */
@@ -24,6 +24,6 @@ export function formatOf(cluster: ClusterFile): number {
   if (needsVersionedFormat(cluster)) return 3;
   if (roleOf(cluster) !== "first" || cluster.rootless || cluster.encryptionKey || cluster.storePrefix || cluster.network?.name === "none")
     return 2;
-  const values = Object.entries(valuesOf(cluster)) as [SettingKey, unknown][];
+  const values = Object.entries(specToValues(cluster)) as [SettingKey, unknown][];
   return values.every(([key, value]) => inFormat1.test(key) || isSameValue(key, value, undefined)) ? 1 : 2;
 }

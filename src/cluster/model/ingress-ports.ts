@@ -1,6 +1,6 @@
 // Records the host ports that a cluster last used for Ingress traffic. Backups and clones do not include this file.
 import { join } from "node:path";
-import { readableJson } from "./state-dir.ts";
+import { tryReadJson } from "./state-dir.ts";
 
 export interface IngressPorts {
   http?: number;
@@ -9,4 +9,4 @@ export interface IngressPorts {
 
 export const ingressPortsFile = (dataDir: string): string => join(dataDir, "node/ingress-ports.json");
 
-export const readIngressPorts = (dataDir: string): IngressPorts => readableJson<IngressPorts>(ingressPortsFile(dataDir)) ?? {};
+export const readIngressPorts = (dataDir: string): IngressPorts => tryReadJson<IngressPorts>(ingressPortsFile(dataDir)) ?? {};

@@ -9,7 +9,7 @@ interface Entry {
 
 /** The first node's directory has no number. */
 export const NODE_DIR = "node\\d*";
-export const PLANE_DIR = "control-plane\\d+";
+export const CONTROL_PLANE_DIR = "control-plane\\d+";
 
 /** Each row has a regular expression for each path component, and covers everything below it unless a later row overrides it. */
 const layout: Readonly<Record<string, Entry>> = {
@@ -24,7 +24,7 @@ const layout: Readonly<Record<string, Entry>> = {
   history: {},
   // Backups and clones read etcd's objects, not its files.
   "etcd(\\.recovering|\\.before-recovery|\\.restoring-\\w+)?": {},
-  [PLANE_DIR]: {},
+  [CONTROL_PLANE_DIR]: {},
   pki: { backup: true },
   // etcd's certificates are not backed up, because a restored cluster has different etcd members.
   "pki/etcd": {},
@@ -47,10 +47,10 @@ const rows = Object.entries(layout).map(([path, entry]) => ({ ...entry, parts: p
 export const isClusterFile = (name: string): boolean => rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+\.\d+\.tmp$/, "")));
 
 export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name);
-export const isPlaneDir = (name: string): boolean => exactly(PLANE_DIR).test(name);
+export const isControlPlaneDir = (name: string): boolean => exactly(CONTROL_PLANE_DIR).test(name);
 
 /** Whether a backup or a clone includes this path, or anything under it. The path is relative to the data directory. */
-export function isCarried(operation: keyof Entry, path: string): boolean {
+export function isIncludedIn(operation: keyof Entry, path: string): boolean {
   const names = path.split("/");
   const matchingRows = rows.filter(({ parts }) => parts.every((part, i) => i >= names.length || part.test(names[i]!)));
   return (

@@ -2,16 +2,16 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { lockDirectory } from "../../store/wal/lock.ts";
-import { isPlaneDir } from "./layout.ts";
-import { readableNames } from "./state-dir.ts";
+import { isControlPlaneDir } from "./layout.ts";
+import { tryReadDir } from "./state-dir.ts";
 
 /** The data directory itself, and those of its control plane replicas. */
-export function planeDirs(dataDir: string): string[] {
-  return [dataDir, ...readableNames(dataDir).flatMap((name) => (isPlaneDir(name) ? join(dataDir, name) : []))];
+export function controlPlaneDirs(dataDir: string): string[] {
+  return [dataDir, ...tryReadDir(dataDir).flatMap((name) => (isControlPlaneDir(name) ? join(dataDir, name) : []))];
 }
 
 export const memberDirs = ({ path }: { path: string }): string[] =>
-  planeDirs(path)
+  controlPlaneDirs(path)
     .map((dir) => join(dir, "etcd"))
     .filter((member) => existsSync(member));
 

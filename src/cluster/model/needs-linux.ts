@@ -7,15 +7,15 @@ import { isLinux } from "../../platform/system.ts";
 const linuxOnly =
   /^(join|leave|install|uninstall|hosts|image|node|addon|balancer|control-plane|kubelet|cri|proxy|flannel|dns|calico (?!crds|kube-controllers))\b/;
 
-export const GET_LINUX =
+export const NEEDS_LINUX_HINT =
   "Run kubun in a Linux virtual machine or a privileged container (docs/install.md#on-macos-and-windows), or simulate nodes with 'kubun up --control-plane-only --simulated-nodes 1'";
 
 /** Throws UsageError unless the OS is Linux. @param what the feature that needs Linux, such as "a node" */
 export function checkLinux(what: string): void {
-  if (!isLinux) throw new UsageError(`${what} needs Linux. ${GET_LINUX}`);
+  if (!isLinux) throw new UsageError(`${what} needs Linux. ${NEEDS_LINUX_HINT}`);
 }
 
 /** Throws UsageError for a command that cannot run on this system. */
-export function checkSystem(command: string): void {
+export function checkCommandSupportsOs(command: string): void {
   if (linuxOnly.test(command)) checkLinux(`'${command}'`);
 }

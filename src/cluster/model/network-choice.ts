@@ -1,7 +1,7 @@
 // Selects a cluster's pod network. It is fixed at creation, because pod addresses and routes depend on it.
 
 import { bridge as bridgeNetwork } from "../../network/bridge.ts";
-import { tryDevice } from "../../network/host.ts";
+import { probeLinkType } from "../../network/host.ts";
 import { none } from "../../network/none.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { ClusterSpec, NetworkChoice } from "./spec.ts";
@@ -20,7 +20,7 @@ export async function podNetwork({ network = bridge, wireguard }: Pick<ClusterSp
 
 /** Throws a UsageError where this machine's kernel can't do what the network needs. */
 export async function checkNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<void> {
-  const wireguardError = wireguard ? await tryDevice("wireguard") : undefined;
+  const wireguardError = wireguard ? await probeLinkType("wireguard") : undefined;
   if (wireguardError !== undefined)
     throw new SpecError(
       `{networking.wireguard}: this machine's kernel has no WireGuard (${wireguardError}): try 'modprobe wireguard', or use Linux 5.6 or later`,

@@ -1,15 +1,15 @@
 // The settings of a cluster's networks.
 import { bool, choice, integer, type Option, optionalText, text } from "../../api/options/option.ts";
-import { readPair } from "./dual-stack.ts";
+import { parseCidrPair } from "./dual-stack.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
-import { nodeOrIp } from "./setting-values.ts";
+import { parseNodeOrIp } from "./setting-values.ts";
 
-export const defaultNetworks = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12" };
-export const defaultNetworksV6 = { podCidr: "fd00:10:244::/56", serviceCidr: "fd00:10:96::/112" };
+export const defaultCidrs = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12" };
+export const defaultCidrsV6 = { podCidr: "fd00:10:244::/56", serviceCidr: "fd00:10:96::/112" };
 
 const cidrs = (fallback: string, help: string): Option<string> => ({
   ...text("CIDR", fallback, `${help}; for dual stack, add a comma and an IPv6 CIDR`),
-  parse: (value) => Object.values(readPair(value)).join(),
+  parse: (value) => Object.values(parseCidrPair(value)).join(),
 });
 
 export const clusterDomain = (help: string): Option<string> => ({
@@ -26,9 +26,9 @@ export const networkSettings = {
   podCidr: clusterSetting(
     "networking.podCIDR",
     "never",
-    cidrs(defaultNetworks.podCidr, "CIDR of pod IPs, of which each node gets a /24 (IPv6: a /64)"),
+    cidrs(defaultCidrs.podCidr, "CIDR of pod IPs, of which each node gets a /24 (IPv6: a /64)"),
   ),
-  serviceCidr: clusterSetting("networking.serviceCIDR", "never", cidrs(defaultNetworks.serviceCidr, "CIDR of Service cluster IPs")),
+  serviceCidr: clusterSetting("networking.serviceCIDR", "never", cidrs(defaultCidrs.serviceCidr, "CIDR of Service cluster IPs")),
   ipv6Only: clusterSetting(
     "networking.ipv6Only",
     "never",
@@ -72,7 +72,7 @@ export const networkSettings = {
       "node|IP",
       "also give LoadBalancer Services this machine's address, as k3s does, so that other machines reach them (default: only an address of their own)",
     ),
-    parse: nodeOrIp,
+    parse: parseNodeOrIp,
     isExclusive: true,
   }),
   wireguard: clusterSetting(

@@ -5,7 +5,7 @@ import { formatNetwork, nthAddressInCidr, nthSubnet, parseNetwork } from "../../
 import { MAX_NODE_NAME, nodeNameOf, truncateWithHash } from "../../api/rules/node-name.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { joinedAddress } from "./cluster-file.ts";
-import { nodeV6 } from "./dual-stack.ts";
+import { nodeSubnetV6 } from "./dual-stack.ts";
 import { isNodeDir } from "./layout.ts";
 import { SpecError } from "./spec-error.ts";
 
@@ -37,7 +37,7 @@ export function podCidrOf(clusterPodCidr: string, index: number): string {
 /** The first node's pod CIDRs. The node IPAM controller assigns all others. */
 export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "ipv6">): string[] => [
   podCidrOf(podCidr, 0),
-  ...(ipv6?.podCidr ? [nodeV6(ipv6.podCidr, 0).podCidr] : []),
+  ...(ipv6?.podCidr ? [nodeSubnetV6(ipv6.podCidr, 0).podCidr] : []),
 ];
 
 /** The first node's address, which is the machine's address on the pod bridge. */
@@ -49,10 +49,10 @@ export const firstNodeAddress = (cluster: ClusterFile): string => joinedAddress(
 /** The name of kube-proxy's nftables table. Also used as the comment that tags the cluster's rules in the host firewall's tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
 
-/** The comment of the firewall rules that let other machines in. */
-export const machinesTag = (clusterId: string) => `kubun-machines-${clusterId}`;
+/** The comment that tags the firewall rules which accept traffic from the cluster's other machines. */
+export const machineFirewallTag = (clusterId: string) => `kubun-machines-${clusterId}`;
 
-/** The tables of network policies. */
+/** The name of the nftables table that enforces network policies. */
 export const policyTable = (clusterId: string) => `kubun-felix-${clusterId}`;
 export const flowTable = (clusterId: string) => `kubun-flows-${clusterId}`;
 

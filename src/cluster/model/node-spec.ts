@@ -10,7 +10,7 @@ import { MAX_NODE_NAME } from "../../api/rules/node-name.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import { simulationOptions } from "../../simulation/settings.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
-import { argumentsOf, checkedList, splitPair } from "./setting-values.ts";
+import { checkedList, componentArgsOption, splitPair } from "./setting-values.ts";
 
 export function checkLabelPair(key: string, value: string): void {
   const [problem] = [...qualifiedName(key), ...labelValue(value)];
@@ -66,8 +66,8 @@ export const nodeFlags = {
     ),
     flag: "node-taint",
   }),
-  kubeletArgs: clusterSetting("kubelet.args", "restart", argumentsOf("kubelet", "the kubelet", "max-pods=250")),
-  proxyArgs: clusterSetting("proxy.args", "restart", argumentsOf("proxy", "kube-proxy", "metrics-bind-address=0.0.0.0:10249")),
+  kubeletArgs: clusterSetting("kubelet.args", "restart", componentArgsOption("kubelet", "the kubelet", "max-pods=250")),
+  proxyArgs: clusterSetting("proxy.args", "restart", componentArgsOption("proxy", "kube-proxy", "metrics-bind-address=0.0.0.0:10249")),
 };
 
 /** Settings for the number and type of nodes and control plane replicas that `up` runs on this machine. */

@@ -8,9 +8,9 @@ const OFFLINE_TIMEOUT = 5000;
 /** Returns the result of a request, or `stored` if there is one and the API server is unreachable. A rejected request still throws. */
 export async function withOfflineFallback<T>(request: Promise<T>, stored: T | undefined, timeout = OFFLINE_TIMEOUT): Promise<T> {
   if (stored === undefined) return request;
-  const answered = request.catch((error: unknown) => {
+  const resultOrStored = request.catch((error: unknown) => {
     if (error instanceof UsageError || (error instanceof StatusError && error.code < 500)) throw error;
     return stored;
   });
-  return Promise.race([answered, delay(timeout, stored, { ref: false })]);
+  return Promise.race([resultOrStored, delay(timeout, stored, { ref: false })]);
 }

@@ -28,7 +28,7 @@ export const Access = { search: 1, read: 4, list: 5, connect: 6, all: 7 } as con
  * Gives the owner access to a root-owned file. Throws for a symbolic link in the path or a hard-linked file, since a
  * user could have planted either.
  */
-export function share(path: string, owner: Owner | undefined, access: number): void {
+export function grantAccess(path: string, owner: Owner | undefined, access: number): void {
   if (owner === undefined || !isRoot()) return;
   using handle = openWithoutLinks(path);
   const stats = statSync(handle.path);
@@ -36,8 +36,8 @@ export function share(path: string, owner: Owner | undefined, access: number): v
   allowUser(handle.path, owner.uid, access);
 }
 
-/** As `share`, for a file that this process has just created. */
-export function shareOpenFile(fd: number, owner: Owner | undefined, access: number): void {
+/** As `grantAccess`, for a file that this process has just created. */
+export function grantAccessToFd(fd: number, owner: Owner | undefined, access: number): void {
   if (owner !== undefined && isRoot()) allowUser(`/proc/self/fd/${fd}`, owner.uid, access);
 }
 

@@ -11,11 +11,11 @@ import { shellQuote } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { roleOf } from "./cluster-file.ts";
 import { VERSION_VARIABLE } from "./default-version.ts";
-import { namedDir, readableJson, stateDirs } from "./state-dir.ts";
+import { namedClusterDir, stateDirs, tryReadJson } from "./state-dir.ts";
 import { isMachineRoot, sudoUser } from "./user.ts";
 
 /** The cluster that a command is about. */
-export interface Subject {
+export interface TargetCluster {
   /** The cluster's data directory. */
   readonly path: string;
   /** The cluster's name or ID, for when the data directory does not hold the cluster yet, or no longer does. */
@@ -29,26 +29,26 @@ const OWNER_COMMANDS = /^(status|logs|image|console|config|kubeconfig|kubectl|hi
 /** The commands that have no --name flag. */
 const DATA_DIR_COMMANDS = /^(join|leave)\b/;
 
-let current: Subject | undefined;
+let current: TargetCluster | undefined;
 
 /** Sets the one cluster that this process works on. Code that selects a cluster calls this, so that every message names it. */
-export function setSubject(subject: Subject): void {
+export function setTargetCluster(subject: TargetCluster): void {
   current = subject;
 }
 
-export const currentSubject = (): Subject | undefined => current;
+export const currentTargetCluster = (): TargetCluster | undefined => current;
 
-export const storedCluster = ({ path }: Subject): ClusterFile | undefined => readableJson<ClusterFile>(join(path, "cluster.json"));
+export const storedCluster = ({ path }: TargetCluster): ClusterFile | undefined => tryReadJson<ClusterFile>(join(path, "cluster.json"));
 
 export const runsAsRoot = ({ runDir }: ClusterFile): boolean => runDir.startsWith("/run/kubun/");
 
 /** The flag that selects a cluster from anywhere. */
-export function selectorOf(subject: Subject): [flag: string, value: string] {
+export function clusterSelectorFlag(subject: TargetCluster): [flag: string, value: string] {
   const name = subject.name ?? storedCluster(subject)?.name;
   if (name === undefined) return ["--data-dir", subject.path];
   // Root and a user can each have a cluster of this name.
   const isNameAmbiguous = stateDirs()
-    .map((state) => namedDir(name, state))
+    .map((state) => namedClusterDir(name, state))
     .some((path) => existsSync(path) && realPath(path) !== subject.path);
   return isNameAmbiguous ? ["--data-dir", subject.path] : ["--name", name];
 }
@@ -86,28 +86,28 @@ function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
  * @param command the subcommand and its arguments. Pass an array if an argument can contain a space
  * @param subject by default the cluster of this process. A component that runs alone has none
  */
-export function remedy(command: string | readonly string[], subject: Subject | undefined = current): string {
+export function remedy(command: string | readonly string[], subject: TargetCluster | undefined = current): string {
   const words = typeof command === "string" ? command.split(" ") : command;
   const text = words.map(shellQuote).join(" ");
   if (!subject) return `'kubun ${text}'`;
-  const selector = DATA_DIR_COMMANDS.test(text) ? ["--data-dir", subject.path] : selectorOf(subject);
+  const selector = DATA_DIR_COMMANDS.test(text) ? ["--data-dir", subject.path] : clusterSelectorFlag(subject);
   // For `kubun kubectl`, the selector goes first, because everything from kubectl's first argument on is passed to kubectl.
   const args = words.toSpliced(words[0] === "kubectl" ? 1 : words.length, 0, ...selector);
   return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;
 }
 
 /** The command that starts a cluster, or this machine's part of one that it joined. */
-export function startRemedy(subject: Subject | undefined = current): string {
+export function startRemedy(subject: TargetCluster | undefined = current): string {
   const cluster = subject && storedCluster(subject);
   return remedy(roleOf(cluster) === "first" ? "up --detach" : "join --detach", subject);
 }
 
-/** The command that stops another cluster, which is in the way. */
+/** The command that stops another cluster that conflicts with this one. */
 export const stopRemedy = (id: string, dataDir: string | undefined): string =>
   remedy("down", dataDir === undefined ? { path: `/run/kubun/${id}`, name: id } : { path: dataDir });
 
 /** The remedies for changing a setting that is fixed when a cluster is created. */
-export const recreateRemedy = (subject: Subject | undefined = current): string =>
+export const recreateRemedy = (subject: TargetCluster | undefined = current): string =>
   subject && roleOf(storedCluster(subject)) !== "first"
     ? `leave the flag out, or run ${remedy("leave", subject)} first`
     : `leave the flag out, choose another --name or --data-dir, or delete the cluster first with ${remedy("down --purge", subject)}`;

@@ -13,7 +13,7 @@ export const checkedList = (option: Option<readonly string[]>, check: (item: str
 const DNS_NAME = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$/;
 
 /** An IP address, or a DNS name that may begin with a wildcard. */
-export function hostName(text: string): string {
+export function parseHostName(text: string): string {
   const name = text.toLowerCase();
   if (isIP(name) !== 0 || (name.length <= 253 && DNS_NAME.test(name.replace(/^\*\./, "")))) return name;
   throw new Error(`${JSON.stringify(text)} must be an IP address or a DNS name, without a scheme or port`);
@@ -30,7 +30,7 @@ type Row<T> = Option<T> & Partial<Setting<T>>;
 const scalar = { type: ["string", "number", "boolean"] };
 
 /** Parses `--apiserver-arg` and similar flags. The component's own tables validate the values, and are loaded only if there are any. */
-export const argumentsOf = (command: string, component: string, example: string): Row<readonly string[]> => ({
+export const componentArgsOption = (command: string, component: string, example: string): Row<readonly string[]> => ({
   flag: `${command}-arg`,
   placeholder: "FLAG=VALUE",
   help: `flag of ${component}, such as ${example}; may be repeated ('kubun ${command} --help' lists them)`,
@@ -52,7 +52,7 @@ export const argumentsOf = (command: string, component: string, example: string)
 });
 
 /** A component's configuration file as part of a ClusterSpec. On the command line, `config=FILE` among its arguments does the same. */
-export const configurationOf = (kind: string): Row<object | undefined> => ({
+export const componentConfigOption = (kind: string): Row<object | undefined> => ({
   placeholder: "JSON",
   help: `the fields of a ${kind}`,
   hidden: true,
@@ -65,7 +65,7 @@ export const configurationOf = (kind: string): Row<object | undefined> => ({
   },
 });
 
-export function nodeOrIp(text: string): string {
+export function parseNodeOrIp(text: string): string {
   if (text === "node" || text === "" || isIP(text) !== 0) return text;
   throw new Error('must be "node" or an IP address of this machine');
 }

@@ -19,7 +19,7 @@ export interface Setting<T> extends Option<T> {
   readonly isExclusive?: true;
   /** JSON Schema of the field, where the type of the default does not imply it. */
   readonly schema?: Readonly<Record<string, unknown>>;
-  /** The value as a ClusterSpec file has it, where that differs from the stored one. */
+  /** Converts the stored value to its form in a ClusterSpec file. Only needed where the two differ. */
   write?(value: T): unknown;
   /** The value is a path, which is stored relative to the data directory if it is inside, and otherwise absolute. */
   readonly isPath?: true;

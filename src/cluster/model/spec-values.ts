@@ -3,26 +3,26 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import { withDefaults } from "../../api/options/settings.ts";
-import { isIPv6Only, rangesOf, readPair } from "./dual-stack.ts";
+import { cidrsOf, isIPv6Only, parseCidrPair } from "./dual-stack.ts";
 import type { Setting } from "./setting.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "./spec.ts";
 import { settingRows, specSettings } from "./spec.ts";
 
 /** The API server port that clients connect to. The first release recorded it only in the server's URL. */
-export const portOf = (cluster: { port?: number; server?: string } | undefined): number | undefined =>
+export const apiServerPortOf = (cluster: { port?: number; server?: string } | undefined): number | undefined =>
   cluster?.port ?? (cluster?.server ? Number(new URL(cluster.server).port) : undefined);
 
 const withoutUndefined = <T extends object>(object: T): T =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
 /** Converts a spec to values by setting. Settings that the spec leaves at their defaults are omitted. */
-export function valuesOf(spec: ClusterSpec): SpecValues {
+export function specToValues(spec: ClusterSpec): SpecValues {
   const { network, runtime, etcd } = spec;
   const values: SpecValues = {
     ...spec,
-    port: portOf(spec),
-    podCidr: rangesOf(spec, "podCidr").join(),
-    serviceCidr: rangesOf(spec, "serviceCidr").join(),
+    port: apiServerPortOf(spec),
+    podCidr: cidrsOf(spec, "podCidr").join(),
+    serviceCidr: cidrsOf(spec, "serviceCidr").join(),
     ipv6Only: isIPv6Only(spec) || undefined,
     network: network?.name,
     flannelBackend: network?.name === "flannel" ? network.backend : undefined,
@@ -38,7 +38,7 @@ export function valuesOf(spec: ClusterSpec): SpecValues {
   return withoutUndefined(Object.fromEntries(settingRows.map(([key]) => [key, values[key]])));
 }
 
-export function specFrom(values: SpecValues): ClusterSpec {
+export function specFromValues(values: SpecValues): ClusterSpec {
   const {
     ipv6Only,
     flannelBackend,
@@ -52,7 +52,7 @@ export function specFrom(values: SpecValues): ClusterSpec {
     ...plain
   } = values;
   const { network: name, flannelBackend: backend, etcdPrefix: prefix, ...all } = withDefaults(specSettings, values);
-  const [pods, services] = [readPair(all.podCidr), readPair(all.serviceCidr)];
+  const [pods, services] = [parseCidrPair(all.podCidr), parseCidrPair(all.serviceCidr)];
   const etcd = etcdServers?.length
     ? { servers: [...etcdServers], caFile: etcdCafile, certFile: etcdCertfile, keyFile: etcdKeyfile, prefix }
     : undefined;
@@ -74,8 +74,8 @@ export function specFrom(values: SpecValues): ClusterSpec {
 
 /** Extracts the spec from a cluster's record. Settings for which `keeps` returns false are reset to their defaults. */
 export function pickSpec(spec: ClusterSpec, keeps: (row: Setting<unknown>) => boolean = () => true): ClusterSpec {
-  const values = Object.entries(valuesOf(spec)).filter(([key]) => keeps(specSettings[key as SettingKey]));
-  return withoutUndefined({ ...specFrom(Object.fromEntries(values)), encryptionKey: spec.encryptionKey });
+  const values = Object.entries(specToValues(spec)).filter(([key]) => keeps(specSettings[key as SettingKey]));
+  return withoutUndefined({ ...specFromValues(Object.fromEntries(values)), encryptionKey: spec.encryptionKey });
 }
 
 /** Returns a copy of the cluster's record with its spec replaced. */

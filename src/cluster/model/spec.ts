@@ -1,4 +1,4 @@
-// What describes a cluster, as opposed to how one process runs it. Flags, --config and the
+// The cluster's spec: its persistent settings, as opposed to the options of one process. Flags, --config and the
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
 
 import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
@@ -12,7 +12,7 @@ import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
 import { bindAddress } from "./bind-address.ts";
 import { parseClusterName } from "./cluster-name.ts";
-import type { NetworksV6 } from "./dual-stack.ts";
+import type { CidrsV6 } from "./dual-stack.ts";
 import { etcdSettings } from "./etcd-settings.ts";
 import { historySize } from "./history-settings.ts";
 import { networkSettings } from "./network-settings.ts";
@@ -20,7 +20,7 @@ import { nodeFlags, topologySettings } from "./node-spec.ts";
 import { perNodeSettings } from "./per-node.ts";
 import type { Setting } from "./setting.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
-import { argumentsOf, checkedList, configurationOf, hostName } from "./setting-values.ts";
+import { checkedList, componentArgsOption, componentConfigOption, parseHostName } from "./setting-values.ts";
 
 export const addonNames = [
   "dns",
@@ -77,7 +77,7 @@ export const specSettings = {
   port: clusterSetting("apiServer.port", "explicit", integer("N", 6443, "TCP port of the API server; 0 picks a free port", [0, 65535])),
   bindAddress: machineSetting("apiServer.bindAddress", "explicit", bindAddress),
   tlsSans: clusterSetting("apiServer.tlsSANs", "restart", {
-    ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), hostName),
+    ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), parseHostName),
     flag: "tls-san",
   }),
   secretsEncryption: clusterSetting(
@@ -90,18 +90,22 @@ export const specSettings = {
     "restart",
     bool(false, "let administrators inject faults into API requests and advance the clock; for test clusters only"),
   ),
-  apiServerArgs: clusterSetting("apiServer.args", "restart", argumentsOf("apiserver", "the API server", "audit-log-path=audit.log")),
+  apiServerArgs: clusterSetting(
+    "apiServer.args",
+    "restart",
+    componentArgsOption("apiserver", "the API server", "audit-log-path=audit.log"),
+  ),
   controllerManagerArgs: clusterSetting(
     "controllerManager.args",
     "restart",
-    argumentsOf("controller-manager", "the controller manager", "node-monitor-grace-period=20s"),
+    componentArgsOption("controller-manager", "the controller manager", "node-monitor-grace-period=20s"),
   ),
-  schedulerArgs: clusterSetting("scheduler.args", "restart", argumentsOf("scheduler", "the scheduler", "config=scheduler.yaml")),
-  schedulerConfig: clusterSetting("scheduler.config", "restart", configurationOf("KubeSchedulerConfiguration")),
+  schedulerArgs: clusterSetting("scheduler.args", "restart", componentArgsOption("scheduler", "the scheduler", "config=scheduler.yaml")),
+  schedulerConfig: clusterSetting("scheduler.config", "restart", componentConfigOption("KubeSchedulerConfiguration")),
   ...nodeFlags,
   ...perNodeSettings,
-  kubeletConfig: clusterSetting("kubelet.config", "restart", configurationOf("KubeletConfiguration")),
-  proxyConfig: clusterSetting("proxy.config", "restart", configurationOf("KubeProxyConfiguration")),
+  kubeletConfig: clusterSetting("kubelet.config", "restart", componentConfigOption("KubeletConfiguration")),
+  proxyConfig: clusterSetting("proxy.config", "restart", componentConfigOption("KubeProxyConfiguration")),
   serviceLoadBalancing: clusterSetting("proxy.serviceLoadBalancing", "restart", serviceLoadBalancing),
   manifests: machineSetting("addons.manifests", "restart", {
     ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
@@ -138,7 +142,7 @@ export type SettingKey = keyof typeof specSettings;
 export const settingRows = Object.entries(specSettings) as readonly [SettingKey, Setting<unknown>][];
 
 /** A setting's field path, for the template of a SpecError. */
-export const fieldOf = (key: SettingKey): string => `{${specSettings[key].field}}`;
+export const fieldPlaceholder = (key: SettingKey): string => `{${specSettings[key].field}}`;
 
 /**
  * The settings requested by flags, a ClusterSpec file or the library. If a key is absent, the cluster keeps its saved value.
@@ -182,7 +186,7 @@ export interface ClusterSpec extends SpecSettings {
   podCidr: string;
   serviceCidr: string;
   /** Set in a dual-stack cluster. */
-  ipv6?: NetworksV6;
+  ipv6?: CidrsV6;
   clusterDomain: string;
   /** How pods of different nodes reach each other. Defaults to the bridge network. */
   network?: NetworkChoice;
@@ -204,7 +208,7 @@ export type ResolvedSpec = ClusterSpec &
   Required<Pick<ClusterSpec, "runtime" | "port" | "nodes" | "simulatedNodes" | "controlPlanes" | "nodeName">>;
 
 /** Whether the add-on runs in this cluster. */
-export const isEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "disable" | "loadBalancers">, addon: string): boolean =>
+export const isAddonEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "disable" | "loadBalancers">, addon: string): boolean =>
   !disable.includes(addon) && !(addon === "load-balancers" && loadBalancers === false);
 
 /** The EncryptionConfiguration of `secretsEncryption`, in the data directory. */
@@ -213,7 +217,7 @@ export const ENCRYPTION_FILE = "pki/encryption.json";
 export const ENCRYPTION_ARGUMENT = "encryption-provider-config";
 
 /** The path of the user's own EncryptionConfiguration, or "" if it is explicitly disabled. */
-export const ownEncryptionConfig = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
+export const userEncryptionConfig = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
   spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${ENCRYPTION_ARGUMENT}=`))?.slice(ENCRYPTION_ARGUMENT.length + 1);
 
 /** How an apiserver of the cluster uses its store. */
@@ -225,15 +229,15 @@ export function storageOptions({
   storePrefix?: string;
   storageMediaType: StorageMediaType;
 } {
-  const form = storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
-  return { storageMediaType: form, ...(storePrefix ? { storePrefix } : {}) };
+  const mediaType = storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
+  return { storageMediaType: mediaType, ...(storePrefix ? { storePrefix } : {}) };
 }
 
 /** The components' flag tables are loaded only if these functions return true. */
 export const hasNodeArguments = (spec: SpecSettings): boolean =>
   Boolean(spec.kubeletArgs?.length || spec.proxyArgs?.length || spec.kubeletConfig || spec.proxyConfig);
 
-export const hasArguments = (spec: SpecSettings): boolean =>
+export const hasComponentArguments = (spec: SpecSettings): boolean =>
   hasNodeArguments(spec) ||
   (spec.perNode ?? []).some(hasNodeArguments) ||
   Boolean(spec.apiServerArgs?.length || spec.controllerManagerArgs?.length || spec.schedulerArgs?.length || spec.schedulerConfig);

@@ -25,7 +25,7 @@ export function stateDirs(): string[] {
   return isMachineRoot() ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])] : [userStateDir(), SYSTEM_STATE_DIR];
 }
 
-export const namedDir = (name: string, state = stateDir()): string => join(state, StateSubdir.named, name);
+export const namedClusterDir = (name: string, state = stateDir()): string => join(state, StateSubdir.named, name);
 
 /** The location of a cluster. It contains no secrets, so root's index entries can be world-readable. */
 export interface IndexEntry {
@@ -40,7 +40,7 @@ export function ignoreSystemError(error: unknown): void {
 }
 
 /** The names in a directory; none if it is missing or another user's. */
-export function readableNames(dir: string): string[] {
+export function tryReadDir(dir: string): string[] {
   try {
     return readdirSync(dir).sort();
   } catch (error) {
@@ -50,7 +50,7 @@ export function readableNames(dir: string): string[] {
 }
 
 /** Parses a JSON file. Returns undefined if it is missing, unreadable for this user, or empty after a power failure. */
-export function readableJson<T>(file: string): T | undefined {
+export function tryReadJson<T>(file: string): T | undefined {
   try {
     return JSON.parse(readText(file) ?? "") as T;
   } catch (error) {
@@ -62,10 +62,10 @@ export function readableJson<T>(file: string): T | undefined {
 export function readIndex(): IndexEntry[] {
   const files = stateDirs().flatMap((state) => {
     const dir = join(state, StateSubdir.index);
-    return readableNames(dir).flatMap((name) => (name.endsWith(".json") ? join(dir, name) : []));
+    return tryReadDir(dir).flatMap((name) => (name.endsWith(".json") ? join(dir, name) : []));
   });
   // One damaged entry must not break every command.
   const isValidEntry = (entry: Partial<IndexEntry> | undefined): entry is IndexEntry =>
     [entry?.id, entry?.path, entry?.runDir].every((field) => typeof field === "string");
-  return files.map((file) => readableJson<Partial<IndexEntry>>(file)).filter(isValidEntry);
+  return files.map((file) => tryReadJson<Partial<IndexEntry>>(file)).filter(isValidEntry);
 }

@@ -3,18 +3,18 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { isMachineRoot, isRoot } from "./owner.ts";
-import { commandLine, currentSubject, runsAsRoot, selectorOf, storedCluster } from "./remedy.ts";
+import { clusterSelectorFlag, commandLine, currentTargetCluster, runsAsRoot, storedCluster } from "./remedy.ts";
 import { SpecError } from "./spec-error.ts";
-import { nameLength, typedWords } from "./typed-words.ts";
+import { commandNameWordCount, originalArgs } from "./typed-words.ts";
 
 /** The user's command line, with a flag added for the cluster that was inferred. */
-function explicitWords(): readonly string[] {
-  const [words, subject] = [typedWords(), currentSubject()];
+function argsWithSelector(): readonly string[] {
+  const [words, subject] = [originalArgs(), currentTargetCluster()];
   if (!subject?.isImplicit) return words;
-  return words.toSpliced(nameLength(), 0, ...selectorOf(subject));
+  return words.toSpliced(commandNameWordCount(), 0, ...clusterSelectorFlag(subject));
 }
 
-export const sudoCommand = (): string => commandLine(explicitWords(), true);
+export const sudoCommand = (): string => commandLine(argsWithSelector(), true);
 
 /** Whether an unprivileged user created this named or rootless cluster. Root refuses to start such a cluster. */
 export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
@@ -22,8 +22,8 @@ export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
 
 /** @param reason such as "a node needs root" */
 export function needsRoot(reason: string): UsageError {
-  const subject = currentSubject();
-  if (typedWords()[0] === "up" && subject && isUsersCluster(storedCluster(subject)))
+  const subject = currentTargetCluster();
+  if (originalArgs()[0] === "up" && subject && isUsersCluster(storedCluster(subject)))
     return new SpecError(`${reason}. This cluster was created without root, and stays so: use sudo with another --name`);
   return new SpecError(`${reason}. Run:\n  ${sudoCommand()}`);
 }
@@ -34,6 +34,6 @@ export function checkMayChange(cluster: ClusterFile | undefined): void {
   // A rootless cluster's images and volumes belong to its user's subordinate IDs.
   if (cluster?.rootless && isMachineRoot())
     throw new UsageError(
-      `this cluster runs without root: run this command as its user, without sudo:\n  ${commandLine(explicitWords(), false)}`,
+      `this cluster runs without root: run this command as its user, without sudo:\n  ${commandLine(argsWithSelector(), false)}`,
     );
 }

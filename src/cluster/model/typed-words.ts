@@ -6,13 +6,13 @@ const VARIABLE = "KUBUN_TYPED_WORDS";
 let typed: readonly string[] = process.argv.slice(2);
 let commandName = "";
 
-export const typedWords = (): readonly string[] => typed;
+export const originalArgs = (): readonly string[] => typed;
 
 /** How many of the words are the command's name. A flag that is inserted after them is never passed on to another program. */
-export const nameLength = (): number => commandName.split(" ").length;
+export const commandNameWordCount = (): number => commandName.split(" ").length;
 
 /** @param own this process's command-line arguments, which begin with the command `name` */
-export function recordTypedWords(own: readonly string[], name: string): void {
+export function recordOriginalArgs(own: readonly string[], name: string): void {
   commandName = name;
   const inherited = process.env[VARIABLE];
   delete process.env[VARIABLE];
@@ -20,4 +20,4 @@ export function recordTypedWords(own: readonly string[], name: string): void {
 }
 
 /** Returns the environment for a kubun subprocess, so that its messages show the user's original command line, `words`. */
-export const stepEnvironment = (words: readonly string[]): NodeJS.ProcessEnv => ({ ...process.env, [VARIABLE]: JSON.stringify(words) });
+export const envWithOriginalArgs = (words: readonly string[]): NodeJS.ProcessEnv => ({ ...process.env, [VARIABLE]: JSON.stringify(words) });

@@ -3,7 +3,7 @@
 import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
 import type { ServerPool } from "../../client/failover.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { transportWith } from "../certificates/client.ts";
+import { transportWithCertificate } from "../certificates/client.ts";
 import type { LeafSpec } from "../certificates/pki.ts";
 import type { Certificate } from "../certificates/renewal.ts";
 
@@ -46,7 +46,7 @@ export function issuedCredentials(
   pool: ServerPool,
 ): NodeCredentials {
   const { kubelet, agent, serving } = certificateSpecs(nodeName, address);
-  const transport = (certificate: Certificate) => transportWith(certificate, pool.current, ca, pool.fetch);
+  const transport = (certificate: Certificate) => transportWithCertificate(certificate, pool.current, ca, pool.fetch);
   const agentCertificate = obtain(agent);
   return {
     nodeName,

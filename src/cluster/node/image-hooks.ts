@@ -3,13 +3,19 @@ import { parseReference } from "../../api/rules/image-reference.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
-import { LocalhostRegistries, type Route, throughForwarder, toClusterRegistry, toMachine } from "./localhost-registries.ts";
+import {
+  LocalhostRegistries,
+  type RegistryRoute,
+  routeThroughForwarder,
+  routeToClusterRegistry,
+  routeToMachine,
+} from "./localhost-registries.ts";
 
 const LOCALHOST = /^(?:localhost|127\.0\.0\.1):(\d+)$/;
 
-function routeOf(credentials: NodeCredentials, { forwarderSocket, machineNetns }: Host, firstNode: string): Route {
-  if (forwarderSocket) return throughForwarder(forwarderSocket);
-  return machineNetns ? toMachine(machineNetns) : toClusterRegistry(credentials, firstNode);
+function routeOf(credentials: NodeCredentials, { forwarderSocket, machineNetns }: Host, firstNode: string): RegistryRoute {
+  if (forwarderSocket) return routeThroughForwarder(forwarderSocket);
+  return machineNetns ? routeToMachine(machineNetns) : routeToClusterRegistry(credentials, firstNode);
 }
 
 export function imageHooks(
@@ -17,15 +23,16 @@ export function imageHooks(
   host: Host,
   firstNode: string,
   runtimeSocket: string,
-): Pick<KubeletOptions, "aroundPull" | "imageCalls"> {
+): Pick<KubeletOptions, "aroundPull" | "handleImageRequest"> {
   let registries: LocalhostRegistries | undefined;
   return {
     async aroundPull(image, pull) {
       const [, port] = LOCALHOST.exec(parseReference(image).domain) ?? [];
       if (port === undefined || (credentials.nodeName === firstNode && !host.forwarderSocket)) return pull();
       registries ??= new LocalhostRegistries(routeOf(credentials, host, firstNode));
-      return registries.during(Number(port), pull);
+      return registries.withForwardedPort(Number(port), pull);
     },
-    imageCalls: async (method, args) => (await import("../images/endpoint.ts")).answerImageCall(runtimeSocket, host.dir, method, args),
+    handleImageRequest: async (method, args) =>
+      (await import("../images/endpoint.ts")).handleImageCall(runtimeSocket, host.dir, method, args),
   };
 }

@@ -1,9 +1,9 @@
 // Restores the sysctls and static routes of a node's components, which VPN scripts and network managers undo.
-import type { Wiring } from "../../network/kernel/links.ts";
-import { keepWiring, watchNetwork } from "../../network/watcher.ts";
+import type { LinkConfig } from "../../network/kernel/links.ts";
+import { enforceLinkConfig, watchNetwork } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { forwardingV6, repairSysctls } from "../machine/sysctls.ts";
+import { forwardingSysctlsV6, repairSysctls } from "../machine/sysctls.ts";
 import type { Host } from "./host.ts";
 
 const log = logger("network-watcher");
@@ -13,7 +13,7 @@ const PERIOD = 2000;
 
 export class KernelReconciler implements Component {
   readonly name = "kernel settings";
-  wiring: Wiring = {};
+  linkConfig: LinkConfig = {};
   readonly #set: Host["setSysctl"];
   readonly #hasIPv6: boolean;
   readonly #sysctls: Record<string, string> = {};
@@ -35,9 +35,9 @@ export class KernelReconciler implements Component {
 
   async start(): Promise<void> {
     this.#timer = setInterval(() => this.#repair(), PERIOD);
-    this.#unwatch = [keepWiring(() => this.wiring)];
+    this.#unwatch = [enforceLinkConfig(() => this.linkConfig)];
     // A new interface needs its own settings.
-    if (this.#hasIPv6) this.#unwatch.push(watchNetwork(() => repairSysctls(forwardingV6(), this.#set)));
+    if (this.#hasIPv6) this.#unwatch.push(watchNetwork(() => repairSysctls(forwardingSysctlsV6(), this.#set)));
   }
 
   notReady(): string | undefined {

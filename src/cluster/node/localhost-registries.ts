@@ -7,20 +7,20 @@ import tls from "node:tls";
 import { nodes, resource } from "../../client/resources.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
-import { announcedPort } from "../addons/registry-hosting.ts";
-import { type LoopbackRequest, line, readLine } from "../rootless/port-protocol.ts";
+import { publishedRegistryPort } from "../addons/registry-hosting.ts";
+import { jsonLine, type LoopbackRequest, readJsonLine } from "../rootless/port-protocol.ts";
 import type { NodeCredentials } from "./credentials.ts";
 
 type Dial = () => Promise<net.Socket>;
 
 /** Connects to the registry behind a localhost port. Undefined if the port belongs to the node itself. */
-export type Route = (port: number) => Promise<Dial | undefined>;
+export type RegistryRoute = (port: number) => Promise<Dial | undefined>;
 
 const log = logger("kubelet");
 
 /** @param netns a file of the machine's network namespace */
-export const toMachine =
-  (netns: string): Route =>
+export const routeToMachine =
+  (netns: string): RegistryRoute =>
   async (port) =>
   async () => {
     const fd = await connectLoopback(netns, 4, port).catch(() => connectLoopback(netns, 6, port));
@@ -28,23 +28,23 @@ export const toMachine =
   };
 
 /** @param path the socket of the cluster's port forwarder, which runs on the machine */
-export const throughForwarder =
-  (path: string): Route =>
+export const routeThroughForwarder =
+  (path: string): RegistryRoute =>
   async (loopbackPort) =>
   async () => {
     const socket = net.connect({ path, allowHalfOpen: true });
-    socket.write(line({ loopbackPort } satisfies LoopbackRequest));
-    const { error } = await readLine<{ error?: string }>(socket);
+    socket.write(jsonLine({ loopbackPort } satisfies LoopbackRequest));
+    const { error } = await readJsonLine<{ error?: string }>(socket);
     if (error === undefined) return socket;
     socket.destroy();
     throw new Error(error);
   };
 
 /** Connects to the registry of `up --registry`, with this node's credentials. */
-export const toClusterRegistry =
-  ({ agent, agentCertificate, ca }: NodeCredentials, firstNode: string): Route =>
+export const routeToClusterRegistry =
+  ({ agent, agentCertificate, ca }: NodeCredentials, firstNode: string): RegistryRoute =>
   async (port) => {
-    if ((await announcedPort(agent)) !== port) return undefined;
+    if ((await publishedRegistryPort(agent)) !== port) return undefined;
     const { status } = await resource(agent, nodes).get(firstNode);
     const host = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
     if (host === undefined) throw new Error(`node ${firstNode}, on which the registry runs, has no InternalIP`);
@@ -74,7 +74,7 @@ async function splice(client: net.Socket, port: number, dial: Dial): Promise<voi
 }
 
 /** Resolves with a function that closes the listener. */
-async function forward(port: number, route: Route): Promise<() => void> {
+async function forward(port: number, route: RegistryRoute): Promise<() => void> {
   const dial = await route(port);
   if (dial === undefined) return () => {};
   const clients = new Set<net.Socket>();
@@ -95,15 +95,15 @@ async function forward(port: number, route: Route): Promise<() => void> {
 }
 
 export class LocalhostRegistries {
-  readonly #route: Route;
+  readonly #route: RegistryRoute;
   readonly #open = new Map<number, { pulls: number; close: Promise<() => void> }>();
 
-  constructor(route: Route) {
+  constructor(route: RegistryRoute) {
     this.#route = route;
   }
 
   /** Forwards localhost:port to the registry for the duration of the pull. */
-  async during<T>(port: number, pull: () => Promise<T>): Promise<T> {
+  async withForwardedPort<T>(port: number, pull: () => Promise<T>): Promise<T> {
     const entry = this.#open.get(port) ?? { pulls: 0, close: forward(port, this.#route) };
     this.#open.set(port, entry);
     entry.pulls++;

@@ -1,5 +1,5 @@
 import { bridgeName } from "../../network/bridge.ts";
-import { makeBridge } from "../machine/bridge.ts";
+import { ensurePodBridge } from "../machine/bridge.ts";
 import { firewallReconciler } from "../machine/prepare.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { setSysctl } from "../machine/sysctls.ts";
@@ -26,7 +26,7 @@ export async function machineHost(dir: DataDir, cluster: ClusterFile, address: s
       shareMounts();
       // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on another node.
       const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs };
-      await makeBridge(cluster, node);
+      await ensurePodBridge(cluster, node);
       return [await firewallReconciler(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
     },
   };

@@ -10,7 +10,7 @@ import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
-import type { BetweenMachines, NodeNetwork, Uplink } from "../../network/pod-network.ts";
+import type { NodeNetwork, UnderlayRequirements, Uplink } from "../../network/pod-network.ts";
 import { Resync } from "../../network/resync.ts";
 import { watchNetwork } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
@@ -18,13 +18,13 @@ import { logger } from "../../platform/log.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { isControlPlaneUp } from "../control-plane/machines/records.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { rangesOf } from "../model/dual-stack.ts";
-import { machinesTag } from "../model/node-layout.ts";
+import { cidrsOf } from "../model/dual-stack.ts";
+import { machineFirewallTag } from "../model/node-layout.ts";
 import { requestRestart } from "../processes/restart.ts";
 import { readSettings } from "../tokens/published.ts";
 import type { Host } from "./host.ts";
 import { NetworkProbe } from "./network-probe.ts";
-import type { MachineFacts } from "./node-patch.ts";
+import type { MachineNetworkStatus } from "./node-patch.ts";
 import { firewallOpenings, type Peer, peersOf } from "./peers.ts";
 import { podCidrsOf } from "./registration.ts";
 
@@ -34,9 +34,9 @@ const log = logger("machine-network");
 const PERIOD = 15_000;
 /**
  * How long a pod network outage must last, in milliseconds, before NetworkUnavailable becomes Unknown (`reported`) and then True
- * (`certain`), which keeps new pods off the node. If the probed machine is down instead, its node is NotReady by then.
+ * (`confirmed`), which keeps new pods off the node. If the probed machine is down instead, its node is NotReady by then.
  */
-const outageDelays = { reported: 5000, certain: 45_000 } as const;
+const outageDelays = { reported: 5000, confirmed: 45_000 } as const;
 /** Milliseconds that the first machine has to publish its address, and between checks for it. */
 const PUBLISH_TIMEOUT = 30_000;
 const POLL_INTERVAL = 100;
@@ -47,13 +47,13 @@ export interface MachineLinksOptions {
   podCidrs: readonly string[];
   host: Host;
   cluster: ClusterSettings;
-  between: BetweenMachines;
+  networkRequirements: UnderlayRequirements;
   network: NodeNetwork;
   kubeletPort(): number;
   /** Whether host endpoint policies may drop the probe, which the host sends, even though pod traffic works. */
   mayBlockProbes(): boolean;
-  /** Called when `facts` may have changed. */
-  synced(): void;
+  /** Called when `networkStatus` may have changed. */
+  onSynced(): void;
 }
 
 export class MachineLinks implements Component {
@@ -64,7 +64,7 @@ export class MachineLinks implements Component {
   readonly #settings: Informer<core.ConfigMap> | undefined;
   readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   readonly #initialSync = Promise.withResolvers<void>();
   #peers: readonly Peer[] = [];
   #cluster: ClusterSettings;
@@ -89,10 +89,10 @@ export class MachineLinks implements Component {
     if (options.nodeName !== options.cluster.firstNode)
       this.#settings = new Informer<core.ConfigMap>(options.transport, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
     this.#cluster = options.cluster;
-    this.#firewall = new Firewall(machinesTag(options.host.id));
+    this.#firewall = new Firewall(machineFirewallTag(options.host.id));
     this.#probe = new NetworkProbe(
-      () => this.#peers.find(({ probe }) => probe),
-      options.between.requirement,
+      () => this.#peers.find(({ probeTarget }) => probeTarget),
+      options.networkRequirements.requirement,
       ({ name }) => isControlPlaneUp(options.transport, name),
       join(options.host.dir, "pod-network-worked"),
     );
@@ -104,14 +104,14 @@ export class MachineLinks implements Component {
   }
 
   /** What the Node should report about the machine. Undefined until the other machines are known. Callers poll it every second. */
-  get facts(): MachineFacts | undefined {
+  get networkStatus(): MachineNetworkStatus | undefined {
     if (!this.#hasChosenUplink) return undefined;
     const { address, addressV6 } = this.#uplink;
     return { addresses: address && (addressV6 ? `${address},${addressV6}` : address), outage: this.#outage() };
   }
 
   /** Resolves with the interface that leads to the other nodes. On the first machine, it changes when a second machine joins. */
-  async followUplink(onChange: (uplink: Uplink) => void): Promise<Uplink> {
+  async watchUplink(onChange: (uplink: Uplink) => void): Promise<Uplink> {
     await this.#initialSync.promise;
     this.#onUplink = onChange;
     return this.#uplink;
@@ -120,7 +120,7 @@ export class MachineLinks implements Component {
   /** Probes the pod network. Resolves with a description of the problem, or with undefined if none is found. */
   async check(): Promise<string | undefined> {
     const { transport, nodeName, cluster } = this.#options;
-    const { signal } = this.#end;
+    const { signal } = this.#abort;
     await this.#initialSync.promise;
     const first = await resource(transport, nodes)
       .get(cluster.firstNode)
@@ -133,16 +133,16 @@ export class MachineLinks implements Component {
       await wait(realClock, POLL_INTERVAL, signal);
     }
     this.#probe.start();
-    return (await this.#probe.outcome()) && this.notReady();
+    return (await this.#probe.waitForResult()) && this.notReady();
   }
 
   async start(): Promise<void> {
     const onChange = (): void => {
-      if (!this.#informer.hasSynced || this.#end.signal.aborted) return;
+      if (!this.#informer.hasSynced || this.#abort.signal.aborted) return;
       const peers = this.#currentPeers();
       if (this.#resync && deepEqual(peers, this.#peers)) return;
       this.#peers = peers;
-      if (this.#resync) this.#resync.now();
+      if (this.#resync) this.#resync.requestSync();
       // A single-machine cluster needs no sync loop, unless its Node still has the machine label from when it had peers.
       else if (peers.length === 0 && !this.#ownNode && this.#uplink.address === undefined) this.#initialSync.resolve();
       else this.#startSyncing();
@@ -166,33 +166,33 @@ export class MachineLinks implements Component {
 
   /** Stops syncing. Routes and firewall rules stay in place, because pods keep running. */
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     this.#initialSync.resolve();
     this.#probe.stop();
-    await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.ended, this.#unwatch?.()]);
+    await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.stopped, this.#unwatch?.()]);
   }
 
   get #ownNode(): core.Node | undefined {
     return this.#informer.lister.get(this.#options.nodeName);
   }
 
-  #outage(): MachineFacts["outage"] {
+  #outage(): MachineNetworkStatus["outage"] {
     const message = this.#connectError ?? this.#probe.problem;
     this.#outageSince = message === undefined ? undefined : (this.#outageSince ?? realClock.elapsed());
     const age = realClock.elapsed() - (this.#outageSince ?? 0);
     if (message === undefined || age < outageDelays.reported) return undefined;
     const hasRegressed = this.#probe.problem !== undefined && this.#probe.hasEverWorked && !this.#options.mayBlockProbes();
-    return { message, isCertain: hasRegressed && age >= outageDelays.certain };
+    return { message, isConfirmed: hasRegressed && age >= outageDelays.confirmed };
   }
 
   #startSyncing(): void {
     this.#unwatch = watchNetwork(() => {
       this.#isKernelChanged = true;
-      this.#resync?.now();
+      this.#resync?.requestSync();
     });
     const changed = (): boolean => this.#firewall.generation() !== this.#appliedFirewall?.generation && this.#problem === undefined;
     const options = { clock: realClock, changed, failed: () => this.#problem !== undefined, period: PERIOD };
-    this.#resync = new Resync(options, () => this.#sync(), this.#end.signal);
+    this.#resync = new Resync(options, () => this.#sync(), this.#abort.signal);
   }
 
   #currentPeers(): Peer[] {
@@ -214,8 +214,8 @@ export class MachineLinks implements Component {
     }
     const failures = [this.#connectError, await failureOf(this.#openFirewall(peers))].filter((failure) => failure !== undefined);
     this.#initialSync.resolve();
-    this.#options.synced();
-    if (peers.some(({ probe }) => probe)) this.#probe.start();
+    this.#options.onSynced();
+    if (peers.some(({ probeTarget }) => probeTarget)) this.#probe.start();
     const problem = failures.join("; ") || undefined;
     if (problem && problem !== this.#problem) log.warn("Failed to connect this node with the other machines; will retry", { err: problem });
     this.#problem = problem;
@@ -224,7 +224,7 @@ export class MachineLinks implements Component {
   async #connect(peers: readonly Peer[]): Promise<void> {
     await this.#chooseUplink(peers);
     this.#hasChosenUplink = true;
-    await this.#options.network.connect?.(this.#uplink, peers);
+    await this.#options.network.syncPeers?.(this.#uplink, peers);
     this.#checkPodCidr();
   }
 
@@ -240,18 +240,18 @@ export class MachineLinks implements Component {
   }
 
   async #openFirewall(peers: readonly Peer[]): Promise<void> {
-    const { between: network, host, cluster, kubeletPort } = this.#options;
+    const { networkRequirements: network, host, cluster, kubeletPort } = this.#options;
     const podAddress = host.podCidrs && host.address;
     const rules = firewallOpenings(peers, {
       network,
       hostId: host.id,
       kubeletPort: kubeletPort(),
-      podCidrs: rangesOf(cluster, "podCidr"),
+      podCidrs: cidrsOf(cluster, "podCidr"),
       podAddress,
     });
     const generation = this.#firewall.generation();
     if (generation !== undefined && deepEqual(this.#appliedFirewall, { rules, generation })) return;
-    await this.#firewall.openOnly(rules);
+    await this.#firewall.allowOnly(rules);
     this.#appliedFirewall = { rules, generation };
   }
 

@@ -34,24 +34,24 @@ export class MountTree {
   }
 
   /** Resolves a path, and creates a directory there unless it exists. */
-  directory(path: string, mode?: number): string {
+  ensureDirectory(path: string, mode?: number): string {
     return makeDirectory(this.resolve(path), mode);
   }
 
   /** Resolves a path without following a link at its end, and creates its parents. */
-  entry(path: string): string {
-    return join(this.directory(dirname(path)), basename(path));
+  prepareEntry(path: string): string {
+    return join(this.ensureDirectory(dirname(path)), basename(path));
   }
 
   replaceFile(path: string, text: string): void {
-    const file = this.entry(path);
+    const file = this.prepareEntry(path);
     rmSync(file, { force: true });
     writeFileSync(file, text, { flag: "wx" });
     chmodSync(file, 0o644);
   }
 
-  tmpfs(path: string, mode: number): void {
-    mount("tmpfs", this.directory(path), "tmpfs", MountFlag.NOSUID, `mode=${mode.toString(8)}`);
+  mountTmpfs(path: string, mode: number): void {
+    mount("tmpfs", this.ensureDirectory(path), "tmpfs", MountFlag.NOSUID, `mode=${mode.toString(8)}`);
   }
 
   bind({ source, path, readOnly, submounts = "receive" }: Bind): void {

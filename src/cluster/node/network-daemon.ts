@@ -12,19 +12,19 @@ const log = logger("kubun");
 const RETRY_INTERVAL = 2000;
 
 export interface NetworkDaemonOptions {
-  make(uplink: Uplink): Component;
+  createDaemon(uplink: Uplink): Component;
   /** The host's own uplink. */
   uplink: Uplink;
   /** Subscribes to uplink changes, and resolves with the current uplink. Undefined if the uplink never changes. */
-  follow: ((onChange: (uplink: Uplink) => void) => Promise<Uplink>) | undefined;
+  watchUplink: ((onChange: (uplink: Uplink) => void) => Promise<Uplink>) | undefined;
   /** Called after each start of a daemon, which may have chosen another MTU. */
-  started(): void;
+  onStarted(): void;
 }
 
 export class NetworkDaemon implements Component {
   readonly name: string;
   readonly #options: NetworkDaemonOptions;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   #daemon: Component;
   #desiredUplink: Uplink;
   #restartQueue: Promise<unknown> = Promise.resolve();
@@ -33,18 +33,18 @@ export class NetworkDaemon implements Component {
   constructor(options: NetworkDaemonOptions) {
     this.#options = options;
     this.#desiredUplink = options.uplink;
-    this.#daemon = options.make(options.uplink);
+    this.#daemon = options.createDaemon(options.uplink);
     this.name = this.#daemon.name;
   }
 
   async start(): Promise<void> {
-    const { follow, make, uplink: hostUplink, started } = this.#options;
+    const { watchUplink, createDaemon, uplink: hostUplink, onStarted } = this.#options;
     const firstStart = (async () => {
-      const uplink = (await follow?.((next) => this.#change(next))) ?? hostUplink;
-      this.#end.signal.throwIfAborted();
-      if (uplink !== hostUplink) this.#daemon = make(uplink);
+      const uplink = (await watchUplink?.((next) => this.#change(next))) ?? hostUplink;
+      this.#abort.signal.throwIfAborted();
+      if (uplink !== hostUplink) this.#daemon = createDaemon(uplink);
       await this.#daemon.start();
-      started();
+      onStarted();
     })();
     this.#restartQueue = Promise.allSettled([firstStart]);
     await firstStart;
@@ -55,7 +55,7 @@ export class NetworkDaemon implements Component {
   }
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     await this.#daemon.stop();
   }
 
@@ -65,14 +65,14 @@ export class NetworkDaemon implements Component {
   }
 
   async #replace(uplink: Uplink): Promise<void> {
-    const { signal } = this.#end;
+    const { signal } = this.#abort;
     while (uplink === this.#desiredUplink && !signal.aborted) {
       try {
         await this.#daemon.stop();
         signal.throwIfAborted();
-        this.#daemon = this.#options.make(uplink);
+        this.#daemon = this.#options.createDaemon(uplink);
         await this.#daemon.start();
-        this.#options.started();
+        this.#options.onStarted();
         this.#problem = undefined;
         return;
       } catch (error) {

@@ -16,7 +16,7 @@ export class NetworkProbe {
   readonly #peer: () => Peer | undefined;
   readonly #requirement: string;
   readonly #isUp: (peer: Peer) => Promise<boolean>;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   #firstResult: PromiseWithResolvers<void> | undefined;
   #problem: string | undefined;
   readonly #marker: string;
@@ -50,24 +50,24 @@ export class NetworkProbe {
   }
 
   /** Resolves with the problem, if any, after the first success or the grace period. */
-  async outcome(): Promise<string | undefined> {
+  async waitForResult(): Promise<string | undefined> {
     await this.#firstResult?.promise;
     return this.#problem;
   }
 
   stop(): void {
-    this.#end.abort();
+    this.#abort.abort();
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#end;
+    const { signal } = this.#abort;
     let failingSince: number | undefined;
     while (!signal.aborted) {
       const [peer, started] = [this.#peer(), realClock.elapsed()];
-      const isReached = peer?.probe && (await canConnect(peer.probe));
+      const isReached = peer?.probeTarget && (await canConnect(peer.probeTarget));
       // On a full disk, the next success tries again.
       if (isReached && !this.hasEverWorked) await writeFile(this.#marker, "").catch(() => undefined);
-      const works = !peer?.probe || isReached || !(await this.#isUp(peer));
+      const works = !peer?.probeTarget || isReached || !(await this.#isUp(peer));
       failingSince = works ? undefined : (failingSince ?? started);
       const isBroken = realClock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
       this.#problem = isBroken ? `pods here cannot reach node ${peer!.name} at ${peer!.address}: ${this.#requirement}` : undefined;

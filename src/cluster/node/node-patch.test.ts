@@ -1,11 +1,15 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { type MachineFacts, nodePatch, userMetadataOf } from "./node-patch.ts";
-import { ATTACH_DETACH } from "./registration.ts";
+import { type MachineNetworkStatus, nodePatch, userMetadataOf } from "./node-patch.ts";
+import { ATTACH_DETACH_ANNOTATION } from "./registration.ts";
 
 const REFLECTOR = "projectcalico.org/RouteReflectorClusterID";
 const node = (uid: string, labels = {}, annotations = {}, conditions: object[] = []): core.Node =>
-  ({ metadata: { uid, labels, annotations: { [ATTACH_DETACH]: "true", ...annotations } }, spec: {}, status: { conditions } }) as core.Node;
+  ({
+    metadata: { uid, labels, annotations: { [ATTACH_DETACH_ANNOTATION]: "true", ...annotations } },
+    spec: {},
+    status: { conditions },
+  }) as core.Node;
 
 test("a new Node gets the user's labels and network settings back, and an existing one does not", () => {
   const labels = { rack: "1", tier: "old", flagged: "a", "node-role.kubernetes.io/edge": "" };
@@ -16,12 +20,12 @@ test("a new Node gets the user's labels and network settings back, and an existi
   });
 });
 
-test.each<[object | undefined, MachineFacts["outage"], string | undefined]>([
+test.each<[object | undefined, MachineNetworkStatus["outage"], string | undefined]>([
   [undefined, undefined, undefined],
   [{ status: "True", reason: "NoRouteCreated" }, undefined, undefined],
-  [{ status: "False", reason: "FlannelIsUp" }, { message: "m", isCertain: false }, "Unknown"],
-  [{ status: "Unknown", reason: "PodNetworkBroken", message: "m" }, { message: "m", isCertain: true }, "True"],
-  [{ status: "True", reason: "PodNetworkBroken", message: "m" }, { message: "m", isCertain: true }, undefined],
+  [{ status: "False", reason: "FlannelIsUp" }, { message: "m", isConfirmed: false }, "Unknown"],
+  [{ status: "Unknown", reason: "PodNetworkBroken", message: "m" }, { message: "m", isConfirmed: true }, "True"],
+  [{ status: "True", reason: "PodNetworkBroken", message: "m" }, { message: "m", isConfirmed: true }, undefined],
   [{ status: "True", reason: "PodNetworkBroken" }, undefined, "False"],
 ])("NetworkUnavailable %j with the outage %j is set to %p", (before, outage, status) => {
   const conditions = before ? [{ type: "NetworkUnavailable", ...before }] : [];

@@ -3,7 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { ATTACH_DETACH } from "./registration.ts";
+import { ATTACH_DETACH_ANNOTATION } from "./registration.ts";
 
 type Entries = Readonly<Record<string, string | undefined>>;
 
@@ -28,11 +28,11 @@ export const userMetadataOf = ({ metadata }: core.Node, flagLabels: Entries = {}
   annotations: pick(metadata.annotations, (key) => NETWORK_SETTINGS.test(key)),
 });
 
-export interface MachineFacts {
+export interface MachineNetworkStatus {
   /** The value of MACHINE_ADDRESS_ANNOTATION. Undefined if the cluster has no other machine. */
   addresses: string | undefined;
   /** Why pods are cut off. Only a confirmed outage keeps new pods away. */
-  outage: { message: string; isCertain: boolean } | undefined;
+  outage: { message: string; isConfirmed: boolean } | undefined;
 }
 
 /** Returns the changes as a merge patch, or undefined if there are none. */
@@ -41,11 +41,11 @@ function changes(current: Entries | undefined, desired: Entries): object | undef
   return changed.length > 0 ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) : undefined;
 }
 
-function networkCondition(node: core.Node, { outage }: MachineFacts, now: number): object | undefined {
+function networkCondition(node: core.Node, { outage }: MachineNetworkStatus, now: number): object | undefined {
   const before = condition(node, "NetworkUnavailable");
   if (!outage && before?.reason !== POD_NETWORK_BROKEN) return undefined;
   const desired = outage
-    ? { status: outage.isCertain ? "True" : "Unknown", reason: POD_NETWORK_BROKEN, message: outage.message }
+    ? { status: outage.isConfirmed ? "True" : "Unknown", reason: POD_NETWORK_BROKEN, message: outage.message }
     : { status: "False", reason: "PodNetworkIsUp", message: "The pod network leads to the other machines" };
   const isSameStatus = before?.status === desired.status;
   if (isSameStatus && before.message === desired.message) return undefined;
@@ -61,7 +61,7 @@ function networkCondition(node: core.Node, { outage }: MachineFacts, now: number
 export function nodePatch(
   node: core.Node,
   saved: UserMetadata | undefined,
-  machine: MachineFacts | undefined,
+  machine: MachineNetworkStatus | undefined,
   now: number,
 ): object | undefined {
   const { uid, labels: currentLabels, annotations: currentAnnotations } = node.metadata;
@@ -72,7 +72,7 @@ export function nodePatch(
     ...(machine && { [MACHINE_LABEL]: machine.addresses && "true" }),
   });
   const annotations = changes(currentAnnotations, {
-    [ATTACH_DETACH]: "true",
+    [ATTACH_DETACH_ANNOTATION]: "true",
     ...toRestore?.annotations,
     ...currentAnnotations,
     ...(machine && { [MACHINE_ADDRESS_ANNOTATION]: machine.addresses }),

@@ -11,7 +11,7 @@ import type { Component } from "../../platform/component.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import { type MachineFacts, nodePatch, type UserMetadata, userMetadataOf } from "./node-patch.ts";
+import { type MachineNetworkStatus, nodePatch, type UserMetadata, userMetadataOf } from "./node-patch.ts";
 import { podCidrsOf } from "./registration.ts";
 
 const log = logger("kubun");
@@ -22,22 +22,22 @@ export interface NodeReconcilerOptions {
   /** The node's directory. */
   dir: string;
   labels: Readonly<Record<string, string>> | undefined;
-  /** The machine's facts. Undefined until they are known, and for a node in a network namespace. */
-  machine(): MachineFacts | undefined;
+  /** The machine's addresses and pod network outage. Undefined until they are known, and for a node in a network namespace. */
+  machineNetworkStatus(): MachineNetworkStatus | undefined;
   /** Makes the kubelet register the Node, or correct its status. */
   syncNode(): void;
   /** Called with the Node's pod CIDRs, also if they are unchanged. */
-  assigned(podCidrs: readonly string[]): void;
+  onPodCidrsAssigned(podCidrs: readonly string[]): void;
 }
 
 export class NodeReconciler implements Component {
   readonly name = "node object";
   readonly #options: NodeReconcilerOptions;
   readonly #informer: Informer<core.Node>;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   readonly #file: string;
   #saved: UserMetadata | undefined;
-  #machine: MachineFacts | undefined;
+  #machine: MachineNetworkStatus | undefined;
   #resync: Resync | undefined;
   #failure: string | undefined;
 
@@ -49,12 +49,12 @@ export class NodeReconciler implements Component {
   }
 
   async start(): Promise<void> {
-    const { machine, syncNode, assigned } = this.#options;
-    const changed = (): boolean => !deepEqual(machine(), this.#machine);
+    const { machineNetworkStatus, syncNode, onPodCidrsAssigned } = this.#options;
+    const changed = (): boolean => !deepEqual(machineNetworkStatus(), this.#machine);
     const options = { clock: realClock, changed, failed: () => this.#failure !== undefined, period: Number.POSITIVE_INFINITY };
-    this.#resync = new Resync(options, () => this.#sync(), this.#end.signal);
+    this.#resync = new Resync(options, () => this.#sync(), this.#abort.signal);
     const onNode = (node: core.Node): void => {
-      if (podCidrsOf(node).length > 0) assigned(podCidrsOf(node));
+      if (podCidrsOf(node).length > 0) onPodCidrsAssigned(podCidrsOf(node));
       if (condition(node, "Ready")?.status === "Unknown") syncNode();
       this.syncNow();
     };
@@ -63,7 +63,7 @@ export class NodeReconciler implements Component {
   }
 
   syncNow(): void {
-    this.#resync?.now();
+    this.#resync?.requestSync();
   }
 
   notReady(): string | undefined {
@@ -71,14 +71,14 @@ export class NodeReconciler implements Component {
   }
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     await this.#informer.stop();
   }
 
   async #sync(): Promise<void> {
-    const { transport, nodeName, machine } = this.#options;
+    const { transport, nodeName, machineNetworkStatus } = this.#options;
     const node = this.#informer.lister.get(nodeName);
-    this.#machine = machine();
+    this.#machine = machineNetworkStatus();
     if (!node) return;
     try {
       const patch = nodePatch(node, this.#saved, this.#machine, realClock.now());

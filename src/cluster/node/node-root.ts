@@ -41,22 +41,24 @@ unset TMPDIR
 exec "$@"`;
 
 /** Wraps a command so that it runs on an isolated node. */
-export function insideNode(cluster: ClusterFile, index: number): string[] {
+export function enterNodeCommand(cluster: ClusterFile, index: number): string[] {
   const base = baseOf(index);
   const namespaces = [`--net=${netnsOf(cluster, index)}`, `--ipc=${base}/ipc`, `--uts=${base}/uts`];
   return ["nsenter", ...namespaces, "--", "unshare", "--mount", "--propagation=unchanged", "sh", "-ec", enterScript, join(base, "root")];
 }
 
 function mountBasics(tree: MountTree, netns: string): void {
-  for (const path of ["/home", "/media", "/mnt", "/opt", "/root", "/srv", "/var/lib", "/var/log"]) tree.directory(path);
-  for (const path of ["/tmp", "/var/tmp"]) tree.directory(path, 0o1777);
-  if (!lstatSync(tree.entry("/var/run"), { throwIfNoEntry: false })) symlinkSync("../run", tree.entry("/var/run"));
-  tree.tmpfs("/run", 0o755);
+  for (const path of ["/home", "/media", "/mnt", "/opt", "/root", "/srv", "/var/lib", "/var/log"]) tree.ensureDirectory(path);
+  for (const path of ["/tmp", "/var/tmp"]) tree.ensureDirectory(path, 0o1777);
+  if (!lstatSync(tree.prepareEntry("/var/run"), { throwIfNoEntry: false })) symlinkSync("../run", tree.prepareEntry("/var/run"));
+  tree.mountTmpfs("/run", 0o755);
   // sysfs shows the links of the network namespace that mounts it.
-  inNamespace("net", netns, () => mount("sysfs", tree.directory("/sys"), "sysfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC));
+  inNamespace("net", netns, () =>
+    mount("sysfs", tree.ensureDirectory("/sys"), "sysfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC),
+  );
   makeReadOnly(tree.resolve("/sys"));
   for (const path of ["/proc", "/dev", "/sys/fs/cgroup"]) tree.bind({ source: path, path });
-  tree.tmpfs("/dev/shm", 0o1777);
+  tree.mountTmpfs("/dev/shm", 0o1777);
 }
 
 function withSearch(resolvConf: string, domains: readonly string[] | undefined): string {
@@ -70,7 +72,7 @@ const pathsOf = (home: NodeHome): NodePaths => kubeletPaths(home, netnsDir(embed
 function writeNodeFiles(tree: MountTree, { nodeFiles = [] }: ClusterFile, paths: NodePaths): void {
   for (const { nodePath, content = "" } of nodeFiles) {
     const mapping = paths.mappingOf(nodePath);
-    if (mapping) new MountTree(mapping.actual).replaceFile(relative(mapping.usual, nodePath), content);
+    if (mapping) new MountTree(mapping.perNodePath).replaceFile(relative(mapping.wellKnownPath, nodePath), content);
     else tree.replaceFile(nodePath, content);
   }
 }
@@ -90,7 +92,7 @@ function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, 
   const paths = pathsOf(home);
   const userBinds = (cluster.nodeMounts ?? [])
     .filter(({ node }) => node === undefined || node === nodeName(cluster, home.index))
-    .map(({ hostPath, nodePath, readOnly }): Bind => ({ source: machinePath(hostPath), path: paths.actual(nodePath), readOnly }));
+    .map(({ hostPath, nodePath, readOnly }): Bind => ({ source: machinePath(hostPath), path: paths.toPerNodePath(nodePath), readOnly }));
   const nodeDirs = new Set([home.dir, home.runtimeDir, home.runDir]);
   const binds: Bind[] = [
     ...[...programPaths(), ...environmentPaths()].map((path) => ({ source: path, path, readOnly: true })),
@@ -99,8 +101,8 @@ function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, 
     // `down` stops the pods from outside of the node, and needs their mounts.
     ...[...nodeDirs].map((path): Bind => ({ source: path, path, submounts: "share" })),
     ...["/var/lib", "/var/log", "/etc"]
-      .flatMap((parent) => paths.below(parent))
-      .map(({ usual, actual }): Bind => ({ source: actual, path: usual, submounts: "omit" })),
+      .flatMap((parent) => paths.mappingsBelow(parent))
+      .map(({ wellKnownPath, perNodePath }): Bind => ({ source: perNodePath, path: wellKnownPath, submounts: "omit" })),
   ];
   for (const bind of binds.sort((a, b) => tree.resolve(a.path).length - tree.resolve(b.path).length)) {
     try {
@@ -132,14 +134,14 @@ export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: n
   // Write the node files before the user's directories are mounted, so that no file on the host is overwritten.
   writeNodeFiles(tree, cluster, pathsOf(home));
   mountMachineFiles(tree, dir, cluster, home);
-  tree.tmpfs(OLD_ROOT, 0o700);
+  tree.mountTmpfs(OLD_ROOT, 0o700);
   mount(null, tree.root, null, MountFlag.REC | MountFlag.SHARED);
   mount(null, tree.resolve(OLD_ROOT), null, MountFlag.UNBINDABLE);
   createNamespaces({ ipc: join(base, "ipc"), uts: join(base, "uts") }, () => setHostname(name));
 }
 
 /** Bind-mounts kubun's files into the node again if they were replaced or moved since its root was mounted. */
-export function refreshProgram(index: number): void {
+export function remountKubunFiles(index: number): void {
   const tree = new MountTree(join(baseOf(index), "root"));
   for (const path of programPaths().filter((path) => existsSync(path))) {
     const [current, mounted] = [statSync(path), statSync(tree.resolve(path), { throwIfNoEntry: false })];

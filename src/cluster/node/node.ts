@@ -20,14 +20,14 @@ import { Proxy as KubeProxy } from "../../proxy/mod.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
-import { claimsWithin } from "../machine/claims.ts";
-import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
-import { hasIPv6, rangesOf } from "../model/dual-stack.ts";
+import { usedCidrsWithin } from "../machine/claims.ts";
+import { forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
+import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, flowTable, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
-import { Access, share } from "../model/owner.ts";
-import { hasNodeArguments, isEnabled } from "../model/spec.ts";
+import { Access, grantAccess } from "../model/owner.ts";
+import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
@@ -96,10 +96,14 @@ async function startComponents(
   const { cluster } = settings;
   const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
   const [podCidr = "", podCidrV6] = podCidrs;
-  const isMovable = canChangePodCidr(host, settings);
+  const mayChangePodCidr = canChangePodCidr(host, settings);
   const podNet = await podNetwork(cluster);
   const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
-  for (const [key, value] of Object.entries({ ...forwarding, ...podNet.sysctls, ...(hasIPv6(cluster) ? forwardingV6() : {}) }))
+  for (const [key, value] of Object.entries({
+    ...forwardingSysctlsV4,
+    ...podNet.sysctls,
+    ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}),
+  }))
     kernel.setSysctl(key, value);
   const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
@@ -118,22 +122,22 @@ async function startComponents(
     mtu: host.mtu,
     transport: () => agent,
   });
-  kernel.wiring = network.wiring ?? {};
+  kernel.linkConfig = network.linkConfig ?? {};
   // The embedded runtime opens host ports itself.
   const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
   const cniConfDir = cniConfDirOf(host);
-  const connectPods = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
+  const updateCniConfig = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
   const isBuiltInNetwork = cluster.network?.name !== "none";
-  if (isBuiltInNetwork && !network.daemon) connectPods();
-  const overrides = await argumentsOf(settings);
+  if (isBuiltInNetwork && !network.daemon) updateCniConfig();
+  const overrides = await componentOverrides(settings);
   const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
     import("../../calico/felix/mod.ts"),
     nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
     makeRuntime(
       { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint },
-      network.programs,
+      network.inProcessPlugins,
       // The kubelet is created before the runtime starts, and so before any pod.
       (containerId) => kubelet.expectExit(containerId),
     ),
@@ -158,7 +162,7 @@ async function startComponents(
   });
   const members = (): Component[] => [...group.members, ...background.members];
   const systemPods =
-    cluster.systemPods && isEnabled(cluster, "system-pods")
+    cluster.systemPods && isAddonEnabled(cluster, "system-pods")
       ? (await import("../addons/system-pods.ts")).nodeSystemPods(credentials, host, cluster, members)
       : undefined;
   const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
@@ -168,7 +172,7 @@ async function startComponents(
     // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
     nodeIP: podCidrV6 && isBuiltInNetwork && !network.daemon ? `${host.address},${nthAddressInCidr(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
-    isPodCidrFree: isMovable ? () => isPodCidrFree(agent, podCidrs) : undefined,
+    isPodCidrFree: mayChangePodCidr ? () => isPodCidrFree(agent, podCidrs) : undefined,
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
     ...kubeletPaths(host, runtime.netnsDir),
@@ -178,7 +182,7 @@ async function startComponents(
       port: overrides?.kubelet.port ?? 10250,
       tls: { ...serving.current, clientCa: ca },
       fallbackToFreePort: true,
-      listening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
+      onListening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
     },
     clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
     clusterDomain: cluster.clusterDomain,
@@ -187,25 +191,25 @@ async function startComponents(
     // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor deletes images.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
-    connected: isBuiltInNetwork ? admit : undefined,
+    onSandboxNetworkReady: isBuiltInNetwork ? admit : undefined,
     componentLogs: systemPods?.logs,
     listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,
     ...overrides?.kubelet.options,
     nodeLabels,
   });
-  const metricsHosts = ["127.0.0.1", ...(isEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
+  const metricsHosts = ["127.0.0.1", ...(isAddonEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
   const proxyOptions: ProxyOptions = {
     transport: agent,
     nodeName,
     tableName: proxyTable(host.id),
     ...featuresOf(cluster),
-    podCidrs: [...rangesOf(cluster, "podCidr"), ...host.hostNetworks],
+    podCidrs: [...cidrsOf(cluster, "podCidr"), ...host.hostNetworks],
     hostCidrs: host.hostNetworks,
-    ...(network.masquerades ? { outgoing: host.hostNetworks } : {}),
-    serviceCidrs: rangesOf(cluster, "serviceCidr"),
+    ...(network.masquerades ? { masqueradeCidrs: host.hostNetworks } : {}),
+    serviceCidrs: cidrsOf(cluster, "serviceCidr"),
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),
-    routed: claimsWithin(cluster.serviceCidr, host.id),
+    hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr, host.id),
     setSysctl: kernel.setSysctl,
     // The health and metrics endpoints use upstream's ports.
     status: {
@@ -214,40 +218,42 @@ async function startComponents(
     },
   };
   const proxy = new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
-  const between = host.uplinkTo && podNet.betweenMachines;
+  const networkRequirements = host.uplinkTo && podNet.underlayRequirements;
   const kubeletPort = () => Number(URL.parse(kubelet.address ?? "")?.port ?? 10250);
   const links: MachineLinks | undefined =
-    between &&
+    networkRequirements &&
     new MachineLinks({
-      ...{ transport: agent, nodeName, podCidrs, host, cluster, between, network, kubeletPort },
+      ...{ transport: agent, nodeName, podCidrs, host, cluster, networkRequirements, network, kubeletPort },
       mayBlockProbes: () => felix.hasHostEndpoints,
-      synced: () => nodeReconciler.syncNow(),
+      onSynced: () => nodeReconciler.syncNow(),
     });
   const nodeReconciler = new NodeReconciler({
     transport: agent,
     nodeName,
     dir: host.dir,
     labels: nodeLabels,
-    machine: () => links?.facts,
+    machineNetworkStatus: () => links?.networkStatus,
     syncNode: () => kubelet.syncNode(),
-    assigned: (cidrs) => isMovable && cidrs.join() !== podCidrs.join() && requestRestart(`the node now has the pod CIDR ${cidrs}`),
+    onPodCidrsAssigned: (cidrs) =>
+      mayChangePodCidr && cidrs.join() !== podCidrs.join() && requestRestart(`the node now has the pod CIDR ${cidrs}`),
   });
   await background.startTogether([nodeReconciler, ...(links ? [links] : [])]);
-  const follow = links?.followUplink.bind(links);
+  const watchUplink = links?.watchUplink.bind(links);
   // New pods get the uplink's current MTU.
-  if (!network.daemon) void follow?.(connectPods);
-  const daemon = network.daemon && new NetworkDaemon({ make: network.daemon, uplink: host.uplink, follow, started: connectPods });
+  if (!network.daemon) void watchUplink?.(updateCniConfig);
+  const daemon =
+    network.daemon && new NetworkDaemon({ createDaemon: network.daemon, uplink: host.uplink, watchUplink, onStarted: updateCniConfig });
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
     if (runtime.attachments) background.adopt(backgroundComponent("pod attachments", reconcileAttachments(host.id, runtime.attachments)));
     // Give the cluster's owner access to the CRI socket, for `kubun image`.
-    share(realPath(host.runDir), host.owner, Access.search);
-    share(realPath(runtime.endpoint), host.owner, Access.connect);
+    grantAccess(realPath(host.runDir), host.owner, Access.search);
+    grantAccess(realPath(runtime.endpoint), host.owner, Access.connect);
   };
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
-    ...[...reconcilers, ...(isEnabled(cluster, "kube-proxy") ? [proxy] : []), ...(isBuiltInNetwork ? [felix] : []), ...addons].map(
+    ...[...reconcilers, ...(isAddonEnabled(cluster, "kube-proxy") ? [proxy] : []), ...(isBuiltInNetwork ? [felix] : []), ...addons].map(
       (component) => group.start(component),
     ),
     // This waits for the Node that the kubelet registers.
@@ -258,7 +264,7 @@ async function startComponents(
 }
 
 /** Combines the cluster's and this machine's --kubelet-arg and --proxy-arg. */
-async function argumentsOf(settings: NodeSettings) {
+async function componentOverrides(settings: NodeSettings) {
   const layers = [settings.cluster, settings];
   if (!layers.some(hasNodeArguments)) return undefined;
   const { configureNode } = await import("../components/node.ts");

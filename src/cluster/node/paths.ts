@@ -11,11 +11,11 @@ import { cniConfDirOf, type NodeHome } from "../model/node-layout.ts";
 const kubeletDir = (home: NodeHome): string => join(home.dir, "kubelet");
 const cniBinDir = (home: NodeHome): string => join(home.dir, "cni/bin");
 
-const mapping = (usual: string, actual: string): PathMapping => ({ usual, actual: realPath(actual) });
+const mapping = (wellKnownPath: string, actual: string): PathMapping => ({ wellKnownPath, perNodePath: realPath(actual) });
 
 /** Creates the mapped directories, because pods that mount the standard path as a hostPath expect it to exist. */
 function withDirectories(mappings: readonly PathMapping[]): readonly PathMapping[] {
-  for (const { actual } of mappings) mkdirSync(actual, { recursive: true, mode: 0o755 });
+  for (const { perNodePath } of mappings) mkdirSync(perNodePath, { recursive: true, mode: 0o755 });
   return mappings;
 }
 
@@ -25,19 +25,19 @@ export function kubeletPaths(
   netnsDir: string | undefined,
 ): Required<Pick<KubeletOptions, "rootDir" | "paths" | "localVolumesDir">> {
   const rootDir = kubeletDir(home);
-  const own = [
+  const mappings = [
     mapping("/var/lib/kubelet", rootDir),
     mapping("/var/log/pods", join(rootDir, "logs")),
     mapping("/var/log/containers", join(rootDir, "container-logs")),
   ];
   if (netnsDir !== undefined)
-    own.push(
+    mappings.push(
       mapping("/etc/cni/net.d", cniConfDirOf(home)),
       mapping("/opt/cni/bin", cniBinDir(home)),
       mapping("/run/netns", netnsDir),
       mapping("/var/run/netns", netnsDir),
     );
-  return { rootDir, paths: new NodePaths(withDirectories(own), ensureMountPoint), localVolumesDir: join(home.dir, "volumes") };
+  return { rootDir, paths: new NodePaths(withDirectories(mappings), ensureMountPoint), localVolumesDir: join(home.dir, "volumes") };
 }
 
 /** How the runtime finds and runs the plugins that pods install. */
@@ -51,6 +51,6 @@ export function installedPlugins(home: NodeHome, searchDir: string, netnsDir: st
     installDir: realPath(cniBinDir(home)),
     searchDir,
     netnsDir: realPath(netnsDir),
-    mounts: () => withDirectories(mounts).filter(({ usual }) => ensureMountPoint(usual)),
+    mounts: () => withDirectories(mounts).filter(({ wellKnownPath }) => ensureMountPoint(wellKnownPath)),
   };
 }

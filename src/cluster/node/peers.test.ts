@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
-import { exactChangeOf } from "../../network/firewall/chains.ts";
-import { callsOf, parseChains } from "../../network/firewall/legacy.ts";
-import { overUdp } from "../../network/pod-network.ts";
+import { planChangeWithPruning } from "../../network/firewall/chains.ts";
+import { iptablesCommands, parseChains } from "../../network/firewall/legacy.ts";
+import { udpOverlayRequirements } from "../../network/pod-network.ts";
 import { firewallOpenings, peersOf } from "./peers.ts";
 
 const cluster = {
@@ -41,7 +41,7 @@ test("a node gets no route for addresses that are not its own", () => {
 test("iptables lets in the ports of the current machines, and loses the rules of those that left", () => {
   const peers = peersOf([node("first", 1, "192.0.2.1,2001:db8::1", "10.244.0.0/24")], self, cluster);
   const openings = firewallOpenings(peers, {
-    network: overUdp(8472),
+    network: udpOverlayRequirements(8472),
     hostId: "a",
     kubeletPort: 10250,
     podCidrs: [cluster.podCidr],
@@ -49,7 +49,7 @@ test("iptables lets in the ports of the current machines, and loses the rules of
   });
   const calls = (rules: string) =>
     parseChains(`-P INPUT DROP\n-P FORWARD DROP\n${rules}`, "tag").flatMap((chain) =>
-      callsOf(chain.name, exactChangeOf(chain, openings) ?? { remove: [], add: [] }, "tag"),
+      iptablesCommands(chain.name, planChangeWithPruning(chain, openings) ?? { remove: [], add: [] }, "tag"),
     );
   const added = calls("");
   expect(added.map((call) => call.slice(0, 8).join(" "))).toEqual([

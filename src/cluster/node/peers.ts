@@ -3,16 +3,16 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { formatAddress, formatNetwork, type Network, nthAddressInCidr, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
-import { incoming } from "../../network/firewall/chains.ts";
-import type { BetweenMachines, PeerMachine } from "../../network/pod-network.ts";
+import { formatInputMatch } from "../../network/firewall/chains.ts";
+import type { PeerMachine, UnderlayRequirements } from "../../network/pod-network.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { isIPv6Only, rangesOf } from "../model/dual-stack.ts";
+import { cidrsOf, isIPv6Only } from "../model/dual-stack.ts";
 import { podCidrsOf } from "./registration.ts";
 
 export interface Peer extends PeerMachine {
   addressV6: string | undefined;
   /** Set for a Ready node whose kubelet listens in the pod network, as the first node's does. */
-  probe: { host: string; port: number } | undefined;
+  probeTarget: { host: string; port: number } | undefined;
 }
 
 const byAge = ({ metadata: a }: core.Node, { metadata: b }: core.Node): number =>
@@ -30,7 +30,7 @@ export function peersOf(
   self: { name: string; podCidrs: readonly string[] },
   cluster: ClusterSettings,
 ): Peer[] {
-  const ranges = rangesOf(cluster, "podCidr");
+  const ranges = cidrsOf(cluster, "podCidr");
   const taken = self.podCidrs.map(parseNetwork);
   const isFree = (cidr: Network) =>
     ranges.map(parseNetwork).some((range) => overlaps(range, cidr) && range.prefix <= cidr.prefix) &&
@@ -47,13 +47,13 @@ export function peersOf(
     const [host, port] = [podCidrs[0] && nthAddressInCidr(podCidrs[0], 1), daemonEndpoints?.kubeletEndpoint?.Port];
     const listensInPodNetwork = host && port && isReady(node) && addresses.some((a) => a.address === host);
     // Nodes in network namespaces are reached by routing the whole pod CIDR to the first machine. Other machines have more specific routes.
-    const behind = name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr ? [cluster.hostCidr, ...ranges] : [];
-    return [{ name, address, addressV6, podCidrs, behind, probe: listensInPodNetwork ? { host, port } : undefined }];
+    const routedCidrs = name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr ? [cluster.hostCidr, ...ranges] : [];
+    return [{ name, address, addressV6, podCidrs, routedCidrs, probeTarget: listensInPodNetwork ? { host, port } : undefined }];
   });
 }
 
-export interface Openings {
-  network: BetweenMachines;
+export interface FirewallOpeningOptions {
+  network: UnderlayRequirements;
   /** The ID in the names of this machine's links. */
   hostId: string;
   kubeletPort: number;
@@ -64,18 +64,21 @@ export interface Openings {
 }
 
 /** Returns the openings in the form that `Firewall.open` takes. */
-export function firewallOpenings(peers: readonly Peer[], { network, hostId, kubeletPort, podCidrs, podAddress }: Openings): string[] {
+export function firewallOpenings(
+  peers: readonly Peer[],
+  { network, hostId, kubeletPort, podCidrs, podAddress }: FirewallOpeningOptions,
+): string[] {
   if (peers.length === 0) return [];
   const fromPeers = peers.flatMap(({ address, addressV6 }) => [
     // metrics-server and Prometheus scrape the kubelet.
-    incoming({ source: address, protocol: "tcp", port: kubeletPort }),
+    formatInputMatch({ source: address, protocol: "tcp", port: kubeletPort }),
     ...[address, ...(addressV6 && podCidrs.length > 1 ? [addressV6] : [])].flatMap((source) =>
-      network.ports.map((port) => incoming({ source, ...port })),
+      network.ports.map((port) => formatInputMatch({ source, ...port })),
     ),
     // hostNetwork pods of other machines reach the API server and DNS at this address.
-    ...(network.isRouted && podAddress ? [incoming({ source: address, destination: podAddress })] : []),
+    ...(network.isRouted && podAddress ? [formatInputMatch({ source: address, destination: podAddress })] : []),
   ]);
   // Remote pods get the same access as local ones, whose bridge is trusted.
-  const fromPods = network.isRouted ? podCidrs.flatMap((source) => [source, incoming({ source })]) : [];
+  const fromPods = network.isRouted ? podCidrs.flatMap((source) => [source, formatInputMatch({ source })]) : [];
   return [...(network.links?.(hostId) ?? []), ...fromPods, ...fromPeers];
 }

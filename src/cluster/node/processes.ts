@@ -3,14 +3,14 @@
 import { mkdirSync } from "node:fs";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { keepWiring } from "../../network/watcher.ts";
+import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
-import { insideHost, makeHosts } from "../hosts/namespaces.ts";
+import { ensureHostNamespaces, enterHostCommand } from "../hosts/namespaces.ts";
 import { nodeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { hostsV6 } from "../model/dual-stack.ts";
+import { hostCidrV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
 import { type NodeSettings, withOverrides } from "../model/node-settings.ts";
@@ -53,14 +53,14 @@ export class NodeProcesses implements Component {
       command: "node",
       indexes: options.indexes,
       name: (index) => nodeName(cluster, index),
-      inside: (index) => this.#roots?.insideNode(cluster, index) ?? (index === 0 ? [] : insideHost(cluster.id, index)),
+      commandPrefix: (index) => this.#roots?.enterNodeCommand(cluster, index) ?? (index === 0 ? [] : enterHostCommand(cluster.id, index)),
       runDir: (index) => processDir(dir, cluster, index),
       logFile: nodeLogFile,
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#processFile(index) }),
       prepare: (index) => {
         mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
-        this.#roots?.refreshProgram(index);
+        this.#roots?.remountKubunFiles(index);
       },
     });
   }
@@ -115,13 +115,13 @@ export class NodeProcesses implements Component {
       const [podCidr, podCidrV6] = await this.#register(index);
       hosts.push({ index, podCidr, podCidrV6 });
     }
-    const wiring = await makeHosts(
+    const wiring = await ensureHostNamespaces(
       cluster,
-      hostNetwork(settings.cluster.hostCidr!, hostsV6(cluster.ipv6)),
+      hostNetwork(settings.cluster.hostCidr!, hostCidrV6(cluster.ipv6)),
       hosts,
       await podNetwork(cluster),
     );
-    this.#unwatch = keepWiring(() => wiring);
+    this.#unwatch = enforceLinkConfig(() => wiring);
   }
 
   /**

@@ -20,7 +20,7 @@ import type { Host } from "./host.ts";
 /** Milliseconds that the controller has to assign pod CIDRs, which includes a leader election. */
 const ASSIGN_TIMEOUT = 60_000;
 
-export const ATTACH_DETACH = "volumes.kubernetes.io/controller-managed-attach-detach";
+export const ATTACH_DETACH_ANNOTATION = "volumes.kubernetes.io/controller-managed-attach-detach";
 
 export const podCidrsOf = ({ spec }: core.Node): readonly string[] => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
 
@@ -33,7 +33,7 @@ export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
 /** Throws a StatusError if the Node exists. */
 export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
   const node = {
-    metadata: { name, labels, annotations: { [ATTACH_DETACH]: "true" } },
+    metadata: { name, labels, annotations: { [ATTACH_DETACH_ANNOTATION]: "true" } },
     spec: { taints, podCIDR: podCidrs?.[0], podCIDRs: podCidrs },
   };
   return api.create<core.Node>(nodes, node);

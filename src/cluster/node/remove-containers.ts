@@ -23,7 +23,7 @@ export async function removeContainers(home: NodeHome, cluster: ClusterFile): Pr
   } else if (cluster.runtime !== "external") {
     const { removeAll } = await import("../../runtime/mod.ts");
     const { root, runDir } = embeddedPaths(home);
-    const { teardownPrograms: cniPrograms } = await podNetwork(cluster);
+    const { teardownPlugins: cniPrograms } = await podNetwork(cluster);
     await removeAll({ root, runDir, clusterId: cluster.id, cniPrograms, cgroupParent: home.index > 0 ? home.cgroupRoot : undefined });
   }
   const external = cluster.runtime === "external" ? { runtimeEndpoint: cluster.runtimeEndpoint, cgroupRoot: home.cgroupRoot } : {};

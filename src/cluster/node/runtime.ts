@@ -1,12 +1,12 @@
 // Selects a node's container runtime, and starts and removes it.
 
 import { join } from "node:path";
-import type { CniPrograms } from "../../network/cni.ts";
+import type { InProcessCniPlugins } from "../../network/cni.ts";
 import type { Component } from "../../platform/component.ts";
 import { selfCommand } from "../../platform/program.ts";
 import type { AttachmentSource } from "../../runtime/cni/attachments.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
-import { programsDir } from "../../runtime/containerd/programs.ts";
+import { cniShimDir } from "../../runtime/containerd/programs.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -32,7 +32,7 @@ export interface NodeRuntime {
 /** The CNI plugin search path. The directory for built-in and pod-installed plugins comes before the system's directories. */
 export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
   const dir = join(runDir, "cni");
-  return { dir, cniBinDirs: [programsDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
+  return { dir, cniBinDirs: [cniShimDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
 };
 
 export const containerdPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => ({
@@ -68,18 +68,18 @@ async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void
 
 /**
  * @param cniPrograms built-in CNI plugins, which run in this process. Not used with an external runtime
- * @param ended is called for container exits that a runtime reports outside the CRI
+ * @param onContainerExit is called for container exits that a runtime reports outside the CRI
  */
 export async function makeRuntime(
   spec: RuntimeSpec,
-  cniPrograms: CniPrograms | undefined,
-  ended: (containerId: string) => void,
+  cniPrograms: InProcessCniPlugins | undefined,
+  onContainerExit: (containerId: string) => void,
 ): Promise<NodeRuntime> {
   const { dir, cniBinDirs } = containerdPlugins(spec);
   const cni = (netnsDir: string) => ({
     cniConfDir: spec.cniConfDir,
     cniBinDirs,
-    installedPlugins: installedPlugins(spec, programsDir(dir), netnsDir),
+    installedPlugins: installedPlugins(spec, cniShimDir(dir), netnsDir),
   });
   if (spec.runtime === "external") return { kind: "external", endpoint: spec.externalEndpoint || CONTAINERD_SOCKET };
   if (spec.runtime === "containerd") {
@@ -94,8 +94,8 @@ export async function makeRuntime(
       kind: "containerd",
       endpoint: paths.socket,
       netnsDir,
-      component: new Containerd({ ...paths, ...cni(netnsDir), ownPlugins: { dir, programs, command } }, ended),
-      attachments: { attachments: () => attachments.all, disconnected: (id) => stopSandbox(paths.socket, id) },
+      component: new Containerd({ ...paths, ...cni(netnsDir), inProcessPlugins: { dir, programs, command } }, onContainerExit),
+      attachments: { attachments: () => attachments.all, markDisconnected: (id) => stopSandbox(paths.socket, id) },
     };
   }
   const { EmbeddedRuntime } = await import("../../runtime/mod.ts");
@@ -113,7 +113,7 @@ export async function makeRuntime(
       clusterId: spec.clusterId,
       cgroupParent: spec.cgroupRoot,
       machineRoot: spec.machineRoot,
-      hostPathOf: (path) => nodePaths.actual(path),
+      hostPathOf: (path) => nodePaths.toPerNodePath(path),
     }),
   };
 }

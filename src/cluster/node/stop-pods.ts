@@ -15,7 +15,7 @@ export interface PodStopOptions {
   /** Aborts the wait. */
   skipWait?: AbortSignal;
   /** Receives a progress message if the wait is long. */
-  waiting?(text: string): void;
+  onWaiting?(text: string): void;
 }
 
 /** Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it temporarily. */
@@ -33,14 +33,20 @@ async function stopNodePods(home: NodeHome, cluster: ClusterFile, options: PodSt
       runtime: cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
       externalEndpoint: cluster.runtimeEndpoint ?? "",
     },
-    (await podNetwork(cluster)).teardownPrograms,
+    (await podNetwork(cluster)).teardownPlugins,
     () => {},
   );
-  const waiting = (names: string[], seconds: number) =>
-    options.waiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);
+  const onWaiting = (names: string[], seconds: number) =>
+    options.onWaiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);
   try {
     await component?.start();
-    await terminatePods({ rootDir, runtimeEndpoint: endpoint, limit: options.gracePeriod, skipWait: options.skipWait, waiting });
+    await terminatePods({
+      rootDir,
+      runtimeEndpoint: endpoint,
+      maxGraceSeconds: options.gracePeriod,
+      skipWait: options.skipWait,
+      onWaiting,
+    });
   } finally {
     await component?.stop();
   }
@@ -56,8 +62,8 @@ export async function stopPods(homes: readonly NodeHome[], cluster: ClusterFile,
 }
 
 /** Options for interactive commands: prints progress, and lets Ctrl-C end the wait. */
-export function interactiveStop(): Required<Pick<PodStopOptions, "skipWait" | "waiting">> {
+export function interactiveStopOptions(): Required<Pick<PodStopOptions, "skipWait" | "onWaiting">> {
   const skipWait = new AbortController();
   process.once("SIGINT", () => skipWait.abort());
-  return { skipWait: skipWait.signal, waiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`) };
+  return { skipWait: skipWait.signal, onWaiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`) };
 }

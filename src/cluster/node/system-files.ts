@@ -36,7 +36,7 @@ function mountCopyOnWrite(tree: MountTree, path: string, layersDir: string): voi
     for (const name of writableInUsr)
       if (isDirectory(join(path, name)) && isDirectory(dirname(join(path, name)))) makeDirectory(join(upper, name));
   try {
-    mountOverlay(tree.directory(path), [path], makeDirectory(upper), makeDirectory(work));
+    mountOverlay(tree.ensureDirectory(path), [path], makeDirectory(upper), makeDirectory(work));
   } catch (err) {
     // The kernel refuses some file systems, and without root any directory that has mounts below it.
     logger("kubun").warn("Failed to mount an overlay; the directory is read-only on the node", { path, err });
@@ -46,7 +46,7 @@ function mountCopyOnWrite(tree: MountTree, path: string, layersDir: string): voi
 
 /** Copies the readable files of /etc into the node, once. With an overlay, a rootless node could not modify these root-owned files. */
 async function copyEtc(tree: MountTree): Promise<void> {
-  const [copy, partial] = [tree.entry("/etc"), tree.entry("/etc.partial")];
+  const [copy, partial] = [tree.prepareEntry("/etc"), tree.prepareEntry("/etc.partial")];
   if (lstatSync(copy, { throwIfNoEntry: false })) return;
   await removeTree(partial);
   const { stderr } = await run(["sh", "-c", 'umask 022; LC_ALL=C exec cp -RP /etc/. "$0"', partial]);
@@ -69,7 +69,7 @@ export async function mountSystem(tree: MountTree, layersDir: string, dataDir: s
         if (statSync(path).isDirectory()) mountCopyOnWrite(tree, path, layersDir);
         else tree.bind({ source: path, path, readOnly: true });
       }
-    } else if (!lstatSync(tree.entry(dir), { throwIfNoEntry: false })) symlinkSync(readlinkSync(dir), tree.entry(dir));
+    } else if (!lstatSync(tree.prepareEntry(dir), { throwIfNoEntry: false })) symlinkSync(readlinkSync(dir), tree.prepareEntry(dir));
   }
 }
 

@@ -32,7 +32,7 @@ export class AddonProcess implements Component {
       command: `addon ${name}`,
       indexes: [0],
       name: () => "",
-      inside: () => [],
+      commandPrefix: () => [],
       runDir: () => addonRunDir(runDir, name),
       logFile: () => MAIN_LOG,
       verbosity,
@@ -43,7 +43,7 @@ export class AddonProcess implements Component {
 
   /** The address of the add-on's component, once it has started. */
   get address(): string {
-    return this.#group.lastRows(0)[0]?.address ?? "";
+    return this.#group.lastStatuses(0)[0]?.address ?? "";
   }
 
   /** Adopts the process of an earlier start, or starts one. */

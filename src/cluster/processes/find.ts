@@ -18,7 +18,7 @@ export function findProcesses<T extends object>(match: (args: readonly string[])
   });
 }
 
-async function exited(list: readonly ProcessId[], timeout: number): Promise<void> {
+async function waitForExit(list: readonly ProcessId[], timeout: number): Promise<void> {
   await pollUntil(() => !list.some(isProcessAlive), { interval: 10, timeout });
 }
 
@@ -33,9 +33,9 @@ export async function terminateProcesses(list: readonly ProcessId[], grace: numb
     // A process suspended by SIGSTOP cannot handle SIGTERM until it is resumed.
     signalProcess(process, "SIGCONT");
   }
-  await exited(list, grace);
+  await waitForExit(list, grace);
   for (const process of list) signalProcess(process, "SIGKILL");
-  await exited(list, KILL_TIMEOUT);
+  await waitForExit(list, KILL_TIMEOUT);
   for (const { pid } of list.filter(isProcessAlive))
     log.error("A process is blocked in the kernel and can't be killed", undefined, { pid });
 }

@@ -10,7 +10,7 @@ export const forwardedSignals = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
 const NOT_EXECUTABLE = 126;
 const NOT_FOUND = 127;
 
-function refuse(name: string, why: string, code: number): number {
+function reportFailure(name: string, why: string, code: number): number {
   process.stderr.write(`kubun: ${name}: ${why}\n`);
   return code;
 }
@@ -30,7 +30,7 @@ export function findProgram(name: string, { PATH = "" }: NodeJS.ProcessEnv = pro
   const found = paths.find(isExecutable);
   if (found) return found;
   const exists = name.includes("/") && statSync(name, { throwIfNoEntry: false });
-  return exists ? refuse(name, "not an executable file", NOT_EXECUTABLE) : refuse(name, "command not found", NOT_FOUND);
+  return exists ? reportFailure(name, "not an executable file", NOT_EXECUTABLE) : reportFailure(name, "command not found", NOT_FOUND);
 }
 
 /** Resolves with the exit code, or with 128 plus the number of the signal that ended the command. */
@@ -39,19 +39,19 @@ export function runForwardingSignals(
   name: string,
   args: readonly string[],
   env: NodeJS.ProcessEnv,
-  spawned?: (pid: number) => void,
+  onSpawn?: (pid: number) => void,
 ): Promise<number> {
   const { promise, resolve: done } = Promise.withResolvers<number>();
-  const failed = (error: Error) => done(refuse(name, error.message, NOT_EXECUTABLE));
+  const onError = (error: Error) => done(reportFailure(name, error.message, NOT_EXECUTABLE));
   try {
     const child = spawn(program, args, { argv0: name, env, stdio: "inherit" });
-    child.once("error", failed).once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!]));
-    if (child.pid !== undefined) spawned?.(child.pid);
+    child.once("error", onError).once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!]));
+    if (child.pid !== undefined) onSpawn?.(child.pid);
     // A terminal sends Ctrl-C and Ctrl-\ to the command too, and many programs take a second one as "stop at once".
     const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
     for (const signal of hasTerminal ? (["SIGTERM"] as const) : forwardedSignals) process.on(signal, () => child.kill(signal));
   } catch (error) {
-    failed(error as Error);
+    onError(error as Error);
   }
   return promise;
 }

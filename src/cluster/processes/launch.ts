@@ -5,29 +5,29 @@ import { basename } from "node:path";
 import { selfCommand } from "../../platform/program.ts";
 import type { DataDir } from "../model/data-dir.ts";
 
-export const DATA_DIR = "--data-dir=";
+export const DATA_DIR_FLAG_PREFIX = "--data-dir=";
 /** The log of the main process, the first node and the add-ons. */
 export const MAIN_LOG = "log/kubun.log";
 
 /** The commands that run such processes: `kubun node --data-dir=… --index=…`. */
 export type GroupCommand = "node" | "control-plane" | "balancer" | "addon" | `addon ${string}`;
 
-export interface Launch {
+export interface LaunchOptions {
   dir: DataDir;
   command: GroupCommand;
   index: number;
   verbosity: number;
   /** A command prefix, for example to enter a network namespace. */
-  inside: readonly string[];
+  commandPrefix: readonly string[];
   /** The log's path, relative to the data directory. */
   logFile: string;
 }
 
 /** Spawns a child process. Its standard output is a pipe, and its standard error goes to the log. */
-export function launch({ dir, command, index, verbosity, inside, logFile }: Launch): ChildProcess {
+export function launch({ dir, command, index, verbosity, commandPrefix, logFile }: LaunchOptions): ChildProcess {
   const [program, ...args] = [
-    ...inside,
-    ...selfCommand(...command.split(" "), `${DATA_DIR}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
+    ...commandPrefix,
+    ...selfCommand(...command.split(" "), `${DATA_DIR_FLAG_PREFIX}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
   ];
   const output = dir.openLog(basename(logFile));
   try {

@@ -7,7 +7,7 @@ import { identifyProcess } from "../../platform/process.ts";
 import { VERSION } from "../../platform/version.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { ProcessGroup, terminateGroup } from "./process-group.ts";
-import { type ComponentStatus, serveControl } from "./status-socket.ts";
+import { type ComponentStatus, serveStatusSocket } from "./status-socket.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "process-group-"));
 const emptyRow: ComponentStatus = {
@@ -53,7 +53,7 @@ test("a process is restarted even after a failed restart, whatever it prints", a
     indexes: [0],
     name: () => "n0",
     // The first process exits, and the last one keeps running.
-    inside: () => ["sh", "-c", `echo 'no message'; echo '{"type":"ready"}'; ${starts < 3 ? "exit 1" : "exec sleep 60"}`],
+    commandPrefix: () => ["sh", "-c", `echo 'no message'; echo '{"type":"ready"}'; ${starts < 3 ? "exit 1" : "exec sleep 60"}`],
     runDir: () => join(data, "run"),
     logFile: () => "log",
     verbosity: 0,
@@ -83,7 +83,7 @@ test("a caller waits for the retry of a start that failed transiently", async ()
     command: "node",
     indexes: [0, 1],
     name: (index) => `n${index}`,
-    inside: (index) => ["sh", "-c", index === 1 ? failed(false) : starts < 3 ? failed(true) : serves],
+    commandPrefix: (index) => ["sh", "-c", index === 1 ? failed(false) : starts < 3 ? failed(true) : serves],
     runDir: () => join(data, "run"),
     logFile: () => "log",
     verbosity: 0,
@@ -108,7 +108,7 @@ test("a process that cannot be spawned reports why", async () => {
     command: "node",
     indexes: [0],
     name: () => "n0",
-    inside: () => [join(data, "absent")],
+    commandPrefix: () => [join(data, "absent")],
     runDir: () => join(data, "run"),
     logFile: () => "log",
     verbosity: 0,
@@ -131,7 +131,7 @@ test("a leftover process is adopted only if it runs the current code", async () 
       command: "node",
       indexes: [0],
       name: () => "n0",
-      inside: () => ["sh", "-c", `echo $$ > ${data}/pid; echo '{"type":"ready"}'; read line < ${data}/never`],
+      commandPrefix: () => ["sh", "-c", `echo $$ > ${data}/pid; echo '{"type":"ready"}'; read line < ${data}/never`],
       runDir: () => join(data, "run"),
       logFile: () => "log",
       verbosity: 0,
@@ -142,7 +142,7 @@ test("a leftover process is adopted only if it runs the current code", async () 
   execFileSync("mkfifo", [join(data, "never")]);
   const left = group("old");
   mkdirSync(join(data, "run"));
-  const control = serveControl(join(data, "run"), () => [{ ...emptyRow, pid }]);
+  const control = serveStatusSocket(join(data, "run"), () => [{ ...emptyRow, pid }]);
   try {
     await left.start(0);
     pid = Number(readFileSync(join(data, "pid"), "utf8"));

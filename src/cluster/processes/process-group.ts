@@ -13,9 +13,9 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
-import { CRASH_LOOP, restartDelay, STABLE_AFTER } from "./back-off.ts";
+import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses } from "./find.ts";
-import { DATA_DIR, type GroupCommand, launch } from "./launch.ts";
+import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
@@ -35,7 +35,7 @@ const supervised = new Set<string>();
 const keyOf = (dir: DataDir, command: string, index: number): string => `${dir.path} ${command} ${index}`;
 
 /** A process's settings and the file that it reads them from. */
-export interface Settings {
+export interface ProcessSettings {
   file: string;
   content: object;
 }
@@ -52,14 +52,14 @@ export interface ProcessGroupOptions {
   /** The display name. */
   name(index: number): string;
   /** A command prefix, for example to enter a network namespace. */
-  inside(index: number): string[];
+  commandPrefix(index: number): string[];
   /** The directory of the status socket. */
   runDir(index: number): string;
   /** The log's path, relative to the data directory. */
   logFile(index: number): string;
   verbosity: number;
   /** Written before the start. A running process with equal settings can be adopted. */
-  settings(index: number): Settings;
+  settings(index: number): ProcessSettings;
   /** Called before each start and restart. */
   prepare(index: number): void;
   /** Identifies the code that a new process would run. Defaults to `programFingerprint`. */
@@ -89,7 +89,7 @@ export class ProcessGroup {
   readonly #options: ProcessGroupOptions;
   readonly #children = new Map<number, Child>();
   readonly #exits = new Map<number, Exits>();
-  readonly #lastRows = new Map<number, ComponentStatus[]>();
+  readonly #lastStatuses = new Map<number, ComponentStatus[]>();
   /** Readiness promises that carry over to a retried start. */
   readonly #pendingReadiness = new Map<number, PromiseWithResolvers<void>>();
   readonly #restarts = new Map<number, ReturnType<typeof setTimeout>>();
@@ -108,8 +108,8 @@ export class ProcessGroup {
   }
 
   /** The components of a process as it last reported them. */
-  lastRows(index: number): readonly ComponentStatus[] {
-    return this.#lastRows.get(index) ?? [];
+  lastStatuses(index: number): readonly ComponentStatus[] {
+    return this.#lastStatuses.get(index) ?? [];
   }
 
   #findProcesses(index: number): ProcessId[] {
@@ -133,16 +133,16 @@ export class ProcessGroup {
     if (!first) return false;
     const { file, text } = this.#settings(index);
     const hasSameSettings = existsSync(file) && readFileSync(file, "utf8") === text;
-    const rows =
+    const statuses =
       hasSameSettings && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
-    if (!rows.some((row) => row.pid === first.pid)) {
+    if (!statuses.some((row) => row.pid === first.pid)) {
       await terminateProcesses(found, GRACE_PERIOD);
       return false;
     }
     const child: Child = { process: first, since: performance.now(), serving: Promise.withResolvers(), isReady: true };
     child.serving.resolve();
     this.#children.set(index, child);
-    this.#lastRows.set(index, rows);
+    this.#lastStatuses.set(index, statuses);
     void this.#watchAdopted(index, child, first);
     return true;
   }
@@ -161,27 +161,27 @@ export class ProcessGroup {
 
   /** The component statuses of each process, marked unhealthy if it does not respond. */
   async components(indexes = this.#options.indexes): Promise<ComponentStatus[]> {
-    const rows = await Promise.all(
+    const statuses = await Promise.all(
       indexes.map(async (index) => {
         const node = this.#options.name(index);
-        const [first, ...rest] = (await this.#rows(index)).map((row) => ({ ...row, node }));
+        const [first, ...rest] = (await this.#fetchStatuses(index)).map((row) => ({ ...row, node }));
         const crashLoop = this.#crashLoop(index);
         return first ? [{ ...first, ...(crashLoop ? { crashLoop } : {}) }, ...rest] : [];
       }),
     );
-    return rows.flat();
+    return statuses.flat();
   }
 
-  async #rows(index: number): Promise<ComponentStatus[]> {
+  async #fetchStatuses(index: number): Promise<ComponentStatus[]> {
     const { command, runDir } = this.#options;
     try {
-      const rows = await fetchComponents(runDir(index));
-      this.#lastRows.set(index, rows);
-      return rows;
+      const statuses = await fetchComponents(runDir(index));
+      this.#lastStatuses.set(index, statuses);
+      return statuses;
     } catch (e) {
       const child = this.#children.get(index);
       const message = child?.isReady ? `does not answer: ${(e as Error).message}` : "restarting";
-      const known = this.#lastRows.get(index) ?? [{ name: command, node: "", version: "", address: "" }];
+      const known = this.#lastStatuses.get(index) ?? [{ name: command, node: "", version: "", address: "" }];
       return known.map((row) => ({ ...row, healthy: false, message, pid: child?.process?.pid ?? 0, memory: 0, proportionalMemory: 0 }));
     }
   }
@@ -193,7 +193,7 @@ export class ProcessGroup {
   #crashLoop(index: number): string | undefined {
     const { count = 0, why } = this.#exits.get(index) ?? {};
     const child = this.#children.get(index);
-    if (count < CRASH_LOOP || (child && performance.now() - child.since > STABLE_AFTER)) return undefined;
+    if (count < CRASH_LOOP_THRESHOLD || (child && performance.now() - child.since > BACKOFF_RESET_UPTIME)) return undefined;
     return `${this.#title(index)} exited ${count} times in a row; the last time: ${why}`;
   }
 
@@ -206,13 +206,13 @@ export class ProcessGroup {
   }
 
   #spawn(index: number): Child {
-    const { dir, command, inside, runDir, logFile, verbosity, prepare } = this.#options;
+    const { dir, command, commandPrefix, runDir, logFile, verbosity, prepare } = this.#options;
     mkdirSync(runDir(index), { recursive: true, mode: 0o711 });
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
     prepare(index);
     const file = dir.file(logFile(index));
-    const process = launch({ dir, command, index, verbosity, inside: inside(index), logFile: logFile(index) });
+    const process = launch({ dir, command, index, verbosity, commandPrefix: commandPrefix(index), logFile: logFile(index) });
     const child: Child = {
       process: process.pid === undefined ? undefined : identifyProcess(process.pid),
       since: performance.now(),
@@ -222,7 +222,7 @@ export class ProcessGroup {
     // `start` reports the failure to its caller. A failed restart has no caller and is logged below.
     child.serving.promise.catch(() => {});
     this.#children.set(index, child);
-    const ended = (why: string) => {
+    const handleExit = (why: string) => {
       const { again, usage } = child.failure ?? {};
       if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < MAX_START_RETRIES)
         this.#pendingReadiness.set(index, child.serving);
@@ -230,22 +230,22 @@ export class ProcessGroup {
       this.#onExit(index, child, why);
     };
     // A process that failed to spawn has no stdout.
-    process.on("error", (error) => ended(error.message));
+    process.on("error", (error) => handleExit(error.message));
     const drained = process.stdout ? readMessages(process.stdout, (message) => this.#onMessage(index, child, message)) : undefined;
     process.on("exit", async (code, signal) => {
       // Output may arrive after the exit, but another process may hold the pipe open.
       await waitAtMost(drained, DRAIN_TIMEOUT);
-      ended(child.failure?.message ?? `exited with ${signal ?? `exit code ${code}`}`);
+      handleExit(child.failure?.message ?? `exited with ${signal ?? `exit code ${code}`}`);
     });
     return child;
   }
 
   #onMessage(index: number, child: Child, message: DetachedMessage): void {
     if (message.type === "step") child.progress?.step(message.step);
-    else if (message.type === "problem") child.progress?.problem(message.text);
+    else if (message.type === "problem") child.progress?.recordProblem(message.text);
     else if (message.type === "failed") child.failure = message;
     else if (message.type === "ready") {
-      if (message.rows) this.#lastRows.set(index, message.rows);
+      if (message.rows) this.#lastStatuses.set(index, message.rows);
       child.isReady = true;
       child.progress = undefined;
       child.serving.resolve();
@@ -260,7 +260,7 @@ export class ProcessGroup {
 
   #scheduleRestart(index: number, since: number, why: string): void {
     if (this.#stopping) return;
-    const failures = performance.now() - since > STABLE_AFTER ? 0 : (this.#exits.get(index)?.count ?? 0);
+    const failures = performance.now() - since > BACKOFF_RESET_UPTIME ? 0 : (this.#exits.get(index)?.count ?? 0);
     this.#exits.set(index, { count: failures + 1, why });
     const delay = restartDelay(failures);
     const { command, name } = this.#options;
@@ -321,9 +321,9 @@ interface ClusterProcess {
 
 function allProcessesOf(dir: DataDir): ClusterProcess[] {
   return findProcesses((args) => {
-    const at = args.findIndex((arg) => arg.startsWith(DATA_DIR));
+    const at = args.findIndex((arg) => arg.startsWith(DATA_DIR_FLAG_PREFIX));
     const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
-    if (at < 1 || !index || !isSamePath(args[at]!.slice(DATA_DIR.length), dir.path)) return undefined;
+    if (at < 1 || !index || !isSamePath(args[at]!.slice(DATA_DIR_FLAG_PREFIX.length), dir.path)) return undefined;
     return { command: args[at - 2] === "addon" ? `addon ${args[at - 1]}` : args[at - 1]!, index: Number(index) };
   });
 }

@@ -50,10 +50,10 @@ export interface ClusterStatus {
   problems?: Problem[];
 }
 
-export const controlSocket = (runDir: string) => join(runDir, "kubun.sock");
+export const statusSocketPath = (runDir: string) => join(runDir, "kubun.sock");
 
 /** The statuses of the components that this process runs for `node`. */
-export function componentRows(components: readonly Component[], node: string): ComponentStatus[] {
+export function componentStatuses(components: readonly Component[], node: string): ComponentStatus[] {
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
     const why = c.notReady();
@@ -72,11 +72,11 @@ export function componentRows(components: readonly Component[], node: string): C
   });
 }
 
-/** Returns the components' rows in order. A component that supervises other processes contributes the rows of those processes. */
-export async function collectRows(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
+/** Returns the components' statuses in order. A component that supervises other processes contributes their statuses instead. */
+export async function collectStatuses(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
   await Promise.all(components.map((c) => c.refresh?.()));
-  const own = componentRows(components, node);
-  return (await Promise.all(components.map((c, i) => c.childStatuses?.() ?? own[i]!))).flat();
+  const localStatuses = componentStatuses(components, node);
+  return (await Promise.all(components.map((c, i) => c.childStatuses?.() ?? localStatuses[i]!))).flat();
 }
 
 /** `reconnect` triggers all pending retries `count` times, `interval` ms apart, because a watch may fail again before it relists. */
@@ -97,11 +97,11 @@ function reconnect(status: () => unknown): Promise<void> {
   return promise;
 }
 
-export function serveControl(
+export function serveStatusSocket(
   runDir: string,
   status: () => Promise<ClusterStatus | ComponentStatus[]> | ComponentStatus[],
 ): { stop(): void } {
-  const unix = controlSocket(runDir);
+  const unix = statusSocketPath(runDir);
   rmSync(unix, { force: true });
   const server = serveHttp({ unix }, async (request) => {
     const { pathname } = new URL(request.url);
@@ -119,7 +119,7 @@ export function serveControl(
 
 async function getFromSocket(runDir: string, timeout: number, path = "status"): Promise<unknown> {
   const response = await directFetch(`http://kubun/${path}`, {
-    unix: controlSocket(runDir),
+    unix: statusSocketPath(runDir),
     signal: AbortSignal.timeout(timeout),
     keepalive: false,
   });

@@ -5,7 +5,7 @@ import { type RangeResult, type StoreClient, StoreError } from "../../client/etc
 import type { Component } from "../../platform/component.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
-import { readableNames } from "../model/state-dir.ts";
+import { tryReadDir } from "../model/state-dir.ts";
 
 export type StoreReader = Pick<StoreClient, "range">;
 
@@ -18,7 +18,7 @@ async function codec(): Promise<{ encode(value: unknown): Uint8Array; decode(byt
   return new (await import("../../platform/cbor.ts")).Encoder({ useRecords: false, tagUint8Array: false });
 }
 
-async function answer(store: StoreReader, request: Request): Promise<Response> {
+async function handleRange(store: StoreReader, request: Request): Promise<Response> {
   const cbor = await codec();
   try {
     const [key, options] = cbor.decode(await request.bytes()) as Parameters<StoreReader["range"]>;
@@ -44,7 +44,7 @@ async function answer(store: StoreReader, request: Request): Promise<Response> {
 export function serveStore(runDir: string, store: StoreReader): Component {
   const unix = socketIn(runDir);
   rmSync(unix, { force: true });
-  const server = serveHttp({ unix }, (request) => answer(store, request));
+  const server = serveHttp({ unix }, (request) => handleRange(store, request));
   chmodSync(unix, 0o600);
   return {
     name: "store socket",
@@ -73,7 +73,7 @@ function readerAt(unix: string): StoreReader {
 
 /** Returns a reader for each of the cluster's control planes on this machine that runs or was killed. */
 export function storeReaders(runDir: string): StoreReader[] {
-  const dirs = [runDir, ...readableNames(runDir).flatMap((name) => (/^c\d+$/.test(name) ? join(runDir, name) : []))];
+  const dirs = [runDir, ...tryReadDir(runDir).flatMap((name) => (/^c\d+$/.test(name) ? join(runDir, name) : []))];
   return dirs
     .map(socketIn)
     .filter((socket) => existsSync(socket))

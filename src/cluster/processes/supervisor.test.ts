@@ -7,7 +7,7 @@ import { identifyProcess, isProcessAlive } from "../../platform/process.ts";
 import { until } from "../../testing/until.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { CRASH_LOOP } from "./back-off.ts";
+import { CRASH_LOOP_THRESHOLD } from "./back-off.ts";
 import { findProcesses } from "./find.ts";
 import { isRestarting, restartProblems, restartsOf, terminateMainProcess } from "./supervisor.ts";
 
@@ -70,7 +70,7 @@ test("a start that fails is repeated, and reported as a crash loop", async () =>
   expect(isRestarting(read())).toBe(false);
   writeFileSync(file("broken"), "");
   process.kill(pid, "SIGKILL");
-  await until("a crash loop", () => restartsOf({ runDir }) >= CRASH_LOOP);
+  await until("a crash loop", () => restartsOf({ runDir }) >= CRASH_LOOP_THRESHOLD);
   expect(isRestarting(read())).toBe(true);
   await until("the report", () => restartProblems({ runDir })[0]?.code === "CrashLoop");
   rmSync(file("broken"));

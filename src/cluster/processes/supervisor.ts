@@ -10,7 +10,7 @@ import { parentPidOf } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
-import { CRASH_LOOP, restartDelay, STABLE_AFTER } from "./back-off.ts";
+import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses } from "./find.ts";
 import { armWatchdog } from "./watchdog.ts";
 
@@ -45,7 +45,7 @@ export const restartsOf = (cluster: Cluster): number => Number(readText(restarts
 /** Reports a crash loop of the main process. */
 export function restartProblems(cluster: Cluster): Problem[] {
   const restarts = restartsOf(cluster);
-  return restarts < CRASH_LOOP ? [] : [problem("CrashLoop", `the main process exited ${restarts} times in a row`)];
+  return restarts < CRASH_LOOP_THRESHOLD ? [] : [problem("CrashLoop", `the main process exited ${restarts} times in a row`)];
 }
 
 const supervisorsOf = ({ runDir }: Cluster): ProcessId[] =>
@@ -69,13 +69,13 @@ export interface SuperviseOptions extends Cluster {
   command: readonly string[];
 }
 
-export interface Supervised extends Disposable {
+export interface SupervisorHandle extends Disposable {
   /** Exits so that the supervisor restarts the process. This does not count toward a crash loop. */
   restart(): never;
 }
 
 /** Arranges for this process to be restarted if it exits or hangs, until the result is disposed. Call it once the process is ready. */
-export function supervise(options: SuperviseOptions): Supervised {
+export function supervise(options: SuperviseOptions): SupervisorHandle {
   const { dir, runDir, command } = options;
   let shell: ChildProcess | undefined;
   let retry: ReturnType<typeof setTimeout> | undefined;
@@ -104,7 +104,7 @@ export function supervise(options: SuperviseOptions): Supervised {
   for (const supervisor of oldSupervisors) signalProcess(supervisor, "SIGKILL");
   if (restarts > 0) log.warn("The main process was restarted by its supervisor", { restarts });
   const resetRestartCount = () => rmSync(restartsFile(options), { force: true });
-  const stableTimer = setTimeout(resetRestartCount, STABLE_AFTER).unref();
+  const stableTimer = setTimeout(resetRestartCount, BACKOFF_RESET_UPTIME).unref();
   armWatchdog();
   return {
     restart() {

@@ -7,7 +7,7 @@ export interface StepEvent {
   /** "waiting" is a step that still runs after a long time; its note says why. */
   state: "starting" | "waiting" | "ready" | "failed";
   note: string;
-  /** Milliseconds; 0 while it runs. */
+  /** The step's duration in milliseconds; 0 while it is starting. */
   took: number;
 }
 
@@ -15,7 +15,7 @@ export abstract class Progress {
   abstract step(event: StepEvent): void;
 
   /** Takes a warning or an error from the log, which may explain a slow step. */
-  problem(_text: string): void {}
+  recordProblem(_text: string): void {}
 
   /** Rejects early if the user interrupts a start that is stuck. */
   interruptible<T>(work: Promise<T>): Promise<T> {

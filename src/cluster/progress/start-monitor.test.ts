@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Progress, type StepEvent } from "./progress.ts";
-import { SLOW, StartMonitor } from "./start-monitor.ts";
+import { SLOW_STEP_THRESHOLD, StartMonitor } from "./start-monitor.ts";
 
 class Recorder extends Progress {
   readonly waiting: string[] = [];
@@ -19,18 +19,18 @@ test("a slow step is reported once for each problem that was logged since it beg
     return recorder.waiting.splice(0);
   };
   monitor.step({ name: "etcd", state: "ready", note: "", took: 0 });
-  monitor.problem("an earlier problem");
+  monitor.recordProblem("an earlier problem");
   after(1);
   monitor.step({ name: "node a", state: "starting", note: "", took: 0 });
-  expect(after(SLOW - 1)).toEqual([]);
+  expect(after(SLOW_STEP_THRESHOLD - 1)).toEqual([]);
   expect(after(1)).toEqual(["node a: still waiting; see 'kubun logs'"]);
-  monitor.problem("failed calling webhook");
+  monitor.recordProblem("failed calling webhook");
   expect(after(1000)).toEqual(["node a: still waiting; last logged problem: failed calling webhook"]);
-  monitor.problem("failed calling webhook");
+  monitor.recordProblem("failed calling webhook");
   expect(after(1000)).toEqual([]);
   monitor.step({ name: "node a", state: "ready", note: "", took: now });
-  monitor.problem("a later problem");
-  expect(after(SLOW)).toEqual([]);
+  monitor.recordProblem("a later problem");
+  expect(after(SLOW_STEP_THRESHOLD)).toEqual([]);
 });
 
 test("an interrupt fails a step only once it is slow", async () => {
@@ -39,7 +39,7 @@ test("an interrupt fails a step only once it is slow", async () => {
   const [quick, stuck] = [monitor.run("etcd", async () => "done"), monitor.run("kubelet", () => new Promise(() => {}))];
   monitor.check();
   expect(await quick).toBe("done");
-  now = SLOW;
+  now = SLOW_STEP_THRESHOLD;
   monitor.check();
   await expect(stuck).rejects.toThrow("interrupted");
 });

@@ -4,7 +4,7 @@ import { remedy } from "../model/remedy.ts";
 import { Progress, type StepEvent } from "./progress.ts";
 
 /** Milliseconds after which a step is reported as waiting. */
-export const SLOW = 10_000;
+export const SLOW_STEP_THRESHOLD = 10_000;
 
 interface Step {
   event: StepEvent;
@@ -41,7 +41,7 @@ export class StartMonitor extends Progress {
     this.#next.step(event);
   }
 
-  override problem(text: string): void {
+  override recordProblem(text: string): void {
     this.#problem = { text, at: this.#clock.elapsed() };
   }
 
@@ -49,7 +49,7 @@ export class StartMonitor extends Progress {
   check(): void {
     const now = this.#clock.elapsed();
     for (const { event, since } of this.#steps.values()) {
-      if ((event.state !== "starting" && event.state !== "waiting") || now - since < SLOW) continue;
+      if ((event.state !== "starting" && event.state !== "waiting") || now - since < SLOW_STEP_THRESHOLD) continue;
       if (this.#interrupt.aborted) return this.#interrupted.reject(this.#interrupt.reason);
       const problem = this.#problem && this.#problem.at >= since ? this.#problem.text : undefined;
       const note = `still waiting; ${problem ? `last logged problem: ${problem}` : `see ${remedy("logs")}`}`;

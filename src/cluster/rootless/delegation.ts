@@ -13,9 +13,9 @@ import { shellQuote } from "../../platform/shell-word.ts";
 import { delegateCgroupRoot } from "../machine/cgroup-root.ts";
 import { isRoot } from "../model/user.ts";
 
-export const HOST_GROUP = "host";
-export const NODE_GROUP = "node";
-export const INIT_GROUP = "node/init";
+export const HOST_CGROUP = "host";
+export const NODE_CGROUP = "node";
+export const INIT_CGROUP = "node/init";
 
 /** Milliseconds for the kernel to end the processes of a cluster, with their mounts and networks. */
 const KILL_TIMEOUT = 60_000;
@@ -23,11 +23,11 @@ const KILL_TIMEOUT = 60_000;
 const STOP_TIMEOUT = 10;
 
 /** A cgroup that an administrator has delegated to this user, as a path such as /users/jo. */
-export const chosenParent = (): string | undefined => (isRoot() ? "/" : process.env.KUBUN_CGROUP || undefined);
+export const configuredCgroupParent = (): string | undefined => (isRoot() ? "/" : process.env.KUBUN_CGROUP || undefined);
 
 export const hasUserManager = (): boolean => existsSync(join(process.env.XDG_RUNTIME_DIR || "/nonexistent", "systemd/private"));
 
-export const userManagerGroup = (uid = process.getuid!()): string => `/user.slice/user-${uid}.slice/user@${uid}.service`;
+export const userManagerCgroup = (uid = process.getuid!()): string => `/user.slice/user-${uid}.slice/user@${uid}.service`;
 
 export const controllersOf = (group: string): string[] =>
   (readText(join(cgroupDir("", group) ?? "/nonexistent", "cgroup.controllers")) ?? "").split(/\s+/).filter(Boolean);
@@ -35,13 +35,13 @@ export const controllersOf = (group: string): string[] =>
 const nameOf = (clusterId: string): string => `kubun-${clusterId}`;
 
 /** Whether a path is this cluster's, and not that of a cluster whose record was copied. */
-export const isGroupOf = (clusterId: string, group: string): boolean => group.split("/").at(-1)!.startsWith(nameOf(clusterId));
+export const isClusterCgroup = (clusterId: string, group: string): boolean => group.split("/").at(-1)!.startsWith(nameOf(clusterId));
 
 const isScope = (group: string): boolean => group.endsWith(".scope");
 
 const SCRIPT = "KUBUN_SCRIPT";
 
-export interface Launch {
+export interface SpawnCommand {
   argv: string[];
   env: Record<string, string>;
 }
@@ -50,7 +50,7 @@ export interface Launch {
  * Runs a shell script, in a new systemd scope if `scope` (extra systemd-run arguments) is given. The script is passed in an
  * environment variable, because systemd-run may expand variables in arguments.
  */
-function launchScript(script: string, scope?: readonly string[]): Launch {
+function launchScript(script: string, scope?: readonly string[]): SpawnCommand {
   const shell = ["sh", "-ec", `eval "$${SCRIPT}"`];
   const env = { [SCRIPT]: `unset ${SCRIPT}\n${script}` };
   return { argv: scope ? ["systemd-run", "--user", "--scope", "--quiet", "--collect", ...scope, ...shell] : shell, env };
@@ -59,32 +59,32 @@ function launchScript(script: string, scope?: readonly string[]): Launch {
 export const execLine = (argv: readonly string[]): string => `exec ${argv.map(shellQuote).join(" ")}`;
 
 /** Starts the first process of a cluster. */
-export function launchFirst(clusterId: string, argv: readonly string[]): Launch {
+export function firstProcessCommand(clusterId: string, argv: readonly string[]): SpawnCommand {
   const properties = ["Delegate=yes", "TasksMax=infinity", `TimeoutStopSec=${STOP_TIMEOUT}`, `Description=kubun cluster ${clusterId}`];
   // The PID makes the name unique, because systemd may not have garbage-collected the previous scope yet.
   const scope = [`--unit=${nameOf(clusterId)}-${process.pid}`, ...properties.map((property) => `--property=${property}`)];
-  return launchScript(execLine(argv), chosenParent() ? undefined : scope);
+  return launchScript(execLine(argv), configuredCgroupParent() ? undefined : scope);
 }
 
 /**
  * Runs a script in one of a cluster's cgroups. A user may move a process only within the delegated cgroup subtree,
  * so systemd-run first moves the process out of the login session's cgroup.
  */
-export function launchIn(group: string, child: string, script: string): Launch {
+export function commandInCgroup(group: string, child: string, script: string): SpawnCommand {
   const moves = cgroupDirs(join(group, child)).map((dir) => `echo 0 >${shellQuote(join(dir, "cgroup.procs"))}`);
   return launchScript([...moves, script].join("\n"), isScope(group) ? [] : undefined);
 }
 
 /** The cgroup of a cluster whose first process has this ID. */
-export function groupOf(clusterId: string, pid: number): string {
-  const parent = chosenParent();
+export function clusterCgroupOf(clusterId: string, pid: number): string {
+  const parent = configuredCgroupParent();
   const group = parent ? join("/", parent, nameOf(clusterId)) : (/^0::(.*)$/m.exec(readText(`/proc/${pid}/cgroup`) ?? "")?.[1] ?? "");
-  if (!isGroupOf(clusterId, group)) throw new Error(`systemd did not move process ${pid} into a scope: it is in ${group}`);
+  if (!isClusterCgroup(clusterId, group)) throw new Error(`systemd did not move process ${pid} into a scope: it is in ${group}`);
   return group;
 }
 
 /** Creates the cgroup of a cluster that root runs, and enables its controllers. A rootless cluster gets a delegated one. */
-export function delegateGroup(group: string): void {
+export function createClusterCgroup(group: string): void {
   delegateCgroupRoot();
   createCgroup(group);
   if (cgroups().version === 2) return enableControllers(group);
@@ -109,7 +109,7 @@ export function moveToChildCgroup(group: string, child: string, pid: number): vo
 }
 
 /** Kills all processes left in a cluster's cgroup, and removes it. */
-export async function removeGroup(group: string): Promise<void> {
+export async function removeClusterCgroup(group: string): Promise<void> {
   await killCgroup(group, KILL_TIMEOUT);
   await removeCgroup(group, KILL_TIMEOUT);
 }

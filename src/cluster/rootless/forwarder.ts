@@ -12,10 +12,10 @@ import {
   type ForwardRequest,
   forwarderSocket,
   forwardsFile,
+  jsonLine,
+  type ListenErrors,
   type LoopbackRequest,
-  line,
-  type Refusals,
-  readLine,
+  readJsonLine,
 } from "./port-protocol.ts";
 
 const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
@@ -50,18 +50,18 @@ export class Forwarder {
 
   async #handleRequest(socket: Socket): Promise<void> {
     try {
-      const request = await readLine<ForwardRequest | LoopbackRequest>(socket);
+      const request = await readJsonLine<ForwardRequest | LoopbackRequest>(socket);
       if ("loopbackPort" in request) return await connectToLoopback(socket, request.loopbackPort);
       const applied = this.#applyQueue.then(() => this.#apply(request));
       this.#applyQueue = applied.catch(() => undefined);
-      socket.resume().end(line(await applied));
+      socket.resume().end(jsonLine(await applied));
     } catch {
       // Closing the connection without a response makes the client report an error.
       socket.destroy();
     }
   }
 
-  async #apply({ holder, forwards }: ForwardRequest): Promise<Refusals> {
+  async #apply({ holder, forwards }: ForwardRequest): Promise<ListenErrors> {
     const open = this.#open.getOrInsert(holder, new Map());
     const desired = new Map(forwards.map((forward) => [keyOf(forward), forward]));
     for (const [key, { server }] of open) {
@@ -69,24 +69,24 @@ export class Forwarder {
       server.close();
       open.delete(key);
     }
-    const refusals: Refusals = {};
+    const listenErrors: ListenErrors = {};
     for (const [key, forward] of desired) {
       try {
         if (!open.has(key)) open.set(key, await this.#listen(forward));
       } catch (error) {
-        refusals[forward.from.port] = (error as NodeJS.ErrnoException).code ?? String(error);
+        listenErrors[forward.from.port] = (error as NodeJS.ErrnoException).code ?? String(error);
       }
     }
     const state = [...this.#open].map(([name, ports]) => ({ holder: name, forwards: [...ports.values()].map(({ forward }) => forward) }));
     writeAtomic(forwardsFile(this.#runDir), JSON.stringify(state), 0o600);
-    return refusals;
+    return listenErrors;
   }
 
   async #listen(forward: Forward): Promise<OpenPort> {
     const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
     const dial = (): Socket => {
       const dialer = connect({ path: dialerSocket(this.#runDir), allowHalfOpen: true });
-      dialer.write(line(forward.to));
+      dialer.write(jsonLine(forward.to));
       return dialer;
     };
     const server = await (from.protocol === "UDP" ? listenForDatagrams : listenForConnections)(from, dial);
@@ -108,9 +108,9 @@ async function connectToLoopback(client: Socket, port: number): Promise<void> {
   };
   try {
     const server = await dial("127.0.0.1").catch(() => dial("::1"));
-    client.write(line({}));
+    client.write(jsonLine({}));
     splice(client, server);
   } catch (error) {
-    client.resume().end(line({ error: (error as Error).message }));
+    client.resume().end(jsonLine({ error: (error as Error).message }));
   }
 }

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { readJson } from "../../platform/files.ts";
 import { freePort } from "../../testing/ports.ts";
-import { throughForwarder } from "../node/localhost-registries.ts";
+import { routeThroughForwarder } from "../node/localhost-registries.ts";
 import { Forwarder } from "./forwarder.ts";
 import { HostPorts } from "./host-ports.ts";
 import { type ForwardRequest, forwarderSocket, forwardsFile } from "./port-protocol.ts";
@@ -87,7 +87,7 @@ test("each UDP client gets the replies to its own datagrams, whole", async () =>
 });
 
 test("an isolated node reaches a registry on the machine's loopback, or learns why not", async () => {
-  const dial = async (port: number) => (await throughForwarder(forwarderSocket(dir))(port))!();
+  const dial = async (port: number) => (await routeThroughForwarder(forwarderSocket(dir))(port))!();
   expect((await Array.fromAsync((await dial(echoPort())).end("pull"))).join("")).toBe("pull");
   await expect(dial(freePort())).rejects.toThrow("connect");
 });

@@ -10,7 +10,7 @@ import { hostPortsOf } from "../../gateway/model/host-ports.ts";
 import type { Component } from "../../platform/component.ts";
 import { splice } from "../../platform/splice.ts";
 import { relayDatagrams } from "./datagrams.ts";
-import { type Address, dialerSocket, type Forward, forwarderSocket, line, type Refusals, readLine } from "./port-protocol.ts";
+import { type Address, dialerSocket, type Forward, forwarderSocket, jsonLine, type ListenErrors, readJsonLine } from "./port-protocol.ts";
 
 /** Milliseconds between attempts to open a port that is taken. */
 const RETRY_INTERVAL = 5000;
@@ -51,24 +51,24 @@ export class HostPorts implements Component {
     this.#dialer.close();
   }
 
-  /** Replaces the ports that the machine has open for a holder. */
-  async publish(holder: string, forwards: readonly Forward[]): Promise<Refusals> {
+  /** Replaces the host ports that are forwarded for `holder`, the name of their owner, such as "workloads". */
+  async publish(holder: string, forwards: readonly Forward[]): Promise<ListenErrors> {
     const socket = connect(forwarderSocket(this.#runDir));
-    socket.write(line({ holder, forwards }));
-    return readLine<Refusals>(socket).finally(() => socket.destroy());
+    socket.write(jsonLine({ holder, forwards }));
+    return readJsonLine<ListenErrors>(socket).finally(() => socket.destroy());
   }
 
   /** Forwards `port` on each address in `hosts` to the same port at `to`. Returns false if the port is in use or needs root. */
   async publishPort(holder: string, port: number, to: string, hosts: readonly string[] = [this.address]): Promise<boolean> {
-    const refusals = await this.publish(
+    const listenErrors = await this.publish(
       holder,
       hosts.map((host) => ({ from: { host, port }, to: { host: to, port } })),
     );
-    return refusals[port] === undefined;
+    return listenErrors[port] === undefined;
   }
 
   /** From now on keeps the node ports of Services, and the host ports of the node's pods, open on the machine. */
-  follow(api: ApiTransport, nodeName: string, nodeIp: string): void {
+  watchWorkloadPorts(api: ApiTransport, nodeName: string, nodeIp: string): void {
     const serviceInformer = new Informer<core.Service>(api, services);
     const podInformer = new Informer<core.Pod>(api, pods, { fieldSelector: `spec.nodeName=${nodeName}` });
     const sync = async () => {
@@ -78,24 +78,24 @@ export class HostPorts implements Component {
       if (ports.join() === this.#syncedPorts && this.#problem === undefined) return;
       this.#syncedPorts = ports.join();
       const forwards = ports.map((port) => ({ from: { host: this.address, port }, to: { host: nodeIp, port } }));
-      this.#problem = await this.publish("workloads", forwards).then(describeRefusals, (error: Error) => error.message);
+      this.#problem = await this.publish("workloads", forwards).then(describeListenErrors, (error: Error) => error.message);
       clearTimeout(this.#retry);
-      if (this.#problem) this.#retry = setTimeout(changed, RETRY_INTERVAL);
+      if (this.#problem) this.#retry = setTimeout(onChange, RETRY_INTERVAL);
     };
-    const changed = () => {
+    const onChange = () => {
       // Until both informers have synced, the forwarder keeps its ports from before a restart.
       if (serviceInformer.hasSynced && podInformer.hasSynced) this.#syncing = this.#syncing.then(sync);
     };
     for (const informer of [serviceInformer, podInformer]) {
-      informer.on({ add: changed, update: changed, delete: changed });
+      informer.on({ add: onChange, update: onChange, delete: onChange });
       informer.start();
       this.#informers.push(informer);
     }
-    void Promise.all([serviceInformer.synced, podInformer.synced]).then(changed);
+    void Promise.all([serviceInformer.synced, podInformer.synced]).then(onChange);
   }
 
   async #dial(socket: Socket): Promise<void> {
-    const to = await readLine<Address>(socket).catch(() => undefined);
+    const to = await readJsonLine<Address>(socket).catch(() => undefined);
     if (to?.protocol === "UDP") relayDatagrams(socket, to);
     else if (to) splice(socket, connect({ ...to, allowHalfOpen: true, noDelay: true }));
     else socket.destroy();
@@ -108,7 +108,7 @@ const reasons: Readonly<Record<string, string>> = {
   EADDRNOTAVAIL: "the machine does not have its address",
 };
 
-export function describeRefusals(refusals: Refusals): string | undefined {
-  const texts = Object.entries(refusals).map(([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`);
+export function describeListenErrors(listenErrors: ListenErrors): string | undefined {
+  const texts = Object.entries(listenErrors).map(([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`);
   return texts.join("; ") || undefined;
 }

@@ -5,7 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { readText } from "../../platform/files.ts";
 import { mustRun, runSync } from "../../platform/process.ts";
 import { isMachineRoot } from "../model/user.ts";
-import type { Launch } from "./delegation.ts";
+import type { SpawnCommand } from "./delegation.ts";
 
 export type IdKind = "uid" | "gid";
 export type IdRange = readonly [start: number, count: number];
@@ -39,14 +39,14 @@ export function mapArguments(own: number, ranges: readonly IdRange[]): number[] 
 }
 
 /** A process in a new user namespace that waits for `release` before it execs its command. Root needs no such namespace. */
-export class MappedProcess {
+export class UserNamespaceProcess {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly #lines: AsyncIterator<string>;
   readonly #closed: Promise<number | null>;
   #errors = "";
 
   /** @param launch wraps the command line. The wrapper must exec the command, so that the PID stays the same */
-  constructor(command: readonly string[], launch = (argv: string[]): Launch => ({ argv, env: {} })) {
+  constructor(command: readonly string[], launch = (argv: string[]): SpawnCommand => ({ argv, env: {} })) {
     const { argv, env } = launch([
       ...(isMachineRoot() ? [] : ["unshare", "--user"]),
       "sh",
@@ -99,7 +99,7 @@ export class MappedProcess {
 
 /** A user namespace that lasts until it is disposed, or this process ends. */
 export async function openUserNamespace(): Promise<{ enter: string[] } & Disposable> {
-  const holder = new MappedProcess(["cat"]);
+  const holder = new UserNamespaceProcess(["cat"]);
   try {
     await holder.nextLine();
     await holder.release();

@@ -12,27 +12,27 @@ import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import { restoreMachine } from "../machine/machine.ts";
+import { restoreHostSettings } from "../machine/machine.ts";
 import { removeShutdownUnit } from "../machine/systemd.ts";
 import { type ClusterFile, type ClusterNamespaces, namespacesOf, rootOfNamespaces } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { ISOLATED_VARIABLE, isRoot, ROOTLESS_VARIABLE } from "../model/user.ts";
 import { runForwardingSignals } from "../processes/foreground.ts";
 import {
-  delegateGroup,
+  clusterCgroupOf,
+  commandInCgroup,
+  createClusterCgroup,
   execLine,
-  groupOf,
-  HOST_GROUP,
-  INIT_GROUP,
-  isGroupOf,
-  type Launch,
-  launchFirst,
-  launchIn,
+  firstProcessCommand,
+  HOST_CGROUP,
+  INIT_CGROUP,
+  isClusterCgroup,
   moveToChildCgroup,
-  NODE_GROUP,
-  removeGroup,
+  NODE_CGROUP,
+  removeClusterCgroup,
+  type SpawnCommand,
 } from "./delegation.ts";
-import { MappedProcess, removeAsMappedRoot } from "./id-map.ts";
+import { removeAsMappedRoot, UserNamespaceProcess } from "./id-map.ts";
 import { forwarderSocket } from "./port-protocol.ts";
 import { findUplinkHelper, hasDefaultRoute, resolvConfOf, uplinkCommand } from "./uplink.ts";
 
@@ -41,8 +41,8 @@ const LOG = "rootless.log";
 const START_TIMEOUT = 60_000;
 
 /** What stays visible of /run: the user's sockets, removable disks, the programs of NixOS, and the cluster's directories. */
-const keptInRun = (own: readonly string[]): string[] =>
-  ["/run/user", "/run/media", "/run/current-system", "/run/wrappers", process.env.XDG_RUNTIME_DIR ?? "", ...own].filter(
+const preservedRunPaths = (clusterDirs: readonly string[]): string[] =>
+  ["/run/user", "/run/media", "/run/current-system", "/run/wrappers", process.env.XDG_RUNTIME_DIR ?? "", ...clusterDirs].filter(
     (path, i, all) =>
       path.startsWith("/run/") && existsSync(path) && !all.slice(0, i).some((other) => other !== "" && `${path}/`.startsWith(`${other}/`)),
   );
@@ -77,7 +77,7 @@ function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): stri
   return [
     "umask 022",
     `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
-    ...keptInRun([runDir, dir.path]).map((path) => bindCommand(path)),
+    ...preservedRunPaths([runDir, dir.path]).map((path) => bindCommand(path)),
     ...(isolateNodes ? [bindCommand("/run", MACHINE_RUN)] : []),
     `mount -n --move ${stage} /run`,
     `mkdir -p "$(dirname ${ownResolvConf})"`,
@@ -98,7 +98,7 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
   return (
     holder !== undefined &&
     cgroup !== undefined &&
-    isGroupOf(cluster.id, cgroup) &&
+    isClusterCgroup(cluster.id, cgroup) &&
     isProcessAlive(holder) &&
     cgroupPids(cgroup).includes(holder.pid)
   );
@@ -115,7 +115,7 @@ async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pi
   const helper = findUplinkHelper()!;
   const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
   const script = [restartLoop(uplinkCommand(helper, pid)), restartLoop(selfCommand("forward-ports", `--run-dir=${runDir}`))].join("\n");
-  const { argv, env } = launchIn(cgroup, HOST_GROUP, script);
+  const { argv, env } = commandInCgroup(cgroup, HOST_CGROUP, script);
   const log = dir.openLog(LOG);
   spawn(argv[0]!, argv.slice(1), { cwd: "/", env: { ...process.env, ...env }, detached: true, stdio: ["ignore", log, log] }).unref();
   closeSync(log);
@@ -142,17 +142,17 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
     "-ec",
     holderScript(dir, cluster),
   ];
-  const holder = new MappedProcess(unshareCommand, (argv) => launchFirst(cluster.id, argv));
+  const holder = new UserNamespaceProcess(unshareCommand, (argv) => firstProcessCommand(cluster.id, argv));
   try {
     await holder.nextLine();
-    const cgroup = groupOf(cluster.id, holder.pid);
+    const cgroup = clusterCgroupOf(cluster.id, holder.pid);
     dir.write({ ...cluster, ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid) }) });
-    if (isRoot()) delegateGroup(cgroup);
-    moveToChildCgroup(cgroup, NODE_GROUP, holder.pid);
+    if (isRoot()) createClusterCgroup(cgroup);
+    moveToChildCgroup(cgroup, NODE_CGROUP, holder.pid);
     await holder.release();
     await holder.nextLine();
-    moveToChildCgroup(join(cgroup, NODE_GROUP), "init", holder.pid);
-    createCgroup(join(cgroup, HOST_GROUP));
+    moveToChildCgroup(join(cgroup, NODE_CGROUP), "init", holder.pid);
+    createCgroup(join(cgroup, HOST_CGROUP));
     await connect(dir, cluster, cgroup, holder.pid);
   } catch (error) {
     throw new Error(
@@ -165,7 +165,7 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
 }
 
 /** Wraps a command so that it runs as root in the cluster's namespaces, in `cwd`. The namespaces must exist. */
-function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/"): Launch {
+function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/"): SpawnCommand {
   const { holder, cgroup } = namespacesOf(cluster);
   const enter = [
     "nsenter",
@@ -177,7 +177,7 @@ function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/
     "-u",
     "-C",
   ];
-  const { argv, env } = launchIn(cgroup!, INIT_GROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
+  const { argv, env } = commandInCgroup(cgroup!, INIT_CGROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
   return { argv, env: { ...env, [cluster.rootless ? ROOTLESS_VARIABLE : ISOLATED_VARIABLE]: "1" } };
 }
 
@@ -190,18 +190,18 @@ export function runInNamespaces(cluster: ClusterFile, command: readonly string[]
 /** Kills every process in the namespaces. Their mounts, links and firewall rules disappear with them. */
 export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const { cgroup } = namespacesOf(cluster);
-  if (cgroup !== undefined && isGroupOf(cluster.id, cgroup)) await removeGroup(cgroup);
+  if (cgroup !== undefined && isClusterCgroup(cluster.id, cgroup)) await removeClusterCgroup(cgroup);
   if (isRoot()) {
     await removeShutdownUnit(cluster);
     await removeTree(cluster.runDir);
-    restoreMachine();
+    restoreHostSettings();
   } else if (cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
   const { pid: _, startTime: __, ...stopped } = dir.read() ?? cluster;
   dir.write({ ...stopped, ...namespaceFields({}) });
 }
 
 /** Stops the pods as `down` does, and then the namespaces. */
-export async function takeDownInside(dir: DataDir, cluster: ClusterFile, gracePeriod: number | undefined): Promise<void> {
+export async function stopNamespacedCluster(dir: DataDir, cluster: ClusterFile, gracePeriod: number | undefined): Promise<void> {
   if (hasNamespaces(cluster)) {
     const down = selfCommand("down", `--data-dir=${dir.path}`, `--grace-period=${gracePeriod ?? -1}`);
     const { argv, env } = inNamespaces(cluster, down);

@@ -29,7 +29,7 @@ export interface ForwardRequest {
 }
 
 /** The error codes of the ports that could not be opened. */
-export type Refusals = Record<number, string>;
+export type ListenErrors = Record<number, string>;
 
 /** Asks for a connection to the machine's loopback. The response is `{ error?: string }`, and the connection's bytes follow. */
 export interface LoopbackRequest {
@@ -37,21 +37,21 @@ export interface LoopbackRequest {
 }
 
 /** The holder of the spec's port mappings. */
-export const MAPPINGS = "mappings";
+export const PORT_MAPPINGS_HOLDER = "mappings";
 
 /** The forwarder's open ports, as a list of ForwardRequests. */
 export const forwardsFile = (runDir: string): string => join(runDir, "forwards.json");
 
-/** The forwarder's socket. It accepts a LoopbackRequest, or a ForwardRequest to which it responds with Refusals. */
+/** The forwarder's socket. It accepts a LoopbackRequest, or a ForwardRequest to which it responds with ListenErrors. */
 export const forwarderSocket = (runDir: string): string => join(runDir, "forward.sock");
 
 /** The dialer's socket. A client sends the target Address as one JSON line, and the rest of the stream is relayed to that target. */
 export const dialerSocket = (runDir: string): string => join(runDir, "dial.sock");
 
-export const line = (message: unknown): string => `${JSON.stringify(message)}\n`;
+export const jsonLine = (message: unknown): string => `${JSON.stringify(message)}\n`;
 
 /** Reads the first line, and leaves the socket paused with the rest. Rejects if the connection ends before. */
-export function readLine<T>(socket: Socket): Promise<T> {
+export function readJsonLine<T>(socket: Socket): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
   let received = Buffer.alloc(0);
   const onData = (chunk: Buffer) => {

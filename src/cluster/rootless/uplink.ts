@@ -30,5 +30,5 @@ export const uplinkCommand = (helper: string, pid: number): string[] => [helper,
 export const hasDefaultRoute = (routes: string): boolean => routes.includes(`\n${LINK}\t00000000\t`);
 
 /** Rewrites the host's resolv.conf to use the helper's DNS forwarder, because the namespace cannot reach a resolver on host loopback. */
-export const resolvConfOf = (machine: string): string =>
-  [`nameserver ${UPLINK_DNS}`, ...machine.split("\n").filter((line) => /^(search|domain|options)\s/.test(line)), ""].join("\n");
+export const resolvConfOf = (hostResolvConf: string): string =>
+  [`nameserver ${UPLINK_DNS}`, ...hostResolvConf.split("\n").filter((line) => /^(search|domain|options)\s/.test(line)), ""].join("\n");

@@ -13,7 +13,7 @@ import { realClock, wait } from "../../platform/time/clock.ts";
 import { pollUntil, retry } from "../../platform/time/wait.ts";
 import { Pki } from "../certificates/pki.ts";
 import { adminApi } from "../control-plane/machines/admin.ts";
-import { readRecords } from "../control-plane/machines/records.ts";
+import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
@@ -21,14 +21,14 @@ import { remedy } from "../model/remedy.ts";
 import { updateSecrets } from "../spec/encryption.ts";
 import { caHashOf } from "../tokens/text.ts";
 import { type ClusterKeys, generateKeys } from "./keys.ts";
-import type { Report, RotationRequest } from "./messages.ts";
+import type { MachineReport, RotationRequest } from "./messages.ts";
 import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, verifyMessage } from "./messages.ts";
 import { externalCredentials, publishCas, resetLegacyTokens, revokeJoinTokens } from "./objects.ts";
 import { nextStep, type Stage } from "./plan.ts";
 
 /** In milliseconds: the polling interval, the timeout for a machine's first report, and the timeout for a machine's restart. */
 const INTERVAL = 300;
-const ANSWER_TIMEOUT = 30_000;
+const FIRST_REPORT_TIMEOUT = 30_000;
 const RESTART_TIMEOUT = 300_000;
 
 const target = { ...configMaps, ...settingsConfigMap };
@@ -39,7 +39,7 @@ const actions: Record<Stage, string> = {
   retire: "removing the old keys",
 };
 
-type Machine = Report & { isControlPlane: boolean };
+type Machine = MachineReport & { isControlPlane: boolean };
 
 export interface RotationOptions {
   /** The names of etcd's members. They are needed because a member that is still joining has no machine record in the API yet. */
@@ -72,7 +72,7 @@ export class Rotation {
     this.#cluster = cluster;
     this.#options = options;
     this.#keys = generateKeys(pki);
-    this.#signers = pki.trusted + this.#keys.ca.cert;
+    this.#signers = pki.caBundle + this.#keys.ca.cert;
   }
 
   /** Resolves with the credentials that the user must still replace. An error says which state the cluster is in. */
@@ -81,8 +81,8 @@ export class Rotation {
     if (external.length > 0 && !this.#options.keepsExternal)
       throw new UsageError(`kubun cannot replace ${external.join("; ")}: ${remedy("rotate --keep-external")} replaces all other keys`);
     await this.#call((api) => api.patch(target, "merge", { data: this.#request({}) }));
-    const machines = await this.#awaitReports([], ANSWER_TIMEOUT).catch(async (error: Error) => {
-      await this.#withdraw();
+    const machines = await this.#awaitReports([], FIRST_REPORT_TIMEOUT).catch(async (error: Error) => {
+      await this.#deleteRequest();
       throw new UsageError(`${error.message}\nNo key was changed.`);
     });
     await this.#replaceKeys(machines).catch((error: Error) => {
@@ -101,11 +101,13 @@ export class Rotation {
       if (stage === "retire" && previousStage !== stage) await this.#migrateObjects();
       previousStage = stage;
       this.#options.print(`${actions[stage]} on ${step.machines.map(({ name }) => name).join(", ")}`);
-      await this.#write(this.#request(Object.fromEntries(step.machines.map((machine) => [machine.name, this.#order(stage, machine)]))));
+      await this.#write(
+        this.#request(Object.fromEntries(step.machines.map((machine) => [machine.name, this.#signCommand(stage, machine)]))),
+      );
       machines = await this.#awaitReports(step.machines, RESTART_TIMEOUT);
     }
     await this.#call((api) => publishCas(api, this.#keys));
-    await this.#withdraw({ [ROTATION_BEGUN_KEY]: null });
+    await this.#deleteRequest({ [ROTATION_BEGUN_KEY]: null });
   }
 
   /** Runs when every API server signs and encrypts with the new keys, and still accepts the old ones. */
@@ -122,7 +124,7 @@ export class Rotation {
     await wait(realClock, gracePeriod);
   }
 
-  #order(stage: Stage, { publicKey: recipient, isControlPlane }: Machine): string {
+  #signCommand(stage: Stage, { publicKey: recipient, isControlPlane }: Machine): string {
     const keys = isControlPlane ? new KeyExchange().seal(this.#keys, recipient) : undefined;
     return signMessage({ recipient, stage, ca: this.#keys.ca.cert, keys }, Pki.open(this.#dir.file("pki")).ca.key);
   }
@@ -151,9 +153,9 @@ export class Rotation {
 
   /** Returns the reports by machine, with undefined for one that has not answered this run. */
   async #readReports(api: ApiTransport): Promise<Map<string, Machine | undefined>> {
-    const [{ data = {} }, records, all] = await Promise.all([this.#read(api), readRecords(api), realNodes(api)]);
+    const [{ data = {} }, records, all] = await Promise.all([this.#read(api), readMachineRecords(api), realNodes(api)]);
     const reports = new Map<string, Machine | undefined>();
-    const add = (name: string, report: Report | undefined, isControlPlane: boolean) =>
+    const add = (name: string, report: MachineReport | undefined, isControlPlane: boolean) =>
       reports.set(name, report?.id === this.#id && report.name === name ? { ...report, isControlPlane } : undefined);
     for (const name of new Set([nodeName(this.#cluster, 0), ...records.keys(), ...this.#options.members]))
       add(name, verifyMessage(data[reportKey(name)], this.#signers), true);
@@ -169,7 +171,7 @@ export class Rotation {
     throw new UsageError("another 'kubun rotate' has taken over");
   }
 
-  /** Writes only while the request is this run's, so that the orders of two runs never mix. */
+  /** Writes only while the request is this run's, so that the stage commands of two runs never mix. */
   async #write(data: Record<string, string | null>): Promise<void> {
     await this.#call(async (api) => {
       const { resourceVersion } = (await this.#read(api)).metadata;
@@ -178,7 +180,7 @@ export class Rotation {
   }
 
   /** Deletes the request and the reports. */
-  async #withdraw(more: Record<string, null> = {}): Promise<void> {
+  async #deleteRequest(more: Record<string, null> = {}): Promise<void> {
     const { data = {} } = await this.#call((api) => this.#read(api));
     await this.#call(async (api) => {
       const patch = { metadata: { annotations: { [REPORT_ANNOTATION]: null } } };

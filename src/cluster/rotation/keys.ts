@@ -37,7 +37,7 @@ export function generateKeys(current: Pki): ClusterKeys {
   // Each new CA gets a unique name, because some TLS libraries try only the first trusted CA whose subject matches the issuer.
   const suffix = randomBytes(4).toString("hex");
   const [spec, caKeys, account] = [caSpec(`kubernetes-${suffix}`), generateEcKeys(), generateEcKeys()];
-  const chain = certificatesIn(issueCertificate(spec, current.ca, caKeys).cert + current.crossSigned());
+  const chain = certificatesIn(issueCertificate(spec, current.ca, caKeys).cert + current.crossSignedChain());
   return {
     ca: issueCertificate(spec, undefined, caKeys),
     crossSigned: `${chain.slice(0, MAX_CROSS_SIGNED).join("\n")}\n`,

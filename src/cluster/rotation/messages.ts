@@ -16,11 +16,11 @@ export const REPORT_ANNOTATION = "kubun.dev/rotation";
 export interface RotationRequest {
   /** The ID of one run of the command. Every machine answers with a report. */
   id: string;
-  /** Signed orders, by machine. */
+  /** The signed StageCommand for each machine, by its name. */
   orders: Record<string, string>;
 }
 
-export interface Report extends KeyState {
+export interface MachineReport extends KeyState {
   /** The ID of the request. */
   id: string;
   name: string;
@@ -32,8 +32,8 @@ export interface Report extends KeyState {
   failure?: string | undefined;
 }
 
-export interface Order {
-  /** The `publicKey` from the target machine's report. The key changes when the process restarts after an order, which prevents replay. */
+export interface StageCommand {
+  /** The `publicKey` from the target machine's report. The key changes when the process restarts after a stage, which prevents replay. */
   recipient: string;
   stage: Stage;
   /** PEM of the new CA certificate. */
@@ -51,13 +51,13 @@ export function parseMessage<T>(text: string | undefined): T | undefined {
   }
 }
 
-export function signMessage(message: Order | Report, caKey: string): string {
+export function signMessage(message: StageCommand | MachineReport, caKey: string): string {
   const text = JSON.stringify(message);
   return `${sign("sha256", Buffer.from(text), caKey).toString("base64")} ${text}`;
 }
 
 /** Parses a signed message. Returns undefined unless one of the CAs in `trusted` has signed it. */
-export function verifyMessage<T extends Order | Report>(signed: string | undefined, trusted: string): T | undefined {
+export function verifyMessage<T extends StageCommand | MachineReport>(signed: string | undefined, trusted: string): T | undefined {
   const [, signature = "", text = ""] = /^(\S+) (.*)$/s.exec(signed ?? "") ?? [];
   const isSigner = (ca: string) => verify("sha256", Buffer.from(text), new X509Certificate(ca).publicKey, Buffer.from(signature, "base64"));
   return text && certificatesIn(trusted).some(isSigner) ? parseMessage(text) : undefined;
@@ -68,11 +68,11 @@ export class KeyExchange {
   readonly #ecdh: ECDH = createECDH("prime256v1");
   readonly publicKey: string = this.#ecdh.generateKeys("base64");
 
-  seal(keys: ClusterKeys, recipient: string): NonNullable<Order["keys"]> {
+  seal(keys: ClusterKeys, recipient: string): NonNullable<StageCommand["keys"]> {
     return { sender: this.publicKey, sealed: seal(keys, this.#sharedWith(recipient)) };
   }
 
-  unseal({ sender, sealed }: NonNullable<Order["keys"]>): ClusterKeys {
+  unseal({ sender, sealed }: NonNullable<StageCommand["keys"]>): ClusterKeys {
     return unseal(sealed, this.#sharedWith(sender));
   }
 

@@ -15,7 +15,7 @@ import { nodeHomes, nodeName } from "../model/node-layout.ts";
 import { requestRestart } from "../processes/restart.ts";
 import { caHashesOf, caHashOf } from "../tokens/text.ts";
 import { writeControlPlaneKeys, writeWorkerCa } from "./keys.ts";
-import type { Order, Report, RotationRequest } from "./messages.ts";
+import type { MachineReport, RotationRequest, StageCommand } from "./messages.ts";
 import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, verifyMessage } from "./messages.ts";
 
 const log = logger("kubun");
@@ -31,14 +31,14 @@ interface Role {
   /** PEM of the CAs that this process started with, and of the one that has issued its certificates. */
   trusted: string;
   issuer: string;
-  publish(report: Report): Promise<unknown>;
-  apply(order: Order, exchange: KeyExchange): Promise<void>;
+  publish(report: MachineReport): Promise<unknown>;
+  apply(command: StageCommand, exchange: KeyExchange): Promise<void>;
 }
 
-export const controlPlaneRole = (dir: DataDir, name: string, api: ApiTransport, { ca, trusted }: Pki): Role => ({
+export const controlPlaneRole = (dir: DataDir, name: string, api: ApiTransport, { ca, caBundle }: Pki): Role => ({
   name,
   api,
-  trusted,
+  trusted: caBundle,
   issuer: ca.cert,
   publish: (report) =>
     api.patch({ ...configMaps, ...settingsConfigMap }, "merge", { data: { [reportKey(name)]: signMessage(report, ca.key) } }),
@@ -79,11 +79,11 @@ export class RotationParticipant {
   readonly #dir: DataDir;
   readonly #role: Role;
   readonly #informer: Informer<core.ConfigMap>;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   #exchange: KeyExchange | undefined;
-  #following: Promise<unknown> | undefined;
-  #report: Report | undefined;
-  #published: Report | undefined;
+  #polling: Promise<unknown> | undefined;
+  #report: MachineReport | undefined;
+  #published: MachineReport | undefined;
   #lastError: string | undefined;
 
   constructor(dir: DataDir, role: Role) {
@@ -94,51 +94,51 @@ export class RotationParticipant {
   }
 
   async start(): Promise<void> {
-    const follow = (): void => {
-      this.#following ??= pollUntil(() => this.#sync(), { interval: INTERVAL, signal: this.#end.signal }).finally(() => {
-        this.#following = undefined;
+    const startPolling = (): void => {
+      this.#polling ??= pollUntil(() => this.#sync(), { interval: INTERVAL, signal: this.#abort.signal }).finally(() => {
+        this.#polling = undefined;
       });
     };
-    this.#informer.on({ add: follow, update: follow });
+    this.#informer.on({ add: startPolling, update: startPolling });
     this.#informer.start();
   }
 
   notReady(): undefined {}
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     await this.#informer.stop();
   }
 
   /** Returns true when there is no request. */
   async #sync(): Promise<boolean> {
     const request = parseMessage<RotationRequest>(this.#informer.lister.list()[0]?.data?.[ROTATION_KEY]);
-    if (!request || this.#end.signal.aborted) return true;
-    await this.#answer(request).catch(({ message }: Error) => {
+    if (!request || this.#abort.signal.aborted) return true;
+    await this.#handleRequest(request).catch(({ message }: Error) => {
       if (message !== this.#lastError) log.warn("Failed to answer a rotation request; will retry", { err: message });
       this.#lastError = message;
     });
     return false;
   }
 
-  async #answer({ id, orders }: RotationRequest): Promise<void> {
+  async #handleRequest({ id, orders }: RotationRequest): Promise<void> {
     const role = this.#role;
     this.#exchange ??= new KeyExchange();
-    if (this.#report?.id !== id) this.#report = this.#describe(id, this.#exchange);
+    if (this.#report?.id !== id) this.#report = this.#buildReport(id, this.#exchange);
     if (this.#published !== this.#report) await role.publish(this.#report);
     this.#published = this.#report;
-    const order = verifyMessage<Order>(orders[role.name], role.trusted);
-    if (this.#report.failure || order?.recipient !== this.#exchange.publicKey) return;
+    const command = verifyMessage<StageCommand>(orders[role.name], role.trusted);
+    if (this.#report.failure || command?.recipient !== this.#exchange.publicKey) return;
     try {
-      await role.apply(order, this.#exchange);
-      this.#end.abort();
-      requestRestart(`the stage "${order.stage}" of a key rotation`);
+      await role.apply(command, this.#exchange);
+      this.#abort.abort();
+      requestRestart(`the stage "${command.stage}" of a key rotation`);
     } catch (error) {
       this.#report = { ...this.#report, failure: (error as Error).message };
     }
   }
 
-  #describe(id: string, { publicKey }: KeyExchange): Report {
+  #buildReport(id: string, { publicKey }: KeyExchange): MachineReport {
     const { name, trusted, issuer } = this.#role;
     const cluster = this.#dir.read()!;
     const nodes = nodeHomes(this.#dir, cluster).map(({ index }) => nodeName(cluster, index));

@@ -16,7 +16,7 @@ import { checkEncryption, prepareEncryption } from "../spec/encryption.ts";
 import { readClusterInfo } from "../tokens/published.ts";
 import { caHashesOf, caHashOf } from "../tokens/text.ts";
 import { generateKeys, writeControlPlaneKeys } from "./keys.ts";
-import { KeyExchange, type Order, signMessage, verifyMessage } from "./messages.ts";
+import { KeyExchange, type StageCommand, signMessage, verifyMessage } from "./messages.ts";
 import { nextStep } from "./plan.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-rotation-"));
@@ -44,7 +44,9 @@ function start(dir: DataDir): { uses: string; accepts: string }[] {
   return [
     { uses: encryptionKey, accepts: readFileSync(dir.file(ENCRYPTION_FILE), "utf8") },
     { uses: publicPem(createPublicKey(privateKey)), accepts: publicKey },
-    ...caDirs.map((path) => Pki.renewable(dir.file(path), "kubernetes")).map(({ ca, trusted }) => ({ uses: ca.cert, accepts: trusted })),
+    ...caDirs
+      .map((path) => Pki.openReplaceable(dir.file(path), "kubernetes"))
+      .map(({ ca, caBundle }) => ({ uses: ca.cert, accepts: caBundle })),
   ];
 }
 
@@ -52,8 +54,8 @@ function start(dir: DataDir): { uses: string; accepts: string }[] {
 function rotate(machines: readonly DataDir[], writes: number): void {
   const keys = generateKeys(pkiOf(machines[0]!));
   const stateOf = (dir: DataDir) => {
-    const { trusted, ca } = pkiOf(dir);
-    return { dir, name: dir.path, isControlPlane: true, trusted: caHashesOf(trusted), issuer: caHashOf(ca.cert) };
+    const { caBundle, ca } = pkiOf(dir);
+    return { dir, name: dir.path, isControlPlane: true, trusted: caHashesOf(caBundle), issuer: caHashOf(ca.cert) };
   };
   while (writes >= 0) {
     const step = nextStep(machines.map(stateOf), caHashOf(keys.ca.cert));
@@ -91,11 +93,11 @@ test("control planes rotate one at a time, and then the workers in batches", () 
 
 test("a server's chain leads to the CA from before two rotations", () => {
   const dir = newMachine();
-  const { trusted } = pkiOf(dir);
+  const { caBundle } = pkiOf(dir);
   start(dir);
   for (let i = 0; i < 2; i++) rotate([dir], Number.POSITIVE_INFINITY);
   const chain = certificatesIn(pkiOf(dir).leaf({ name: "server", commonName: "server", hosts: ["localhost"] }).cert);
-  expect(chain.map((cert, i) => findIssuer(chain[i + 1] ?? trusted, cert) !== undefined)).toEqual([true, true, true]);
+  expect(chain.map((cert, i) => findIssuer(chain[i + 1] ?? caBundle, cert) !== undefined)).toEqual([true, true, true]);
 });
 
 test("only the recipient reads the new keys, and only orders signed by the CA are accepted", () => {
@@ -104,15 +106,15 @@ test("only the recipient reads the new keys, and only orders signed by the CA ar
   const sealed = new KeyExchange().seal(keys, recipient.publicKey);
   expect(recipient.unseal(sealed)).toEqual(keys);
   expect(() => new KeyExchange().unseal(sealed)).toThrow();
-  const order: Order = { recipient: recipient.publicKey, stage: "trust", ca: keys.ca.cert };
+  const order: StageCommand = { recipient: recipient.publicKey, stage: "trust", ca: keys.ca.cert };
   const signed = signMessage(order, pki.ca.key);
-  expect(verifyMessage<Order>(signed, pki.trusted)).toEqual(order);
+  expect(verifyMessage<StageCommand>(signed, pki.caBundle)).toEqual(order);
   for (const wrong of [signMessage(order, keys.ca.key), signed.replace("trust", "retire"), JSON.stringify(order), "x {}", undefined])
-    expect(verifyMessage(wrong, pki.trusted)).toBeUndefined();
+    expect(verifyMessage(wrong, pki.caBundle)).toBeUndefined();
 });
 
 test("a joining machine trusts only the CA that it compares with its token", () => {
-  const [first, second] = [pkiOf(newMachine()).trusted, pkiOf(newMachine()).trusted];
+  const [first, second] = [pkiOf(newMachine()).caBundle, pkiOf(newMachine()).caBundle];
   const kubeconfig = JSON.stringify({ clusters: [{ cluster: { "certificate-authority-data": btoa(first + second) } }] });
   expect(readClusterInfo({ data: { kubeconfig } })?.ca).toBe(first);
 });

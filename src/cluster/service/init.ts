@@ -8,13 +8,14 @@ import { pollUntil } from "../../platform/time/wait.ts";
 import type { Service } from "./service.ts";
 import { openrcScript, systemdUnit } from "./units.ts";
 
-export interface Init {
+export interface InitSystem {
   readonly name: "systemd" | "openrc";
-  /** The path of a unit's file. `mode` is its permissions, and `link` enables it at boot. */
-  file(unit: string): string;
-  readonly mode: number;
-  link(unit: string): string;
-  text(service: Service): string;
+  /** The path of a unit's file. */
+  unitFile(unit: string): string;
+  readonly unitFileMode: number;
+  /** The path of the symbolic link that enables the unit at boot. */
+  enableLink(unit: string): string;
+  renderUnit(service: Service): string;
   /** Reloads the unit files. */
   reload(): void;
   /** Resolves once the unit is ready. Rejects if it exits instead. */
@@ -25,10 +26,10 @@ export interface Init {
   /** The unit's last error, and the command that prints its log. */
   describeFailure(unit: string): string;
   /** Files that the init system leaves behind when a unit is removed. */
-  leftovers(unit: string): string[];
+  leftoverFiles(unit: string): string[];
 }
 
-function call(program: string, ...args: string[]): string {
+function runOrThrow(program: string, ...args: string[]): string {
   const { code, stdout, stderr } = runSync([program, ...args]);
   if (code !== 0) throw new Error(`'${[program, ...args].join(" ")}' failed: ${(stderr || stdout).trim()}`);
   return stdout;
@@ -45,24 +46,24 @@ function exitMessage(unit: string, log: string, logCommand: string): string {
 
 const LOG_LINES = 12;
 /** How long to wait after a start, in milliseconds, to detect a component that exits because of invalid settings. */
-const EARLY_EXIT = 1000;
+const EARLY_EXIT_WAIT = 1000;
 /** Milliseconds. A unit that is still starting after the timeout is left to continue. */
 const POLL_INTERVAL = 200;
 const START_TIMEOUT = 120_000;
 
-const systemd: Init = {
+const systemd: InitSystem = {
   name: "systemd",
-  file: (unit) => `/etc/systemd/system/${unit}.service`,
-  mode: 0o644,
-  link: (unit) => `/etc/systemd/system/multi-user.target.wants/${unit}.service`,
-  text: systemdUnit,
-  reload: () => void call("systemctl", "daemon-reload"),
+  unitFile: (unit) => `/etc/systemd/system/${unit}.service`,
+  unitFileMode: 0o644,
+  enableLink: (unit) => `/etc/systemd/system/multi-user.target.wants/${unit}.service`,
+  renderUnit: systemdUnit,
+  reload: () => void runOrThrow("systemctl", "daemon-reload"),
   async restart(unit) {
     // Resets the start rate limit.
     runSync(["systemctl", "reset-failed", unit]);
-    call("systemctl", "restart", "--no-block", unit);
+    runOrThrow("systemctl", "restart", "--no-block", unit);
     const isActive = (): boolean => {
-      const state = call("systemctl", "show", "--property=ActiveState,SubState,NRestarts,Job", unit);
+      const state = runOrThrow("systemctl", "show", "--property=ActiveState,SubState,NRestarts,Job", unit);
       if (/^ActiveState=active$/m.test(state) && !/^Job=[1-9]/m.test(state)) return true;
       if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state)) throw new Error(systemd.describeFailure(unit));
       return false;
@@ -70,41 +71,41 @@ const systemd: Init = {
     await delay(POLL_INTERVAL);
     await pollUntil(isActive, { interval: POLL_INTERVAL, timeout: START_TIMEOUT });
   },
-  stop: (unit) => void call("systemctl", "stop", unit),
+  stop: (unit) => void runOrThrow("systemctl", "stop", unit),
   // A unit that waits for the network or a control plane counts as running.
-  isRunning: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(call("systemctl", "show", "--property=SubState,Job", unit)),
+  isRunning: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(runOrThrow("systemctl", "show", "--property=SubState,Job", unit)),
   describeFailure: (unit) =>
-    exitMessage(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
-  leftovers: () => [],
+    exitMessage(unit, runOrThrow("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
+  leftoverFiles: () => [],
 };
 
-const openrc: Init = {
+const openrc: InitSystem = {
   name: "openrc",
-  file: (unit) => `/etc/init.d/${unit}`,
-  mode: 0o755,
-  link: (unit) => `/etc/runlevels/default/${unit}`,
-  text: openrcScript,
+  unitFile: (unit) => `/etc/init.d/${unit}`,
+  unitFileMode: 0o755,
+  enableLink: (unit) => `/etc/runlevels/default/${unit}`,
+  renderUnit: openrcScript,
   reload: () => {},
   async restart(unit) {
-    call("rc-service", unit, "restart");
+    runOrThrow("rc-service", unit, "restart");
     // rc-service returns before the program can fail.
-    await delay(EARLY_EXIT);
+    await delay(EARLY_EXIT_WAIT);
     if (!openrc.isRunning(unit)) throw new Error(openrc.describeFailure(unit));
   },
-  stop: (unit) => void call("rc-service", unit, "stop"),
+  stop: (unit) => void runOrThrow("rc-service", unit, "stop"),
   isRunning(unit) {
     // The service stays "started" while supervise-daemon restarts a program that keeps exiting.
     const [pid, restarts] = ["child_pid", "start_count"].map((name) => Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0));
     return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identifyProcess(pid) !== undefined);
   },
   describeFailure: (unit) => exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
-  leftovers: (unit) => [`/var/log/${unit}.log`],
+  leftoverFiles: (unit) => [`/var/log/${unit}.log`],
 };
 
-export const inits = { systemd, openrc } as const;
+export const initSystems = { systemd, openrc } as const;
 
 /** Detects the init system. Throws UsageError if it is not supported. */
-export function runningInit(): Init {
+export function detectInitSystem(): InitSystem {
   if (existsSync("/run/systemd/system")) return systemd;
   if (existsSync("/run/openrc")) return openrc;
   throw new UsageError(

@@ -8,7 +8,7 @@ import { isExecutable } from "../../platform/program.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { QUORUM_STEP } from "../control-plane/machines/membership.ts";
-import { appendToError, startSaved } from "../lifecycle/launch.ts";
+import { appendToError, startWithSavedSpec } from "../lifecycle/launch.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { editFile } from "../model/edit-file.ts";
@@ -16,8 +16,17 @@ import { clusterTitle } from "../model/title.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import type { Progress } from "../progress/progress.ts";
-import type { Init } from "./init.ts";
-import { installed, LINK, PROGRAM, type Service, settingsOf, underRoot, unitOf, workingDirOf } from "./service.ts";
+import type { InitSystem } from "./init.ts";
+import {
+  findInstalledServices,
+  INSTALLED_EXECUTABLE,
+  PATH_SYMLINK,
+  type Service,
+  settingsFileOf,
+  underRoot,
+  unitNameOf,
+  workingDirOf,
+} from "./service.ts";
 
 export interface Unit extends Service {
   /** The new text of the service's settings file, if it changes. */
@@ -25,13 +34,13 @@ export interface Unit extends Service {
   /** The data directory of an `up` or `join` service that is started. */
   dir?: DataDir | undefined;
   /** Whether the installation starts or restarts the service. */
-  starts: boolean;
+  shouldStart: boolean;
 }
 
 export interface Installation {
   /** The root directory to install into (--root), or "" for the running system. */
   root: string;
-  init: Init;
+  init: InitSystem;
   units: readonly Unit[];
   /** Writes this version's executable. */
   copyProgram(to: string): Promise<unknown>;
@@ -50,7 +59,7 @@ function writeSettings(file: string, text: string, undo: Undo): void {
 
 /** Installs this version's executable at the path that the services run. */
 async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): Promise<void> {
-  const program = underRoot(root, PROGRAM);
+  const program = underRoot(root, INSTALLED_EXECUTABLE);
   if (process.execPath === program) return;
   mkdirSync(dirname(program), { recursive: true });
   const [next, previous] = [`${program}.next`, `${program}.previous`];
@@ -68,27 +77,27 @@ async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): 
 
 /** Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file of that name is kept. */
 export function linkProgram(root: string): boolean {
-  const link = underRoot(root, LINK);
+  const link = underRoot(root, PATH_SYMLINK);
   const existing = lstatSync(link, { throwIfNoEntry: false });
-  if (existing) return existing.isSymbolicLink() && readlinkSync(link) === PROGRAM;
+  if (existing) return existing.isSymbolicLink() && readlinkSync(link) === INSTALLED_EXECUTABLE;
   mkdirSync(dirname(link), { recursive: true });
-  symlinkSync(PROGRAM, link);
+  symlinkSync(INSTALLED_EXECUTABLE, link);
   return true;
 }
 
 /** Throws a UsageError if the user has a service with this name. */
-export function checkUnit(root: string, init: Init, service: Service): void {
-  const file = init.file(unitOf(service.name));
-  if (existsSync(underRoot(root, file)) && !installed([service], root, init.file).includes(service))
+export function checkUnit(root: string, init: InitSystem, service: Service): void {
+  const file = init.unitFile(unitNameOf(service.name));
+  if (existsSync(underRoot(root, file)) && !findInstalledServices([service], root, init.unitFile).includes(service))
     throw new UsageError(`${file} was not created by 'kubun install': move it away first`);
 }
 
-function writeUnit(root: string, init: Init, service: Service, undo: Undo): void {
-  const unit = unitOf(service.name);
-  const [file, link] = [init.file(unit), init.link(unit)];
+function writeUnit(root: string, init: InitSystem, service: Service, undo: Undo): void {
+  const unit = unitNameOf(service.name);
+  const [file, link] = [init.unitFile(unit), init.enableLink(unit)];
   for (const path of [file, link]) mkdirSync(dirname(underRoot(root, path)), { recursive: true });
   if (!existsSync(underRoot(root, file))) for (const path of [file, link]) undo.push(() => rmSync(underRoot(root, path), { force: true }));
-  writeDurable(underRoot(root, file), init.text(service), init.mode);
+  writeDurable(underRoot(root, file), init.renderUnit(service), init.unitFileMode);
   rmSync(underRoot(root, link), { force: true });
   symlinkSync(file, underRoot(root, link));
   const directory = underRoot(root, workingDirOf(service.name));
@@ -98,8 +107,8 @@ function writeUnit(root: string, init: Init, service: Service, undo: Undo): void
 }
 
 /** Restarts a unit, and polls until its cluster has started or is waiting for etcd quorum. OpenRC has no readiness notification. */
-async function restart(init: Init, { name, dir }: Unit): Promise<void> {
-  const unit = unitOf(name);
+async function restart(init: InitSystem, { name, dir }: Unit): Promise<void> {
+  const unit = unitNameOf(name);
   await init.restart(unit);
   if (!dir) return;
   const hasStarted = async (): Promise<boolean> => {
@@ -117,7 +126,7 @@ async function restart(init: Init, { name, dir }: Unit): Promise<void> {
 
 /** How a unit's program runs before the installation. Throws a UsageError if a service cannot take it over. */
 function stateOf({ root, init }: Installation, { name, dir }: Unit): "service" | "detached" | "stopped" {
-  const isInstalled = existsSync(underRoot(root, init.file(unitOf(name))));
+  const isInstalled = existsSync(underRoot(root, init.unitFile(unitNameOf(name))));
   if (!dir) return isInstalled ? "service" : "stopped";
   const cluster = dir.read();
   if (cluster && isSupervised(cluster)) return "detached";
@@ -132,7 +141,7 @@ type Started = Unit & { before: ReturnType<typeof stateOf> };
 async function rollBack({ root, init }: Installation, started: readonly Started[], undo: Undo): Promise<string> {
   for (const { name } of started) {
     try {
-      init.stop(unitOf(name));
+      init.stop(unitNameOf(name));
     } catch (error) {
       // An init system that could not start the unit may fail to stop it too. The files must be restored anyway.
       process.stderr.write(`kubun: ${(error as Error).message}\n`);
@@ -143,11 +152,11 @@ async function rollBack({ root, init }: Installation, started: readonly Started[
   const running = started.filter(({ before }) => before !== "stopped");
   for (const unit of running) {
     if (unit.before === "service") await restart(init, unit);
-    else await startSaved(roleOf(unit.dir!.read()) === "worker" ? "join" : "up", unit.dir!);
+    else await startWithSavedSpec(roleOf(unit.dir!.read()) === "worker" ? "join" : "up", unit.dir!);
   }
   if (running.some(({ before }) => before === "service")) return "The previous installation was restored and is running.";
   const states = started.map(({ name, dir, before }) =>
-    before === "detached" ? `; ${clusterTitle(dir!)} is running as before` : `; ${unitOf(name)} is not running`,
+    before === "detached" ? `; ${clusterTitle(dir!)} is running as before` : `; ${unitNameOf(name)} is not running`,
   );
   return `The installation was undone${states.join("")}.`;
 }
@@ -155,23 +164,23 @@ async function rollBack({ root, init }: Installation, started: readonly Started[
 /** Installs and starts the units. A service takes over a detached cluster with its pods. An error also says what is running afterwards. */
 export async function install(installation: Installation, progress: Progress): Promise<void> {
   const { root, init, units } = installation;
-  const toStart = units.filter(({ starts }) => starts).map((unit) => ({ ...unit, before: stateOf(installation, unit) }));
+  const toStart = units.filter(({ shouldStart }) => shouldStart).map((unit) => ({ ...unit, before: stateOf(installation, unit) }));
   const [undo, started]: [Undo, Started[]] = [[], []];
   try {
     await progress.run(isExecutable ? "program" : "program, compiled into one file", () => replaceProgram(installation, undo));
     for (const unit of units) {
-      if (unit.settings !== undefined) writeSettings(underRoot(root, settingsOf(unit.name)), unit.settings, undo);
+      if (unit.settings !== undefined) writeSettings(underRoot(root, settingsFileOf(unit.name)), unit.settings, undo);
       writeUnit(root, init, unit, undo);
     }
     if (root === "") init.reload();
     for (const unit of toStart) {
       started.push(unit);
       if (unit.before === "detached") await cancelRestart(unit.dir!, unit.dir!.read()!);
-      await progress.run(unitOf(unit.name), () => restart(init, unit));
+      await progress.run(unitNameOf(unit.name), () => restart(init, unit));
     }
   } catch (error) {
     const failed = (rollbackError: Error) => `The previous installation did not start either: ${rollbackError.message}`;
     throw appendToError(error, await rollBack(installation, started, undo).catch(failed));
   }
-  rmSync(underRoot(root, `${PROGRAM}.previous`), { force: true });
+  rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}.previous`), { force: true });
 }

@@ -11,12 +11,12 @@ export interface Service {
 }
 
 /** Marks the files that `install` generates. Files without it belong to the user. */
-export const MARK = "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
+export const GENERATED_MARKER = "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
 
-export const PROGRAM = "/usr/local/lib/kubun/kubun";
+export const INSTALLED_EXECUTABLE = "/usr/local/lib/kubun/kubun";
 /** The symlink on PATH, created unless the name is taken. */
-export const LINK = "/usr/local/bin/kubun";
-export const SETTINGS = "/etc/kubun";
+export const PATH_SYMLINK = "/usr/local/bin/kubun";
+export const SETTINGS_DIR = "/etc/kubun";
 
 /** Whether containers and namespaces outlive the command, for its next start to adopt. */
 export const leavesContainersRunning = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
@@ -26,16 +26,20 @@ export const commandsWithDataDir: readonly string[] = ["up", "join"];
 
 const dashed = (command: string): string => command.replaceAll(" ", "-");
 
-export const unitOf = (command: string): string => (command === "up" ? "kubun" : `kubun-${dashed(command)}`);
-export const settingsOf = (command: string): string => `${SETTINGS}/${dashed(command)}.yaml`;
+export const unitNameOf = (command: string): string => (command === "up" ? "kubun" : `kubun-${dashed(command)}`);
+export const settingsFileOf = (command: string): string => `${SETTINGS_DIR}/${dashed(command)}.yaml`;
 /** The service's working directory, against which relative default paths resolve. */
 export const workingDirOf = (command: string): string => `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
 
 export const underRoot = (root: string, path: string): string => (root === "" ? path : join(root, path));
 
 /** The services that have a generated unit file. */
-export const installed = <S extends Pick<Service, "name">>(services: readonly S[], root: string, file: (unit: string) => string): S[] =>
+export const findInstalledServices = <S extends Pick<Service, "name">>(
+  services: readonly S[],
+  root: string,
+  file: (unit: string) => string,
+): S[] =>
   services.filter(({ name }) => {
-    const path = underRoot(root, file(unitOf(name)));
-    return existsSync(path) && readFileSync(path, "utf8").includes(MARK);
+    const path = underRoot(root, file(unitNameOf(name)));
+    return existsSync(path) && readFileSync(path, "utf8").includes(GENERATED_MARKER);
   });

@@ -1,14 +1,14 @@
 // The texts of systemd's units and OpenRC's scripts.
 import type { Service } from "./service.ts";
-import { leavesContainersRunning, MARK, PROGRAM, settingsOf, unitOf, workingDirOf } from "./service.ts";
+import { GENERATED_MARKER, INSTALLED_EXECUTABLE, leavesContainersRunning, settingsFileOf, unitNameOf, workingDirOf } from "./service.ts";
 
 /** Seconds that a component may take to stop. `up` stops its components one after another. */
 const STOP_TIMEOUT = 90;
 
 /** A unit for systemd 232 or later. */
 export function systemdUnit({ name: command, service }: Service): string {
-  return `${MARK}
-# Flags are in ${settingsOf(command)}. For settings of the unit: systemctl edit ${unitOf(command)}
+  return `${GENERATED_MARKER}
+# Flags are in ${settingsFileOf(command)}. For settings of the unit: systemctl edit ${unitNameOf(command)}
 [Unit]
 Description=kubun: ${service}
 Wants=network-online.target
@@ -16,7 +16,7 @@ After=network-online.target${command === "up" ? " containerd.service" : ""}
 
 [Service]
 Type=notify
-ExecStart=${PROGRAM} ${command} --config=${settingsOf(command)}
+ExecStart=${INSTALLED_EXECUTABLE} ${command} --config=${settingsFileOf(command)}
 WorkingDirectory=${workingDirOf(command)}
 # It may wait for other components, or for images.
 TimeoutStartSec=infinity
@@ -37,14 +37,14 @@ WantedBy=multi-user.target
 
 /** A script for OpenRC 0.21 or later, which has supervise-daemon. */
 export function openrcScript({ name: command, service }: Service): string {
-  const unit = unitOf(command);
+  const unit = unitNameOf(command);
   return `#!/sbin/openrc-run
-${MARK}
-# Flags are in ${settingsOf(command)}; settings of the service may stand in /etc/conf.d/${unit}.
+${GENERATED_MARKER}
+# Flags are in ${settingsFileOf(command)}; settings of the service may stand in /etc/conf.d/${unit}.
 description="kubun: ${service}"
 supervisor="supervise-daemon"
-command="${PROGRAM}"
-command_args="${command} --config=${settingsOf(command)}"
+command="${INSTALLED_EXECUTABLE}"
+command_args="${command} --config=${settingsFileOf(command)}"
 directory="${workingDirOf(command)}"
 pidfile="/run/${unit}.pid"
 output_log="/var/log/${unit}.log"

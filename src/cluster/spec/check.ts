@@ -8,11 +8,11 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { withFieldInErrors } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { missingInputs } from "./files.ts";
+import { missingInputWarnings } from "./files.ts";
 
 /** Returns warnings. Throws a UsageError that names the argument. */
 export async function checkArguments(spec: ClusterSpec, dataDir: string): Promise<string[]> {
-  const warnings = await missingInputs(spec, dataDir);
+  const warnings = await missingInputWarnings(spec, dataDir);
   const warnOf = (component: string) => (warning: string) => void warnings.push(`${component}: ${warning}`);
   const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import("../components/plane.ts");
   if (spec.apiServerArgs?.length) {

@@ -6,7 +6,7 @@ import { isConflict, isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { type ClusterSpec, ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
+import { type ClusterSpec, ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, userEncryptionConfig } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 
 /** A marker file that exists from when encryption is turned on or off until all Secrets have been rewritten. */
@@ -55,13 +55,13 @@ function hasKey(dir: DataDir, name: string): boolean {
 
 /** Throws a UsageError for a start after which stored Secrets could not be read. */
 export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec | undefined, dir: DataDir): void {
-  if (ownEncryptionConfig(spec) && (spec.secretsEncryption || spec.encryptionKey))
+  if (userEncryptionConfig(spec) && (spec.secretsEncryption || spec.encryptionKey))
     throw new SpecError(
       `{apiServer.args}: ${ENCRYPTION_ARGUMENT} can't be used in a cluster that has, or has had, {apiServer.secretsEncryption}, whose key is in ${dir.file(ENCRYPTION_FILE)}`,
     );
-  if (ownEncryptionConfig(stored) && ownEncryptionConfig(spec) === undefined)
+  if (userEncryptionConfig(stored) && userEncryptionConfig(spec) === undefined)
     throw new SpecError(
-      `{apiServer.args}: the cluster encrypts with ${ENCRYPTION_ARGUMENT}=${ownEncryptionConfig(stored)}, and can't read those objects without it: repeat that argument, or give ${ENCRYPTION_ARGUMENT}= once they are all decrypted`,
+      `{apiServer.args}: the cluster encrypts with ${ENCRYPTION_ARGUMENT}=${userEncryptionConfig(stored)}, and can't read those objects without it: repeat that argument, or give ${ENCRYPTION_ARGUMENT}= once they are all decrypted`,
     );
   if (spec.encryptionKey && !hasKey(dir, spec.encryptionKey))
     throw new UsageError(
@@ -86,7 +86,7 @@ export function prepareEncryption({ secretsEncryption = false, encryptionKey }: 
 }
 
 /** Like `prepareEncryption`, for a store that is still empty, so no Secrets need to be rewritten afterwards. */
-export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | undefined {
+export function prepareEncryptionForEmptyStore(spec: ClusterSpec, dir: DataDir): string | undefined {
   const key = prepareEncryption(spec, dir);
   rmSync(dir.file(REWRITE_MARKER), { force: true });
   return key;

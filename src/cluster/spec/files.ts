@@ -3,13 +3,13 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statS
 import { basename, join, resolve } from "node:path";
 import { writeDurable } from "../../platform/files.ts";
 import type { ComponentFlags } from "../components/model/arguments.ts";
-import { COPIES, copyOf, mapPaths, type PathUse } from "../components/model/paths.ts";
+import { mapPaths, type PathUse, SPEC_FILES_DIR, specFileCopyPath } from "../components/model/paths.ts";
 import type { ClusterSpec, SettingKey, SpecSettings } from "../model/spec.ts";
 import { specSettings } from "../model/spec.ts";
 
 const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
   apiServerArgs: async () => (await import("../components/apiserver/flags.ts")).apiServerFlags,
-  controllerManagerArgs: async () => (await import("../components/controller-manager.ts")).managerFlags,
+  controllerManagerArgs: async () => (await import("../components/controller-manager.ts")).controllerManagerFlags,
   schedulerArgs: async () => (await import("../components/scheduler.ts")).schedulerFlags,
   kubeletArgs: async () => (await import("../components/kubelet.ts")).kubeletFlags,
   proxyArgs: async () => (await import("../components/proxy.ts")).proxyFlags,
@@ -36,9 +36,9 @@ async function inputsOf(spec: ClusterSpec): Promise<string[]> {
 }
 
 /** Returns a warning for each input file that is missing, and whose saved copy will be used instead. */
-export async function missingInputs(spec: ClusterSpec, dataDir: string): Promise<string[]> {
+export async function missingInputWarnings(spec: ClusterSpec, dataDir: string): Promise<string[]> {
   return (await inputsOf(spec))
-    .map((path) => [resolve(dataDir, path), join(dataDir, copyOf(path))] as const)
+    .map((path) => [resolve(dataDir, path), join(dataDir, specFileCopyPath(path))] as const)
     .filter(([original, copy]) => !existsSync(original) && existsSync(copy))
     .map(([original, copy]) => `${original} is missing; using the copy from an earlier start, ${copy}`);
 }
@@ -46,11 +46,11 @@ export async function missingInputs(spec: ClusterSpec, dataDir: string): Promise
 /** Copies the spec's input files into the data directory, and deletes copies of files that the spec no longer references. */
 export async function copyInputs(spec: ClusterSpec, dataDir: string): Promise<void> {
   const inputs = await inputsOf(spec);
-  const dir = join(dataDir, COPIES);
+  const dir = join(dataDir, SPEC_FILES_DIR);
   if (inputs.length === 0) return rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  for (const path of inputs) copy(resolve(dataDir, path), join(dataDir, copyOf(path)));
-  const neededCopies = new Set(inputs.map((path) => basename(copyOf(path))));
+  for (const path of inputs) copy(resolve(dataDir, path), join(dataDir, specFileCopyPath(path)));
+  const neededCopies = new Set(inputs.map((path) => basename(specFileCopyPath(path))));
   for (const name of readdirSync(dir)) if (!neededCopies.has(name)) rmSync(join(dir, name), { recursive: true });
 }
 

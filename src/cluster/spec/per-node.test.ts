@@ -3,9 +3,9 @@ import { newIdentity } from "../model/data-dir.ts";
 import { formatOf } from "../model/format.ts";
 import { nodeNames } from "../model/node-layout.ts";
 import { type ClusterSpec, type SettingKey, type SpecValues, specSettings } from "../model/spec.ts";
-import { type ResolveFacts, resolveSpec } from "./resolve.ts";
+import { type ResolveContext, resolveSpec } from "./resolve.ts";
 
-const resolve = (request: SpecValues, stored?: ClusterSpec, state: ResolveFacts["state"] = "stopped") =>
+const resolve = (request: SpecValues, stored?: ClusterSpec, state: ResolveContext["state"] = "stopped") =>
   resolveSpec(stored, request, { path: "/data", state, nodeName: "host" });
 
 test.each<[SettingKey, object, string]>([

@@ -3,17 +3,17 @@ import { readFileSync } from "node:fs";
 import { LATEST_VERSION } from "../../api/version.ts";
 import { parseFlags } from "../../cmd/model/flags.ts";
 import { allFlags } from "../../cmd/up/flags.ts";
-import { requestOf, withFlags } from "../../cmd/up/request.ts";
+import { renderWithFlagNames, specValuesFromFlags } from "../../cmd/up/request.ts";
 import { lastKubeconfig } from "../lifecycle/launch.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { formatOf } from "../model/format.ts";
-import { defaultNetworks, defaultNetworksV6 } from "../model/network-settings.ts";
+import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import type { ClusterSpec, ResolvedSpec } from "../model/spec.ts";
 import { settingRows, storageOptions } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
-import type { ResolveFacts } from "./resolve.ts";
-import { droppedItems, resolveSpec } from "./resolve.ts";
+import type { ResolveContext } from "./resolve.ts";
+import { droppedItemWarnings, resolveSpec } from "./resolve.ts";
 
 /** A record as the first release wrote it. */
 const released: ClusterFile = {
@@ -32,9 +32,9 @@ const released: ClusterFile = {
 };
 
 /** What `up FLAGS` starts. `before` is a record, or the flags that created the cluster. */
-async function up(flags: string, before?: ClusterSpec | string, state: ResolveFacts["state"] = "stopped"): Promise<ResolvedSpec> {
+async function up(flags: string, before?: ClusterSpec | string, state: ResolveContext["state"] = "stopped"): Promise<ResolvedSpec> {
   const stored = typeof before === "string" ? await up(before) : before;
-  const request = await requestOf(parseFlags({ name: "up", flags: allFlags }, flags.split(" ").filter(Boolean)));
+  const request = await specValuesFromFlags(parseFlags({ name: "up", flags: allFlags }, flags.split(" ").filter(Boolean)));
   return resolveSpec(stored, request, { path: "/data", state, nodeName: "host" });
 }
 
@@ -44,7 +44,7 @@ const ETCD = "--etcd-servers http://127.0.0.1:2379";
 
 test("a start without flags uses the defaults, or the existing cluster's settings", async () => {
   const shape = { runtime: "embedded", simulatedNodes: 0, controlPlanes: 1, nodeName: "host" } as const;
-  expect(await up("")).toEqual({ ...shape, ...defaultNetworks, clusterDomain: "cluster.local", port: 6443, nodes: 1 });
+  expect(await up("")).toEqual({ ...shape, ...defaultCidrs, clusterDomain: "cluster.local", port: 6443, nodes: 1 });
   const networks = { podCidr: "10.9.0.0/16", serviceCidr: "10.8.0.0/16", clusterDomain: "example.org" };
   expect(await up("", released)).toEqual({ ...shape, ...networks, port: 16_443, nodes: 3 });
 });
@@ -66,8 +66,8 @@ test.each<[string, ClusterSpec | string | undefined, Partial<ClusterSpec>]>([
   ["", UDP, { network: { name: "flannel", backend: "udp" } }],
   ["--network flannel", UDP, { network: { name: "flannel", backend: "udp" } }],
   ["--flannel-backend udp", UDP, { network: { name: "flannel", backend: "udp" } }],
-  ["--ipv6-only", undefined, defaultNetworksV6],
-  ["--pod-cidr fd00:1::/56", undefined, { serviceCidr: defaultNetworksV6.serviceCidr }],
+  ["--ipv6-only", undefined, defaultCidrsV6],
+  ["--pod-cidr fd00:1::/56", undefined, { serviceCidr: defaultCidrsV6.serviceCidr }],
   ["", "--feature-gates ImageVolume=false", { featureGates: { ImageVolume: false } }],
   ["--feature-gates=", "--feature-gates ImageVolume=false", { featureGates: {} }],
   ["", `--storage-media-type ${PROTOBUF}`, { storageMediaType: PROTOBUF }],
@@ -108,7 +108,7 @@ test.each<[string, ClusterSpec | string | undefined, string]>([
   [ETCD, released, "keeps its objects in the built-in etcd"],
   ["--etcd-prefix /other", ETCD, FIXED],
 ])("case %#: up %s is refused", async (flags, before, message) => {
-  expect(await up(flags, before).catch(withFlags)).toContain(message);
+  expect(await up(flags, before).catch(renderWithFlagNames)).toContain(message);
 });
 
 test.each<[string, ClusterSpec | string, string]>([
@@ -119,7 +119,7 @@ test.each<[string, ClusterSpec | string, string]>([
   ["--feature-gates ImageVolume=false", released, "--feature-gates: the cluster in /data runs with {}"],
   ["--tls-san a.test", released, "--tls-san: the cluster in /data runs with []: run 'kubun down' first"],
 ])("up %s is refused while the cluster runs", async (flags, before, message) => {
-  expect(await up(flags, before, "running").catch(withFlags)).toContain(message);
+  expect(await up(flags, before, "running").catch(renderWithFlagNames)).toContain(message);
 });
 
 test("the runtime stays while containers may run", async () => {
@@ -141,7 +141,7 @@ test("the kubeconfig stays where it was, unless that directory is gone", () => {
 
 test("a list that loses items causes a warning", async () => {
   const stored = await up("--kubelet-arg max-pods=250 --kubelet-arg fail-swap-on");
-  expect(droppedItems(stored, { kubeletArgs: ["max-pods=1"] })).toEqual(["{kubelet.args} no longer includes fail-swap-on"]);
+  expect(droppedItemWarnings(stored, { kubeletArgs: ["max-pods=1"] })).toEqual(["{kubelet.args} no longer includes fail-swap-on"]);
 });
 
 test("every field that an error names exists", async () => {

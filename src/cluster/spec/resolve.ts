@@ -4,17 +4,17 @@ import { withDefaults } from "../../api/options/settings.ts";
 import type { Family } from "../../api/rules/ip.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import { LATEST_VERSION } from "../../api/version.ts";
-import { LOCAL } from "../model/bind-address.ts";
-import { readPair } from "../model/dual-stack.ts";
-import { defaultNetworksV6 } from "../model/network-settings.ts";
+import { BIND_LOCAL } from "../model/bind-address.ts";
+import { parseCidrPair } from "../model/dual-stack.ts";
+import { defaultCidrsV6 } from "../model/network-settings.ts";
 import { recreateRemedy, remedy } from "../model/remedy.ts";
 import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model/spec.ts";
-import { fieldOf, specSettings, storageOptions } from "../model/spec.ts";
+import { fieldPlaceholder, specSettings, storageOptions } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { isSameValue, itemName, specFrom, valuesOf } from "../model/spec-values.ts";
+import { isSameValue, itemName, specFromValues, specToValues } from "../model/spec-values.ts";
 import { validateSpec } from "./validate.ts";
 
-export interface ResolveFacts {
+export interface ResolveContext {
   /** The data directory. */
   path: string;
   /** "containers": the main process has exited or is about to be replaced, and containers may still run. */
@@ -22,17 +22,17 @@ export interface ResolveFacts {
   /** The hostname as a node name. */
   nodeName: string;
   /** Whether the socket of the stored external runtime is gone. */
-  lostRuntime?: boolean;
+  isRuntimeSocketMissing?: boolean;
 }
 
 type Draft = { -readonly [K in SettingKey]?: SpecValues[K] };
 
 /** Adds the settings that the request implies, and drops values such as `auto` or port 0 that mean "keep the stored value". */
-function normalize(request: SpecValues, stored: ClusterSpec | undefined, { lostRuntime }: ResolveFacts): SpecValues {
+function normalize(request: SpecValues, stored: ClusterSpec | undefined, { isRuntimeSocketMissing }: ResolveContext): SpecValues {
   const draft: Draft = { ...request };
   if (request.nodes || request.runtime || request.containerRuntimeEndpoint) draft.controlPlaneOnly ??= false;
   if (request.runtime === "auto" || request.containerRuntimeEndpoint || request.controlPlaneOnly) delete draft.runtime;
-  if (draft.runtime || lostRuntime || (request.nodes ?? 1) > 1) draft.containerRuntimeEndpoint ??= "";
+  if (draft.runtime || isRuntimeSocketMissing || (request.nodes ?? 1) > 1) draft.containerRuntimeEndpoint ??= "";
   if (request.perNode?.[0]?.name) draft.nodeName ??= request.perNode[0].name;
   if (stored && request.port === 0) delete draft.port;
   if (stored && request.storageMediaType === storageOptions(stored).storageMediaType) delete draft.storageMediaType;
@@ -43,31 +43,33 @@ function normalize(request: SpecValues, stored: ClusterSpec | undefined, { lostR
 /** The defaults of a new cluster that depend on its other settings. */
 function initialValues(request: SpecValues): SpecValues {
   const kinds = ["podCidr", "serviceCidr"] as const;
-  const withFamily = (family: Family) => kinds.find((kind) => request[kind] && familyOf(readPair(request[kind]).primary) === family);
+  const withFamily = (family: Family) => kinds.find((kind) => request[kind] && familyOf(parseCidrPair(request[kind]).primary) === family);
   const [ipv4, ipv6] = [withFamily("IPv4"), request.ipv6Only || withFamily("IPv6")];
   if (ipv4 && ipv6)
     throw new SpecError(
-      `${fieldOf(ipv4)} ${request[ipv4]}: an IPv6-only cluster needs one IPv6 CIDR, such as ${defaultNetworksV6[ipv4]}; for dual stack, give both an IPv4 CIDR, a comma and an IPv6 CIDR`,
+      `${fieldPlaceholder(ipv4)} ${request[ipv4]}: an IPv6-only cluster needs one IPv6 CIDR, such as ${defaultCidrsV6[ipv4]}; for dual stack, give both an IPv4 CIDR, a comma and an IPv6 CIDR`,
     );
-  return { ...(ipv6 && defaultNetworksV6), ...(request.name && { bindAddress: LOCAL, kubernetesVersion: LATEST_VERSION }) };
+  return { ...(ipv6 && defaultCidrsV6), ...(request.name && { bindAddress: BIND_LOCAL, kubernetesVersion: LATEST_VERSION }) };
 }
 
 const formatValue = (value: unknown): string =>
   value === undefined || value === "" ? "the default" : typeof value === "object" ? JSON.stringify(value) : String(value);
 
 /** Throws a SpecError for a value that its row's change rule forbids. */
-function checkChanges(current: SpecValues, request: SpecValues, { path, state }: Pick<ResolveFacts, "path" | "state">): void {
+function checkChanges(current: SpecValues, request: SpecValues, { path, state }: Pick<ResolveContext, "path" | "state">): void {
   for (const key of Object.keys(request) as SettingKey[]) {
     if (isSameValue(key, current[key], request[key])) continue;
     const { change, fallback } = specSettings[key];
     const [currentText, requestedText] = [formatValue(current[key] ?? fallback), formatValue(request[key])];
     const subject =
-      request[key] && typeof request[key] !== "object" && request[key] !== true ? `${fieldOf(key)} ${requestedText}` : fieldOf(key);
-    const place = current.name ? `the data directory of ${current.name}` : path;
+      request[key] && typeof request[key] !== "object" && request[key] !== true
+        ? `${fieldPlaceholder(key)} ${requestedText}`
+        : fieldPlaceholder(key);
+    const location = current.name ? `the data directory of ${current.name}` : path;
     if (change === "never")
-      throw new SpecError(`${subject}: ${place} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`);
+      throw new SpecError(`${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`);
     if (change === "increase" && requestedText.localeCompare(currentText, "en", { numeric: true }) < 0)
-      throw new SpecError(`${subject}: ${place} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`);
+      throw new SpecError(`${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`);
     if (state !== "running") continue;
     const nodeless = current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
     const how = nodeless ? "without a node" : key === "controlPlaneOnly" ? "with a node" : `with ${currentText}`;
@@ -76,7 +78,7 @@ function checkChanges(current: SpecValues, request: SpecValues, { path, state }:
 }
 
 /** Throws for a change that would require moving objects or containers. */
-function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, lostRuntime }: ResolveFacts): void {
+function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, isRuntimeSocketMissing }: ResolveContext): void {
   if (!stored.etcd !== !spec.etcd) {
     const where = stored.etcd
       ? `the etcd at ${stored.etcd.servers.join()}, not in the built-in etcd`
@@ -88,7 +90,7 @@ function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, 
   const [before, after] = [stored, spec].map(({ runtime = "none", runtimeEndpoint }) =>
     runtime === "external" ? runtimeEndpoint : runtime !== "none" && `the ${runtime} runtime`,
   );
-  if (state === "stopped" || lostRuntime || !before || !after || before === after) return;
+  if (state === "stopped" || isRuntimeSocketMissing || !before || !after || before === after) return;
   const subject = spec.runtime === "external" ? `{nodes.containerRuntimeEndpoint} ${after}` : `{nodes.runtime} ${spec.runtime}`;
   throw new SpecError(`${subject}: containers of this cluster run in ${before}: run ${remedy("down")} first`);
 }
@@ -98,27 +100,34 @@ function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, 
  * @param stored undefined for a new cluster
  * @throws SpecError for a change that is not allowed, and for settings that contradict each other
  */
-export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues, facts: ResolveFacts): ResolvedSpec {
-  const current = { nodeName: facts.nodeName, ...(stored ? valuesOf(stored) : initialValues(request)) };
-  const changes = normalize(request, stored, facts);
+export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues, context: ResolveContext): ResolvedSpec {
+  const current = { nodeName: context.nodeName, ...(stored ? specToValues(stored) : initialValues(request)) };
+  const changes = normalize(request, stored, context);
   const values = { ...current, ...changes };
   const { port, nodes, simulatedNodes, controlPlanes } = withDefaults(specSettings, values);
-  const spec = { ...specFrom(values), port, nodes, simulatedNodes, controlPlanes, encryptionKey: stored?.encryptionKey } as ResolvedSpec;
+  const spec = {
+    ...specFromValues(values),
+    port,
+    nodes,
+    simulatedNodes,
+    controlPlanes,
+    encryptionKey: stored?.encryptionKey,
+  } as ResolvedSpec;
   if (stored) {
-    checkTransition(stored, spec, facts);
-    checkChanges(current, changes, facts);
+    checkTransition(stored, spec, context);
+    checkChanges(current, changes, context);
   }
   validateSpec(spec, request);
   return Object.freeze(spec);
 }
 
 /** A requested list replaces the saved list. Returns a warning for each list that loses items, as a SpecError's template. */
-export function droppedItems(stored: ClusterSpec, request: SpecValues): string[] {
+export function droppedItemWarnings(stored: ClusterSpec, request: SpecValues): string[] {
   const namesOf = (list: unknown) =>
     Array.isArray(list) ? list.map((item) => (typeof item === "object" ? Object.values(item).join(":") : itemName(item))) : [];
-  const current = valuesOf(stored);
+  const current = specToValues(stored);
   return (Object.keys(request) as SettingKey[]).flatMap((key) => {
     const dropped = namesOf(current[key]).filter((name) => !namesOf(request[key]).includes(name));
-    return dropped.length > 0 ? [`${fieldOf(key)} no longer includes ${[...new Set(dropped)].join(", ")}`] : [];
+    return dropped.length > 0 ? [`${fieldPlaceholder(key)} no longer includes ${[...new Set(dropped)].join(", ")}`] : [];
   });
 }

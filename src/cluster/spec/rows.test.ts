@@ -8,17 +8,17 @@ import { readSpecFile } from "../../cmd/up/spec-file.ts";
 import { Store } from "../../store/mod.ts";
 import { decodeArchive, encodeArchive } from "../backup/archive.ts";
 import { headerOf, readState } from "../backup/read-state.ts";
-import { prefixOf } from "../backup/state.ts";
+import { storePrefixOf } from "../backup/state.ts";
 import { writeState } from "../backup/write-state.ts";
 import { cloneCluster } from "../clone/clone.ts";
 import { cloneSettings } from "../clone/settings.ts";
 import { bundleOf } from "../join/control-plane-token.ts";
-import { resolveOnMachine } from "../lifecycle/launch.ts";
+import { resolveLocalSpec } from "../lifecycle/launch.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
 import { settingRows, specSettings } from "../model/spec.ts";
-import { decodeValues, encodeValues, isSameValue, specFrom, valuesOf, withSpec } from "../model/spec-values.ts";
+import { decodeValues, encodeValues, isSameValue, specFromValues, specToValues, withSpec } from "../model/spec-values.ts";
 import { saveSpec } from "./save.ts";
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), "kubun-rows-")));
@@ -150,30 +150,32 @@ const note = (): void => {};
 
 describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))("the rows from %s on", (_, keys) => {
   const request: SpecValues = Object.fromEntries(keys.map((key) => [key, specSettings[key].parse(samples[key])]));
-  const lostIn = (spec: ClusterSpec) => keys.filter((key) => !isSameValue(key, valuesOf(spec)[key], request[key]));
+  const lostIn = (spec: ClusterSpec) => keys.filter((key) => !isSameValue(key, specToValues(spec)[key], request[key]));
   const among = (expected: SettingKey[]) => keys.filter((key) => expected.includes(key));
 
   /** A stopped cluster after one successful start. */
   async function started(): Promise<[DataDir, ClusterFile]> {
     const dir = newDir();
-    const spec = resolveOnMachine(dir, undefined, decodeValues(encodeValues(request)));
-    await saveSpec(dir, withSpec(dir.create(specFrom({})), spec), {});
+    const spec = resolveLocalSpec(dir, undefined, decodeValues(encodeValues(request)));
+    await saveSpec(dir, withSpec(dir.create(specFromValues({})), spec), {});
     const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
     await store.start();
-    await store.client().txn([], [{ type: "put", key: Buffer.from(`${prefixOf(spec)}configmaps/default/a`), value: Buffer.from("{}") }]);
+    await store
+      .client()
+      .txn([], [{ type: "put", key: Buffer.from(`${storePrefixOf(spec)}configmaps/default/a`), value: Buffer.from("{}") }]);
     await store.stop();
     return [dir, dir.read()!];
   }
 
-  test("differ from their defaults", () => expect(lostIn(specFrom({}))).toEqual(keys));
+  test("differ from their defaults", () => expect(lostIn(specFromValues({}))).toEqual(keys));
 
   test("survive a restart, also with the file that `kubun config` prints", async () => {
     const [dir, cluster] = await started();
-    expect(lostIn(resolveOnMachine(dir, cluster, {}))).toEqual([]);
+    expect(lostIn(resolveLocalSpec(dir, cluster, {}))).toEqual([]);
     writeFileSync(join(root, "spec.json"), JSON.stringify(await specFileOf(cluster, dir.path)));
     const { values } = await readSpecFile(join(root, "spec.json"));
-    expect(lostIn(resolveOnMachine(dir, cluster, values, true))).toEqual([]);
-    expect(lostIn(resolveOnMachine(dir, undefined, values))).toEqual([]);
+    expect(lostIn(resolveLocalSpec(dir, cluster, values, true))).toEqual([]);
+    expect(lostIn(resolveLocalSpec(dir, undefined, values))).toEqual([]);
   });
 
   test("reach a control plane that joins, unless they are one machine's", async () => {
@@ -181,8 +183,8 @@ describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))("t
     const joined = newDir();
     joined.create(spec);
     const asFiles = among(externalEtcd.slice(1));
-    expect(lostIn(resolveOnMachine(joined, joined.read(), {}))).toEqual(among([...notShared, ...asFiles]));
-    for (const key of asFiles) expect(files).toContainKey(valuesOf(spec)[key] as string);
+    expect(lostIn(resolveLocalSpec(joined, joined.read(), {}))).toEqual(among([...notShared, ...asFiles]));
+    for (const key of asFiles) expect(files).toContainKey(specToValues(spec)[key] as string);
   });
 
   test("are restored from a backup", async () => {
@@ -195,13 +197,13 @@ describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))("t
     await dir.purge();
     const restored = newDir();
     await writeState(decodeArchive(encodeArchive(state), "backup"), restored, { note });
-    expect(lostIn(resolveOnMachine(restored, restored.read(), {}))).toEqual(among(notRestored));
+    expect(lostIn(resolveLocalSpec(restored, restored.read(), {}))).toEqual(among(notRestored));
   });
 
   test("are cloned, unless two clusters cannot share them", async () => {
     const [[dir, cluster], clone] = [await started(), newDir()];
     if (cluster.etcd) clone.create(cloneSettings(cluster, undefined, note));
     else await cloneCluster(dir, cluster, clone, { note });
-    expect(lostIn(resolveOnMachine(clone, clone.read(), {}))).toEqual(among(notCloned));
+    expect(lostIn(resolveLocalSpec(clone, clone.read(), {}))).toEqual(among(notCloned));
   });
 });

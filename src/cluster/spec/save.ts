@@ -3,12 +3,12 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { writeAtomic } from "../../platform/files.ts";
-import { COPIES } from "../components/model/paths.ts";
+import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { type DataDir, processStartTime, startFileOf } from "../model/data-dir.ts";
+import { type DataDir, pendingSpecFile, processStartTime } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import { hasArguments, ownEncryptionConfig } from "../model/spec.ts";
+import { hasComponentArguments, userEncryptionConfig } from "../model/spec.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { versionOf } from "../model/upgrade.ts";
 import { copyInputs } from "./files.ts";
@@ -17,21 +17,22 @@ import { copyInputs } from "./files.ts";
  * Before any component starts, records this process's PID in cluster.json, and writes the pending spec for child processes and `down`.
  * @param state is kept whether the start succeeds or not
  */
-export function beginRun<C extends ClusterFile>(dir: DataDir, cluster: C, state: Partial<ClusterFile>): C {
+export function recordPendingStart<C extends ClusterFile>(dir: DataDir, cluster: C, state: Partial<ClusterFile>): C {
   const run = { ...state, pid: process.pid, startTime: processStartTime(process.pid)! };
-  writeAtomic(startFileOf(cluster.runDir), JSON.stringify({ ...cluster, ...run }), 0o600);
+  writeAtomic(pendingSpecFile(cluster.runDir), JSON.stringify({ ...cluster, ...run }), 0o600);
   dir.write({ ...dir.read()!, ...run });
   return { ...cluster, ...run };
 }
 
 async function save(dir: DataDir, cluster: ClusterFile): Promise<void> {
-  if (roleOf(cluster) !== "worker" && (hasArguments(cluster) || existsSync(dir.file(COPIES)))) await copyInputs(cluster, dir.path);
+  if (roleOf(cluster) !== "worker" && (hasComponentArguments(cluster) || existsSync(dir.file(SPEC_FILES_DIR))))
+    await copyInputs(cluster, dir.path);
   dir.write(cluster);
 }
 
 /** Saves a changed Kubernetes version or encryption config early, because the old settings may not read objects written from now on. */
 export async function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec: ClusterSpec): Promise<void> {
-  if (versionOf(saved) === versionOf(spec) && ownEncryptionConfig(saved) === ownEncryptionConfig(spec)) return;
+  if (versionOf(saved) === versionOf(spec) && userEncryptionConfig(saved) === userEncryptionConfig(spec)) return;
   const { kubernetesVersion, featureGates, apiServerArgs } = spec;
   await save(dir, { ...dir.read()!, kubernetesVersion, featureGates, apiServerArgs });
 }
@@ -39,5 +40,5 @@ export async function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec
 /** Saves the spec to cluster.json after a successful start, and deletes the pending spec. */
 export async function saveSpec(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile>): Promise<void> {
   await save(dir, { ...withSpec(dir.read()!, pickSpec(cluster)), ...state });
-  rmSync(startFileOf(cluster.runDir), { force: true });
+  rmSync(pendingSpecFile(cluster.runDir), { force: true });
 }

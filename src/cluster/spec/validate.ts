@@ -1,20 +1,20 @@
 // Cross-field validation of a spec. It does no I/O.
 
 import { familyOf } from "../../api/rules/ip.ts";
-import { checkPair } from "../model/cidr.ts";
-import { checkIPv6, checkNodesV6, isIPv6Only } from "../model/dual-stack.ts";
+import { checkClusterCidrs } from "../model/cidr.ts";
+import { checkIPv6, checkNodeCountV6, isIPv6Only } from "../model/dual-stack.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
-import { fieldOf, isEnabled } from "../model/spec.ts";
+import { fieldPlaceholder, isAddonEnabled } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { isSameValue } from "../model/spec-values.ts";
 
 /** Returns the template of a SpecError if the rule is broken. */
 type Rule = (spec: ResolvedSpec, request: SpecValues) => unknown;
 
-const withoutIPv4 = (what: string): string => `an IPv6-only cluster does not support ${what}: use IPv4 or dual stack`;
+const ipv6OnlyConflict = (what: string): string => `an IPv6-only cluster does not support ${what}: use IPv4 or dual stack`;
 const needsNode = (what: string): string => `${what} needs a node, and the cluster has {controlPlane.only}: leave one of them out`;
-const outsideIsolation = (what: string): string => `${what} and {nodes.isolated} exclude each other: the cluster has a network of its own`;
+const isolationConflict = (what: string): string => `${what} and {nodes.isolated} exclude each other: the cluster has a network of its own`;
 
 const conflicts: readonly Rule[] = [
   (s) =>
@@ -33,11 +33,11 @@ const conflicts: readonly Rule[] = [
     s.nodeIp &&
     familyOf(s.nodeIp) !== familyOf(s.podCidr) &&
     `{nodes.ip} ${s.nodeIp}: the nodes of this cluster need an ${familyOf(s.podCidr)} address`,
-  (s) => isIPv6Only(s) && s.controlPlanes > 1 && withoutIPv4("{controlPlane.replicas}"),
-  (s) => isIPv6Only(s) && s.simulatedNodes > 0 && withoutIPv4("{nodes.simulated}"),
+  (s) => isIPv6Only(s) && s.controlPlanes > 1 && ipv6OnlyConflict("{controlPlane.replicas}"),
+  (s) => isIPv6Only(s) && s.simulatedNodes > 0 && ipv6OnlyConflict("{nodes.simulated}"),
   (s) =>
     s.simulatedNodes > 0 &&
-    !isEnabled(s, "simulation") &&
+    !isAddonEnabled(s, "simulation") &&
     `{addons.disable} simulation: the cluster has ${s.simulatedNodes} simulated nodes: add {nodes.simulated} 0`,
   (s) =>
     s.testing &&
@@ -61,23 +61,23 @@ const perNodeRules: readonly Rule[] = [
       (s) =>
         !s.isolateNodes &&
         !isSameValue(key, s[key], undefined) &&
-        `${fieldOf(key)} needs {nodes.isolated}: other nodes share this machine's files and ports`,
+        `${fieldPlaceholder(key)} needs {nodes.isolated}: other nodes share this machine's files and ports`,
   ),
   ...(["nodeMounts", "portMappings"] as const).map(
     (key): Rule =>
       (s) => {
         const unknown = s[key]?.find(({ node }) => node !== undefined && !nodeNames(s).includes(node));
-        return unknown && `${fieldOf(key)}: no node ${JSON.stringify(unknown.node)}: there are ${nodeNames(s).join(", ")}`;
+        return unknown && `${fieldPlaceholder(key)}: no node ${JSON.stringify(unknown.node)}: there are ${nodeNames(s).join(", ")}`;
       },
   ),
   (s) => s.isolateNodes && s.runtime === "none" && needsNode("{nodes.isolated}"),
-  (s) => s.isolateNodes && s.runtime === "external" && outsideIsolation("{nodes.containerRuntimeEndpoint}"),
-  (s) => s.isolateNodes && s.etcd && outsideIsolation("{etcd.servers}"),
+  (s) => s.isolateNodes && s.runtime === "external" && isolationConflict("{nodes.containerRuntimeEndpoint}"),
+  (s) => s.isolateNodes && s.etcd && isolationConflict("{etcd.servers}"),
   (s) =>
     s.isolateNodes &&
     !isSameValue("ingressAddress", s.ingressAddress, undefined) &&
     "{gateway.addresses}: with {nodes.isolated}, Ingresses are served on the first node: reach them with {nodes.portMappings}",
-  (s) => s.isolateNodes && s.nodeIp && outsideIsolation("{nodes.ip}"),
+  (s) => s.isolateNodes && s.nodeIp && isolationConflict("{nodes.ip}"),
 ];
 
 /** Requested values that the start would ignore. */
@@ -95,7 +95,7 @@ const unusedValues: readonly Rule[] = [
   ...(["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const).map(
     (key): Rule =>
       (s, r) =>
-        r[key] && !s.etcd && `${fieldOf(key)} needs {etcd.servers}`,
+        r[key] && !s.etcd && `${fieldPlaceholder(key)} needs {etcd.servers}`,
   ),
 ];
 
@@ -103,9 +103,9 @@ const hasDaemon = ({ network }: ResolvedSpec): boolean => network?.name === "fla
 
 /** Throws a SpecError for the first rule that is broken. */
 export function validateSpec(spec: ResolvedSpec, request: SpecValues): void {
-  const broken = [...unusedValues, ...conflicts, ...perNodeRules].map((rule) => rule(spec, request)).find(Boolean);
-  if (broken) throw new SpecError(String(broken));
-  checkPair(spec.podCidr, spec.serviceCidr);
+  const violation = [...unusedValues, ...conflicts, ...perNodeRules].map((rule) => rule(spec, request)).find(Boolean);
+  if (violation) throw new SpecError(String(violation));
+  checkClusterCidrs(spec.podCidr, spec.serviceCidr);
   checkIPv6(spec.ipv6 ?? {}, []);
-  checkNodesV6(spec.ipv6 ?? {}, spec.nodes);
+  checkNodeCountV6(spec.ipv6 ?? {}, spec.nodes);
 }

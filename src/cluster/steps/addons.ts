@@ -1,35 +1,50 @@
 // Starts the control plane's part of the add-ons.
 
 import type { Component } from "../../platform/component.ts";
-import type { PlaneContext } from "../addons/addon.ts";
+import type { ControlPlaneContext } from "../addons/addon.ts";
 import { addons } from "../addons/table.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { nodeHome } from "../model/node-layout.ts";
-import { isEnabled } from "../model/spec.ts";
+import { isAddonEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
-import type { Machine } from "./machine.ts";
-import { setupSteps } from "./setup-step.ts";
-import type { Start } from "./start.ts";
+import type { PreparedMachine } from "./machine.ts";
+import { createSetupRunner } from "./setup-step.ts";
+import type { StartupContext } from "./start.ts";
 
-export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPlane, hostPorts?: HostPorts): PlaneContext {
+export function addonContext(
+  start: StartupContext,
+  { nodeIp }: PreparedMachine,
+  plane: ControlPlane,
+  hostPorts?: HostPorts,
+): ControlPlaneContext {
   const { dir, cluster, progress } = start;
   const { runtime } = cluster;
-  const adopt = (component: Component): void => {
+  const addComponent = (component: Component): void => {
     start.group.adopt(component);
-    start.shown.push(component);
+    start.statusComponents.push(component);
   };
-  const keep = (component: Component): void => start.group.adopt(component);
+  const addHiddenComponent = (component: Component): void => start.group.adopt(component);
   const socket = runtime === "embedded" || runtime === "containerd" ? runtimeSocket(cluster, nodeHome(dir, cluster, 0)) : undefined;
   const api = plane.transport("system:kubun", "system:masters");
-  return { ...start, plane, api, nodeIp, hostPorts, runtimeSocket: socket, adopt, keep, setup: setupSteps(progress, adopt) };
+  return {
+    ...start,
+    plane,
+    api,
+    nodeIp,
+    hostPorts,
+    runtimeSocket: socket,
+    addComponent,
+    addHiddenComponent,
+    runSetupTask: createSetupRunner(progress, addComponent),
+  };
 }
 
-/** Starts the enabled add-ons of a phase concurrently. The "afterNodes" phase also deletes the API objects of disabled add-ons. */
-export async function startAddons(phase: "withControlPlane" | "afterNodes", context: PlaneContext): Promise<void> {
+/** Starts the enabled add-ons of a phase concurrently. The "onNodesReady" phase also deletes the API objects of disabled add-ons. */
+export async function startAddons(phase: "onApiServerReady" | "onNodesReady", context: ControlPlaneContext): Promise<void> {
   const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
-    if (isEnabled(context.cluster, name)) return start?.(context);
-    return phase === "afterNodes" && uninstall ? context.setup(`${name}-removal`, () => uninstall(context.api)) : undefined;
+    if (isAddonEnabled(context.cluster, name)) return start?.(context);
+    return phase === "onNodesReady" && uninstall ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api)) : undefined;
   });
   await Promise.all(starts);
 }

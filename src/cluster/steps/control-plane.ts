@@ -4,57 +4,60 @@ import { familyOf } from "../../api/rules/ip.ts";
 import { backgroundComponent } from "../../platform/component.ts";
 import { startControlPlanes } from "../control-plane/high-availability.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
-import { followAddress } from "../control-plane/machine-address.ts";
+import { watchMachineAddress } from "../control-plane/machine-address.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
-import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
+import { BIND_LOCAL, boundAddress, isWildcard, listenHosts } from "../model/bind-address.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { controlPlaneRole, RotationParticipant } from "../rotation/participant.ts";
-import type { Machine } from "./machine.ts";
-import type { Start } from "./start.ts";
+import type { PreparedMachine } from "./machine.ts";
+import type { StartupContext } from "./start.ts";
 
-export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Machine): Promise<ControlPlane> {
-  const { cluster } = start;
+export async function startControlPlaneStep(
+  context: StartupContext,
+  { nodeIp, hosts, firewallOpened }: PreparedMachine,
+): Promise<ControlPlane> {
+  const { cluster } = context;
   const hasReplicas = cluster.controlPlanes > 1;
   // Replicas run in separate network namespaces, so the firewall must be open before they can reach each other.
-  if (hasReplicas) await firewall;
+  if (hasReplicas) await firewallOpened;
   // The first entry of `ips` is the API server address that is advertised to pods. It never changes.
   const family = familyOf(cluster.podCidr);
   const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const linkAddresses = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   // With isolated nodes, the port forwarder listens on the machine's address.
-  const bindSpec = cluster.isolateNodes ? { bindAddress: LOCAL } : cluster;
+  const bindSpec = cluster.isolateNodes ? { bindAddress: BIND_LOCAL } : cluster;
   const listen = listenHosts(bindSpec, cluster.runtime !== "none", linkAddresses);
   const address = joinedAddress(cluster) ?? boundAddress(bindSpec) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const addresses = { ips: ips(), listen, address };
-  const starting = hasReplicas && hosts ? startControlPlanes(start, hosts, addresses) : startControlPlane(start, addresses);
+  const starting = hasReplicas && hosts ? startControlPlanes(context, hosts, addresses) : startControlPlane(context, addresses);
   let listener: JoinListener | undefined;
   const watchOptions = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
   // Watching addresses needs Linux and iproute2, which only a cluster with a node is sure to have.
-  if (nodeIp && !hasReplicas) start.group.adopt(backgroundComponent("address watcher", followAddress(start, watchOptions)));
+  if (nodeIp && !hasReplicas) context.group.adopt(backgroundComponent("address watcher", watchMachineAddress(context, watchOptions)));
   const plane = await starting;
-  start.group.adopt(...plane.components);
-  start.shown.push(...plane.components);
-  if (plane.machine) start.group.adopt(plane.machine);
-  if (plane.listenAlso && (cluster.bindAddress ?? LOCAL) === LOCAL && !listen.some(isWildcard)) {
+  context.group.adopt(...plane.components);
+  context.statusComponents.push(...plane.components);
+  if (plane.machine) context.group.adopt(plane.machine);
+  if (plane.addListenAddress && (cluster.bindAddress ?? BIND_LOCAL) === BIND_LOCAL && !listen.some(isWildcard)) {
     const api = plane.transport("system:kubun", "system:masters");
-    listener = new JoinListener(api, nodeName(cluster, 0), listen, () => cluster.nodeIp ?? nodeAddress(family), plane.listenAlso);
-    start.group.adopt(listener);
+    listener = new JoinListener(api, nodeName(cluster, 0), listen, () => cluster.nodeIp ?? nodeAddress(family), plane.addListenAddress);
+    context.group.adopt(listener);
     await listener.start();
   }
   return plane;
 }
 
 /** This step comes last: a joining machine's etcd learner is promoted only when everything else on it works. */
-export async function admitPeers({ cluster, group, progress }: Start, { machine }: ControlPlane): Promise<void> {
+export async function startMembership({ cluster, group, progress }: StartupContext, { machine }: ControlPlane): Promise<void> {
   if (!machine) return;
   // Added to the group again, so that its DNS server is withdrawn before anything else stops.
   group.adopt(machine);
   await (roleOf(cluster) === "control-plane" ? progress.run("control plane membership", () => machine.start()) : machine.start());
 }
 
-export async function followRotations({ dir, cluster, group }: Start, plane: ControlPlane): Promise<void> {
+export async function startRotationParticipant({ dir, cluster, group }: StartupContext, plane: ControlPlane): Promise<void> {
   const api = plane.transport("system:kubun", "system:masters");
   const participant = new RotationParticipant(dir, controlPlaneRole(dir, nodeName(cluster, 0), api, plane.pki));
   group.adopt(participant);

@@ -3,12 +3,12 @@ import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
-import { describeRefusals, HostPorts } from "../rootless/host-ports.ts";
-import { type Forward, MAPPINGS } from "../rootless/port-protocol.ts";
-import type { Machine } from "./machine.ts";
-import type { Start } from "./start.ts";
+import { describeListenErrors, HostPorts } from "../rootless/host-ports.ts";
+import { type Forward, PORT_MAPPINGS_HOLDER } from "../rootless/port-protocol.ts";
+import type { PreparedMachine } from "./machine.ts";
+import type { StartupContext } from "./start.ts";
 
-async function publishMappings({ cluster }: Start, ports: HostPorts, addressOf: (index: number) => string): Promise<void> {
+async function publishMappings({ cluster }: StartupContext, ports: HostPorts, addressOf: (index: number) => string): Promise<void> {
   const forwards = (cluster.portMappings ?? []).map(
     ({ node, nodePort, hostPort = 0, listenAddress = "127.0.0.1", ...mapping }): Forward => {
       const protocol = mapping.protocol === "UDP" ? "UDP" : undefined;
@@ -16,22 +16,26 @@ async function publishMappings({ cluster }: Start, ports: HostPorts, addressOf: 
       return { from: { host: listenAddress, port: hostPort, protocol }, to: { host, port: nodePort, protocol } };
     },
   );
-  const problem = describeRefusals(await ports.publish(MAPPINGS, forwards));
+  const problem = describeListenErrors(await ports.publish(PORT_MAPPINGS_HOLDER, forwards));
   if (problem) throw new SpecError(`{nodes.portMappings}: ${problem}: choose another hostPort or listenAddress`);
 }
 
 /** Forwards ports from the machine to a cluster that has its own network. Returns undefined for any other cluster. */
-export async function publishPorts(start: Start, { nodeIp, hosts }: Machine, plane: ControlPlane): Promise<HostPorts | undefined> {
+export async function publishPorts(
+  context: StartupContext,
+  { nodeIp, hosts }: PreparedMachine,
+  plane: ControlPlane,
+): Promise<HostPorts | undefined> {
   if (!isInClusterNamespaces()) return undefined;
-  const { runDir, bindAddress = "" } = start.cluster;
+  const { runDir, bindAddress = "" } = context.cluster;
   const ports = new HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
-  start.group.adopt(ports);
-  start.shown.push(ports);
+  context.group.adopt(ports);
+  context.statusComponents.push(ports);
   await ports.start();
   const port = Number(new URL(plane.server).port);
-  if (!(await ports.publishPort("apiserver", port, "127.0.0.1", [ports.address, boundAddress(start.cluster) ?? ports.address])))
+  if (!(await ports.publishPort("apiserver", port, "127.0.0.1", [ports.address, boundAddress(context.cluster) ?? ports.address])))
     throw new SpecError(`{apiServer.port} ${port} is in use by another process, or needs root: choose another port`);
-  if (start.cluster.isolateNodes) await publishMappings(start, ports, (index) => (index === 0 ? nodeIp! : hosts!.address(index)));
-  else if (nodeIp) ports.follow(plane.transport("system:kubun", "system:masters"), nodeName(start.cluster, 0), nodeIp);
+  if (context.cluster.isolateNodes) await publishMappings(context, ports, (index) => (index === 0 ? nodeIp! : hosts!.address(index)));
+  else if (nodeIp) ports.watchWorkloadPorts(plane.transport("system:kubun", "system:masters"), nodeName(context.cluster, 0), nodeIp);
   return ports;
 }

@@ -2,24 +2,24 @@
 
 import { bridgeName } from "../../network/bridge.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import { keepWiring } from "../../network/watcher.ts";
+import { enforceLinkConfig } from "../../network/watcher.ts";
 import { backgroundComponent } from "../../platform/component.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
-import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
-import { type BridgedNode, makeBridge } from "../machine/bridge.ts";
+import { ensureHostNamespaces, hostBridge } from "../hosts/namespaces.ts";
+import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { hostsV6 } from "../model/dual-stack.ts";
+import { hostCidrV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
-import type { Start } from "./start.ts";
+import type { StartupContext } from "./start.ts";
 
-export interface Machine {
+export interface PreparedMachine {
   /** Undefined without a node. */
   network: PodNetwork | undefined;
   /** The first node's address, on the pods' bridge unless the machine has joined. Undefined without a node. */
@@ -27,43 +27,47 @@ export interface Machine {
   /** The network of the namespaces of worker nodes and control plane replicas, if there is one. */
   hosts: HostNetwork | undefined;
   /** On a machine that joined: the settings that the first machine published, once `prepareNodes` has read them. */
-  published?: ClusterSettings | undefined;
+  publishedSettings?: ClusterSettings | undefined;
   /** Resolves when the machine's firewall lets the cluster's links through. */
-  firewall: Promise<void> | undefined;
+  firewallOpened: Promise<void> | undefined;
 }
 
 const firstNode = (cluster: ClusterFile): BridgedNode => ({ address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) });
 
-export async function prepareMachine(start: Start): Promise<Machine> {
-  const { cluster } = start;
+export async function prepareMachine(context: StartupContext): Promise<PreparedMachine> {
+  const { cluster } = context;
   if (cluster.isolateNodes && !isInClusterNamespaces()) throw new Error(`only ${remedy("up")} can start a cluster with isolated nodes`);
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
-  if (network) await prepareForPods(start.dir, cluster, network, start.progress);
+  if (network) await prepareForPods(context.dir, cluster, network, context.progress);
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
-  if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewall: undefined };
+  if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewallOpened: undefined };
   const nodeIp = network && firstNodeIp(cluster.podCidr);
   // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even with one node.
   const needsNodeNetwork = network !== undefined && cluster.network !== undefined;
   const hosts =
     needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
-      ? hostNetwork(hostCidrOf(cluster), hostsV6(cluster.ipv6))
+      ? hostNetwork(hostCidrOf(cluster), hostCidrV6(cluster.ipv6))
       : undefined;
-  if (nodeIp) await makeBridge(cluster, firstNode(cluster));
+  if (nodeIp) await ensurePodBridge(cluster, firstNode(cluster));
   // Create the hosts' bridge now, because the API server may listen on its address.
-  const wiring = hosts && (await makeHosts(cluster, hosts, []));
+  const wiring = hosts && (await ensureHostNamespaces(cluster, hosts, []));
   if (wiring)
-    start.group.adopt(
+    context.group.adopt(
       backgroundComponent(
         "host network",
-        keepWiring(() => wiring),
+        enforceLinkConfig(() => wiring),
       ),
     );
   const links = [...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []), ...(hosts ? [hostBridge(cluster.id)] : [])];
-  return { network, nodeIp, hosts, firewall: links.length > 0 ? openFirewall(start, network, links) : undefined };
+  return { network, nodeIp, hosts, firewallOpened: links.length > 0 ? openFirewall(context, network, links) : undefined };
 }
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports failures. */
-async function openFirewall({ cluster, group, progress }: Start, network: PodNetwork | undefined, links: readonly string[]): Promise<void> {
+async function openFirewall(
+  { cluster, group, progress }: StartupContext,
+  network: PodNetwork | undefined,
+  links: readonly string[],
+): Promise<void> {
   const reconciler = await firewallReconciler(cluster, links, network && firstNode(cluster));
   group.adopt(reconciler);
   await reconciler.start();

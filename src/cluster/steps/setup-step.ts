@@ -6,7 +6,7 @@ import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { retry } from "../../platform/time/wait.ts";
-import { componentRows } from "../processes/status-socket.ts";
+import { componentStatuses } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 
 const log = logger("kubun");
@@ -44,7 +44,7 @@ export class SetupStep implements Component {
       await retryOnConnectionLoss(this.#work);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      this.#failed(error);
+      this.#recordFailure(error);
       this.#progress.step({ name: this.name, state: "failed", note: this.#problem!, took: this.#clock.elapsed() - started });
       void this.#retry();
     }
@@ -56,7 +56,7 @@ export class SetupStep implements Component {
 
   /** A step that has succeeded has no row, since nothing of it keeps running. */
   async childStatuses(): Promise<ComponentStatus[]> {
-    return this.#problem === undefined ? [] : componentRows([this], "");
+    return this.#problem === undefined ? [] : componentStatuses([this], "");
   }
 
   async stop(): Promise<void> {
@@ -73,12 +73,12 @@ export class SetupStep implements Component {
         this.#problem = undefined;
         log.info("Setup step succeeded after retries", { step: this.name });
       } catch (error) {
-        this.#failed(error as Error);
+        this.#recordFailure(error as Error);
       }
     }
   }
 
-  #failed(error: Error): void {
+  #recordFailure(error: Error): void {
     const problem = `retrying until the API accepts the write: ${error.message}`;
     if (problem !== this.#problem) log.warn("Setup step failed; retrying", { step: this.name, err: error });
     this.#problem = problem;
@@ -86,11 +86,11 @@ export class SetupStep implements Component {
 }
 
 /** Runs a {@link SetupStep}; resolves to whether its first attempt succeeded. */
-export type Setup = (name: string, work: () => Promise<unknown>) => Promise<boolean>;
+export type RunSetupStep = (name: string, work: () => Promise<unknown>) => Promise<boolean>;
 
 /** @param retrying receives each step that continues in the background */
-export const setupSteps =
-  (progress: Progress, retrying: (step: SetupStep) => void): Setup =>
+export const createSetupRunner =
+  (progress: Progress, retrying: (step: SetupStep) => void): RunSetupStep =>
   async (name, work) => {
     const step = new SetupStep(name, work, progress);
     await step.start();

@@ -5,10 +5,10 @@ import { ComponentGroup } from "../../platform/component-group.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
 import { memberAddress } from "../control-plane/machine-address.ts";
-import type { PlaneStart } from "../control-plane/single.ts";
+import type { ControlPlaneStartOptions } from "../control-plane/single.ts";
 import { recordKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
-import { claimNetworks } from "../machine/neighbours.ts";
+import { recordClusterAllocation } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -17,7 +17,7 @@ import { hasNodeArguments } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
 import type { Progress } from "../progress/progress.ts";
 import { prepareEncryption } from "../spec/encryption.ts";
-import { beginRun, saveSpec } from "../spec/save.ts";
+import { recordPendingStart, saveSpec } from "../spec/save.ts";
 
 /** What a command hands to the main process, as JSON if that is another process. */
 export interface StartPlan {
@@ -29,22 +29,27 @@ export interface StartPlan {
   takenPort?: number | undefined;
 }
 
-export interface Start extends PlaneStart, Pick<StartPlan, "takenPort"> {
+export interface StartupContext extends ControlPlaneStartOptions, Pick<StartPlan, "takenPort"> {
   /** The kubelet's and kube-proxy's arguments: see `expandNodeArguments`. */
   nodeArguments: NodeArguments;
   /** Everything that has to be stopped. */
   group: ComponentGroup;
   /** The members of `group` that `status` shows without a node's name. */
-  shown: Component[];
+  statusComponents: Component[];
 }
 
-export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ...plan }: StartPlan, progress: Progress): Promise<Start> {
+export async function beginStart(
+  dir: DataDir,
+  previous: ClusterFile,
+  { spec, ...plan }: StartPlan,
+  progress: Progress,
+): Promise<StartupContext> {
   const desired = withSpec(previous, spec);
   // The command has printed the warnings already.
   const nodeArguments = hasNodeArguments(spec)
     ? await (await import("../components/node.ts")).expandNodeArguments(spec, dir.path, () => {})
     : {};
-  const cluster = beginRun(dir, desired, {
+  const cluster = recordPendingStart(dir, desired, {
     encryptionKey: prepareEncryption(spec, dir),
     kubeconfigs: recordKubeconfig(previous, plan.kubeconfig).kubeconfigs,
     linkMtu: await prepareLinkMtu(dir, desired),
@@ -59,7 +64,7 @@ export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ..
     progress,
     renewal: new Renewal(),
     group: new ComponentGroup(progress),
-    shown: [],
+    statusComponents: [],
   };
 }
 
@@ -70,8 +75,8 @@ async function currentAddress(dir: DataDir, cluster: ClusterFile): Promise<{ add
 }
 
 /** Saves the spec with the results of the start, such as a dynamically chosen port. */
-export function finishStart({ dir, cluster, kubeconfig }: Start, server: string, state: Partial<ClusterFile>): Promise<void> {
+export function finishStart({ dir, cluster, kubeconfig }: StartupContext, server: string, state: Partial<ClusterFile>): Promise<void> {
   const port = Number(new URL(server).port);
-  if (cluster.runtime !== "none") claimNetworks(dir.path, { ...cluster, port });
+  if (cluster.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, port });
   return saveSpec(dir, cluster, { ...state, server, port, kubeconfig });
 }

@@ -8,23 +8,23 @@ import { NAMESPACE, type SystemPod } from "./table.ts";
 /** No such image exists. The name keeps programs from looking for it in a public registry. */
 const IMAGE = "localhost/kubun";
 
-export interface Instance {
+export interface SystemPodInstance {
   readonly name: string;
   readonly template: SystemPod;
   /** The statuses of the components that the pod represents. Never empty. */
-  readonly rows: readonly ComponentStatus[];
+  readonly statuses: readonly ComponentStatus[];
 }
 
-/** The pods that should exist. A row that names no node or replica belongs to `nodeName`. */
-export function instancesOf(templates: readonly SystemPod[], rows: readonly ComponentStatus[], nodeName: string): Instance[] {
+/** The pods that should exist. A status that names no node or replica belongs to `nodeName`. */
+export function instancesOf(templates: readonly SystemPod[], statuses: readonly ComponentStatus[], nodeName: string): SystemPodInstance[] {
   return templates.flatMap((template) => {
-    const own = rows.filter(({ name }) => template.components.includes(name));
-    const byHost = Map.groupBy(own, ({ node }) => node || nodeName);
-    return Array.from(byHost, ([host, rows]) => ({ name: `${template.prefix}-${host}`, template, rows }));
+    const matching = statuses.filter(({ name }) => template.components.includes(name));
+    const byHost = Map.groupBy(matching, ({ node }) => node || nodeName);
+    return Array.from(byHost, ([host, statuses]) => ({ name: `${template.prefix}-${host}`, template, statuses }));
   });
 }
 
-export function mirrorPod({ name, template }: Instance, { metadata: node }: core.Node): core.Pod {
+export function mirrorPod({ name, template }: SystemPodInstance, { metadata: node }: core.Node): core.Pod {
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -49,9 +49,9 @@ export function mirrorPod({ name, template }: Instance, { metadata: node }: core
  * The pod's next status. A process takes the place of the container, so another PID counts as a restart.
  * @param now a timestamp
  */
-export function podStatus({ template, rows }: Instance, pod: core.Pod, ip: string, now: string): core.PodStatus {
-  const { pid } = rows[0]!;
-  const failure = rows.find(({ healthy }) => !healthy);
+export function podStatus({ template, statuses }: SystemPodInstance, pod: core.Pod, ip: string, now: string): core.PodStatus {
+  const { pid } = statuses[0]!;
+  const failure = statuses.find(({ healthy }) => !healthy);
   const before = pod.status?.containerStatuses?.[0];
   const containerID = pid ? `process://${pid}` : before?.containerID;
   const hasRestarted = before?.containerID !== undefined && before.containerID !== containerID;

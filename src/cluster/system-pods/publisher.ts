@@ -12,7 +12,7 @@ import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { type Instance, instancesOf, mirrorPod, podStatus } from "./pods.ts";
+import { instancesOf, mirrorPod, podStatus, type SystemPodInstance } from "./pods.ts";
 import { NAMESPACE, type SystemPod } from "./table.ts";
 
 /** Milliseconds between health checks. */
@@ -36,8 +36,8 @@ const deletePod = (api: ApiTransport, { metadata: { name, uid } }: core.Pod): Pr
   api.delete({ ...systemPods, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
 
 /** Logs the health check result, so that `kubectl logs` is not empty for a healthy component, which otherwise logs almost nothing. */
-function logHealth({ name: pod, rows }: Instance): void {
-  const { name, healthy, message, version } = rows.find((row) => !row.healthy) ?? rows[0]!;
+function logHealth({ name: pod, statuses }: SystemPodInstance): void {
+  const { name, healthy, message, version } = statuses.find((row) => !row.healthy) ?? statuses[0]!;
   if (healthy) logger(name).info("Health check passed", { pod, version });
   else logger(name).info("Health check failed", { pod, err: message });
 }
@@ -94,7 +94,7 @@ export class SystemPodPublisher implements Component {
     }
   }
 
-  async #publish(instance: Instance, current: core.Pod | undefined): Promise<void> {
+  async #publish(instance: SystemPodInstance, current: core.Pod | undefined): Promise<void> {
     const { transport, nodeName, ip } = this.#options;
     const pod =
       current ??

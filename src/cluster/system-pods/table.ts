@@ -1,5 +1,5 @@
 // The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm and kind.
-import { type ClusterSpec, isEnabled, type NetworkChoice } from "../model/spec.ts";
+import { type ClusterSpec, isAddonEnabled, type NetworkChoice } from "../model/spec.ts";
 
 export const NAMESPACE = "kube-system";
 
@@ -47,4 +47,4 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
 };
 
 export const nodePods = (cluster: Pick<ClusterSpec, "network" | "disable">): SystemPod[] =>
-  (isEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(networkPods[cluster.network?.name ?? "bridge"] ?? []);
+  (isAddonEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(networkPods[cluster.network?.name ?? "bridge"] ?? []);

@@ -15,7 +15,7 @@ import type { ApiTransport, Target } from "../../client/transport.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 import { chownTree, makeDirectories, sudoUser } from "../model/owner.ts";
-import type { Started } from "./protocol.ts";
+import type { StartedCluster } from "./protocol.ts";
 
 /** Milliseconds. A cluster that has stopped responding may be why the command failed. */
 const TIMEOUT = 60_000;
@@ -82,7 +82,7 @@ async function savePodLogs(api: ApiTransport, dir: string, recordError: ErrorRec
   }
 }
 
-async function saveState({ dataDir, kubeconfig }: Started, dir: string, recordError: ErrorRecorder): Promise<void> {
+async function saveState({ dataDir, kubeconfig }: StartedCluster, dir: string, recordError: ErrorRecorder): Promise<void> {
   // The failed test's injected faults would hit these requests too. A cluster without fault injection rejects this call.
   using services = await connectServices({ kubeconfig });
   await services.faults.clear({}).catch(() => undefined);
@@ -93,7 +93,7 @@ async function saveState({ dataDir, kubeconfig }: Started, dir: string, recordEr
 }
 
 /** Writes into an existing directory. What cannot be read from the cluster is listed in errors.txt. */
-export async function writeArtifacts(cluster: Started, dir: string, isRunning: boolean): Promise<void> {
+export async function writeArtifacts(cluster: StartedCluster, dir: string, isRunning: boolean): Promise<void> {
   const problems: string[] = [];
   const recordError: ErrorRecorder = (what) => (error) =>
     void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
@@ -108,7 +108,7 @@ export async function writeArtifacts(cluster: Started, dir: string, isRunning: b
  * Saves into a new directory below `parent`, so that nothing is overwritten.
  * @param isRunning false for a cluster that did not start, which has only logs
  */
-export async function saveArtifacts(cluster: Started, parent: string, isRunning: boolean): Promise<void> {
+export async function saveArtifacts(cluster: StartedCluster, parent: string, isRunning: boolean): Promise<void> {
   if (!existsSync(join(cluster.dataDir, "log"))) return;
   makeDirectories(parent, sudoUser());
   const dir = mkdtempSync(join(parent, `${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}-`));

@@ -4,15 +4,15 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { identifyProcess } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
-import type { ClusterRequest, Outcome, Started, ToKeeper } from "./protocol.ts";
+import type { ClusterRequest, KeeperMessage, Outcome, StartedCluster } from "./protocol.ts";
 
 export class Keeper {
   /** Resolves with an exit code if the cluster did not start. The keeper has printed the reason. */
-  readonly started: Promise<Started | number>;
+  readonly started: Promise<StartedCluster | number>;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   readonly #exited: Promise<number>;
 
-  constructor(order: ClusterRequest) {
+  constructor(request: ClusterRequest) {
     const [program, ...args] = selfCommand("run", "--keeper");
     // The keeper gets its own session, so that it outlives Ctrl-C and the end of this process group.
     this.#child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", "inherit"] });
@@ -20,8 +20,8 @@ export class Keeper {
     // The keeper's exit code reports the failure.
     this.#child.stdin.on("error", () => {});
     const line = new Promise<string>((resolve) => createInterface(this.#child.stdout).once("line", resolve));
-    this.started = Promise.race([line.then((text) => JSON.parse(text) as Started), this.#exited.then((code) => code || 1)]);
-    this.#send(order);
+    this.started = Promise.race([line.then((text) => JSON.parse(text) as StartedCluster), this.#exited.then((code) => code || 1)]);
+    this.#send(request);
   }
 
   /** Asks the keeper to terminate the command if this process is killed. */
@@ -37,7 +37,7 @@ export class Keeper {
     return (await this.#exited) === 0;
   }
 
-  #send(message: ToKeeper): void {
+  #send(message: KeeperMessage): void {
     this.#child.stdin.write(`${JSON.stringify(message)}\n`);
   }
 }

@@ -7,45 +7,45 @@ import { selfCommand } from "../../platform/program.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
 import { decodeValues } from "../model/spec-values.ts";
-import { stepEnvironment } from "../model/typed-words.ts";
-import type { ClusterRequest, Outcome, Started, ToKeeper } from "./protocol.ts";
-import { Scratch } from "./scratch.ts";
+import { envWithOriginalArgs } from "../model/typed-words.ts";
+import type { ClusterRequest, KeeperMessage, Outcome, StartedCluster } from "./protocol.ts";
+import { ScratchDir } from "./scratch.ts";
 
 /** Milliseconds between two attempts to stop a cluster that is still starting. */
 const STOP_INTERVAL = 200;
 
 const warn = (error: unknown): void => void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
 
-/** Reads the messages of `kubun run` from stdin. `order` resolves with the cluster request, or undefined if stdin closes first. */
-function readInput(): { order: Promise<ClusterRequest | undefined>; outcome: Promise<Outcome> } {
-  const [order, outcome] = [Promise.withResolvers<ClusterRequest | undefined>(), Promise.withResolvers<Outcome>()];
+/** Reads the messages of `kubun run` from stdin. `request` resolves with undefined if stdin closes first. */
+function readInput(): { request: Promise<ClusterRequest | undefined>; outcome: Promise<Outcome> } {
+  const [request, outcome] = [Promise.withResolvers<ClusterRequest | undefined>(), Promise.withResolvers<Outcome>()];
   let command: ProcessId | undefined;
   const abandon = () => {
     if (command) signalProcess(command, "SIGTERM");
-    order.resolve(undefined);
+    request.resolve(undefined);
     outcome.resolve(command ? "failed" : "interrupted");
   };
   createInterface(process.stdin)
     .on("line", (line) => {
-      const message = JSON.parse(line) as ToKeeper;
-      if ("request" in message) order.resolve(message);
+      const message = JSON.parse(line) as KeeperMessage;
+      if ("request" in message) request.resolve(message);
       else if ("command" in message) command = message.command;
       else outcome.resolve(message.outcome);
     })
     .once("close", abandon);
   // A CI system signals every process of a job that it cancels. Ignore that, so that the cluster stays up until the command exits.
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => {});
-  return { order: order.promise, outcome: outcome.promise };
+  return { request: request.promise, outcome: outcome.promise };
 }
 
 /** Resolves with the exit code of the step that failed, or 0. */
-async function start({ request, options, from, underSudo }: ClusterRequest, { dataDir }: Scratch): Promise<number> {
+async function start({ request, options, from, underSudo }: ClusterRequest, { dataDir }: ScratchDir): Promise<number> {
   const steps = [
     ...(from === undefined ? [] : [selfCommand("clone", "--start=false", "--", from, dataDir)]),
     upCommand(dataDir, decodeValues(request), options),
   ];
   for (const step of steps) {
-    const { code, stderr } = await run(step, { env: stepEnvironment(underSudo) });
+    const { code, stderr } = await run(step, { env: envWithOriginalArgs(underSudo) });
     process.stderr.write(stderr);
     if (code !== 0) return code;
   }
@@ -53,25 +53,25 @@ async function start({ request, options, from, underSudo }: ClusterRequest, { da
 }
 
 /** Resolves with the exit code of the keeper. */
-export async function keep(): Promise<number> {
+export async function runKeeper(): Promise<number> {
   const input = readInput();
-  const order = await input.order;
-  if (!order) return 0;
-  const abandonedRemoved = Promise.all(Scratch.abandoned().map((each) => each.remove())).catch(warn);
-  const scratch = Scratch.create();
+  const request = await input.request;
+  if (!request) return 0;
+  const abandonedRemoved = Promise.all(ScratchDir.lockAbandoned().map((each) => each.remove())).catch(warn);
+  const scratch = ScratchDir.create();
   try {
-    const starting = start(order, scratch);
+    const starting = start(request, scratch);
     const code = await Promise.race([starting, input.outcome]);
     if (typeof code !== "number") {
       do await scratch.down().catch(() => undefined);
       while ((await waitAtMost(starting, STOP_INTERVAL)) === undefined);
       return 0;
     }
-    const started: Started = { dataDir: scratch.dataDir, kubeconfig: join(scratch.dataDir, "admin.kubeconfig") };
+    const started: StartedCluster = { dataDir: scratch.dataDir, kubeconfig: join(scratch.dataDir, "admin.kubeconfig") };
     if (code === 0) process.stdout.write(`${JSON.stringify(started)}\n`);
     const hasFailed = code !== 0 || (await input.outcome) === "failed";
-    if (hasFailed && order.artifacts)
-      await (await import("./artifacts.ts")).saveArtifacts(started, order.artifacts, code === 0).catch(warn);
+    if (hasFailed && request.artifacts)
+      await (await import("./artifacts.ts")).saveArtifacts(started, request.artifacts, code === 0).catch(warn);
     return code;
   } finally {
     await Promise.all([scratch.remove(), abandonedRemoved]);

@@ -16,10 +16,10 @@ export interface ClusterRequest {
 export type Outcome = "passed" | "failed" | "interrupted";
 
 /** The request comes first. If the input ends without an outcome, `kubun run` was killed. */
-export type ToKeeper = ClusterRequest | { command: ProcessId } | { outcome: Outcome };
+export type KeeperMessage = ClusterRequest | { command: ProcessId } | { outcome: Outcome };
 
 /** The keeper's only message. */
-export interface Started {
+export interface StartedCluster {
   dataDir: string;
   kubeconfig: string;
 }

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { type FileLock, tryLockDirectory } from "../../platform/file-lock.ts";
 import { run } from "../../platform/process.ts";
 import { downCommand } from "../lifecycle/launch-options.ts";
-import { Access, shareOpenFile, sudoUser } from "../model/owner.ts";
+import { Access, grantAccessToFd, sudoUser } from "../model/owner.ts";
 
 const PREFIX = "kubun-run-";
 
-export class Scratch {
+export class ScratchDir {
   readonly path: string;
   readonly dataDir: string;
   readonly #lock: FileLock;
@@ -20,15 +20,15 @@ export class Scratch {
     this.#lock = lock;
   }
 
-  static create(): Scratch {
+  static create(): ScratchDir {
     const path = mkdtempSync(join(tmpdir(), PREFIX));
     const lock = tryLockDirectory(path)!;
-    shareOpenFile(lock.fd, sudoUser(), Access.search);
-    return new Scratch(path, lock);
+    grantAccessToFd(lock.fd, sudoUser(), Access.search);
+    return new ScratchDir(path, lock);
   }
 
   /** Locks and returns this user's directories that no keeper holds. */
-  static abandoned(): Scratch[] {
+  static lockAbandoned(): ScratchDir[] {
     const paths = readdirSync(tmpdir())
       .filter((name) => name.startsWith(PREFIX))
       .map((name) => join(tmpdir(), name));
@@ -37,7 +37,7 @@ export class Scratch {
       // Skip directories without cluster.json: another keeper may have just created the directory and not locked it yet.
       if (!stats?.isDirectory() || stats.uid !== process.getuid?.() || !existsSync(join(path, "cluster/cluster.json"))) return [];
       const lock = tryLockDirectory(path);
-      return lock ? [new Scratch(path, lock)] : [];
+      return lock ? [new ScratchDir(path, lock)] : [];
     });
   }
 

@@ -24,17 +24,17 @@ export const requestHeaderFlags = {
 
 type HeaderFlagValues = { readonly [F in Exclude<keyof typeof requestHeaderFlags, "requestheader-client-ca-file">]: readonly string[] };
 
-export function requestHeadersOf(given: HeaderFlagValues, clientCa: string | undefined): ApiServerOptions["requestHeaders"] {
+export function requestHeadersOf(flags: HeaderFlagValues, clientCa: string | undefined): ApiServerOptions["requestHeaders"] {
   if (!clientCa) return undefined;
   const lists = Object.keys(requestHeaderFlags).filter((flag) => !flag.endsWith("-file")) as (keyof HeaderFlagValues)[];
   // An empty prefix would match every header.
-  for (const flag of lists) if (given[flag].some((value) => value.trim() === "")) throw new UsageError(`empty value in "${flag}"`);
+  for (const flag of lists) if (flags[flag].some((value) => value.trim() === "")) throw new UsageError(`empty value in "${flag}"`);
   return {
     clientCa,
-    allowedNames: given["requestheader-allowed-names"],
-    usernameHeaders: given["requestheader-username-headers"],
-    uidHeaders: given["requestheader-uid-headers"],
-    groupHeaders: given["requestheader-group-headers"],
-    extraHeadersPrefix: given["requestheader-extra-headers-prefix"],
+    allowedNames: flags["requestheader-allowed-names"],
+    usernameHeaders: flags["requestheader-username-headers"],
+    uidHeaders: flags["requestheader-uid-headers"],
+    groupHeaders: flags["requestheader-group-headers"],
+    extraHeadersPrefix: flags["requestheader-extra-headers-prefix"],
   };
 }

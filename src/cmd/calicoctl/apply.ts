@@ -1,7 +1,7 @@
 // `kubun calicoctl apply -f FILE`: creates or replaces each resource in the file.
 import { isAlreadyExists } from "../../api/status.ts";
 import { command } from "../model/flags.ts";
-import { clusterFlags, createResource, filename, openCluster, readResources, replaceResource, success } from "./common.ts";
+import { clusterFlags, createResource, filename, openCluster, readResources, replaceResource, successMessage } from "./common.ts";
 
 export default command({
   name: "calicoctl apply",
@@ -17,7 +17,7 @@ export default command({
         return replaceResource(api, resource, o.namespace);
       });
     process.stdout.write(
-      success(
+      successMessage(
         "applied",
         resources.map(({ kind }) => kind),
       ),

@@ -6,7 +6,7 @@ import { datastoreTransport } from "../../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { type ApiChoice, apiFlags, selectedConfig } from "../model/api-config.ts";
+import { type ApiSelector, apiFlags, selectedConfig } from "../model/api-config.ts";
 import { text, UsageError } from "../model/flags.ts";
 
 export const clusterFlags = {
@@ -16,7 +16,7 @@ export const clusterFlags = {
 
 export const filename = { ...text("FILE", "", "YAML or JSON file with Calico resources; - for standard input"), short: "f" };
 
-export const openCluster = async (choice: ApiChoice): Promise<ApiTransport> =>
+export const openCluster = async (choice: ApiSelector): Promise<ApiTransport> =>
   datastoreTransport(new HttpTransport(await selectedConfig(choice), { userAgent: "calicoctl" }));
 
 export interface CalicoResource {
@@ -39,7 +39,7 @@ export async function readResources(file: string): Promise<CalicoResource[]> {
       add(convertToCalicoGroup(CALICO_V3_GROUP, item));
       return;
     }
-    const kind = calicoKinds.find(({ of }) => of.kind === item.kind);
+    const kind = calicoKinds.find(({ collection }) => collection.kind === item.kind);
     if (item.apiVersion !== "projectcalico.org/v3" || !kind)
       throw new Error(
         `${file}: ${item.kind ?? "a resource without kind"} of ${item.apiVersion ?? "no apiVersion"} is not a Calico resource`,
@@ -59,17 +59,17 @@ export async function readResources(file: string): Promise<CalicoResource[]> {
 }
 
 /** The resource, namespace and name of an object. */
-export const targetOf = ({ of }: CalicoKind, name: string, namespace: string): Target & { name: string } => ({
-  ...{ group: of.group, version: of.version, resource: of.resource, name },
-  ...(of.namespaced ? { namespace } : {}),
+export const targetOf = ({ collection }: CalicoKind, name: string, namespace: string): Target & { name: string } => ({
+  ...{ group: collection.group, version: collection.version, resource: collection.resource, name },
+  ...(collection.namespaced ? { namespace } : {}),
 });
 
 /** Without strict validation, the cluster would silently drop unknown fields. */
-export const strict = { fieldValidation: "Strict" } as const;
+export const strictValidation = { fieldValidation: "Strict" } as const;
 
 export async function createResource(api: ApiTransport, { kind, object }: CalicoResource, namespace: string): Promise<void> {
   const { name: _, ...collection } = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
-  await api.create(collection, object, strict);
+  await api.create(collection, object, strictValidation);
 }
 
 export async function replaceResource(api: ApiTransport, { kind, object }: CalicoResource, namespace: string): Promise<void> {
@@ -83,11 +83,11 @@ export async function replaceResource(api: ApiTransport, { kind, object }: Calic
     ...(annotations ? { annotations } : {}),
     ...(resourceVersion ? { resourceVersion } : {}),
   };
-  await api.update(target, { ...object, metadata: next }, strict);
+  await api.update(target, { ...object, metadata: next }, strictValidation);
 }
 
 /** Formats calicoctl's result message, such as "Successfully applied 2 'IPPool' resource(s)" */
-export function success(done: string, kinds: readonly CalicoKind[]): string {
-  const all = new Set(kinds.map(({ of }) => of.kind));
+export function successMessage(done: string, kinds: readonly CalicoKind[]): string {
+  const all = new Set(kinds.map(({ collection }) => collection.kind));
   return `Successfully ${done} ${kinds.length}${all.size === 1 ? ` '${[...all][0]}'` : ""} resource(s)\n`;
 }

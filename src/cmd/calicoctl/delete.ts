@@ -1,7 +1,7 @@
 // `kubun calicoctl delete KIND NAME…` or `-f FILE`
 import { kindNamed } from "../../calico/ctl/kinds.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { clusterFlags, filename, openCluster, readResources, success, targetOf } from "./common.ts";
+import { clusterFlags, filename, openCluster, readResources, successMessage, targetOf } from "./common.ts";
 
 export default command({
   name: "calicoctl delete",
@@ -28,7 +28,7 @@ export default command({
     const api = await openCluster(o);
     for (const { kind, name, namespace } of found) await api.delete(targetOf(kind, name, namespace ?? o.namespace));
     process.stdout.write(
-      success(
+      successMessage(
         "deleted",
         found.map(({ kind }) => kind),
       ),

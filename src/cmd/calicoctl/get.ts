@@ -24,15 +24,19 @@ export default command({
     if (kindName === undefined) throw new UsageError("calicoctl get needs a kind: calicoctl get ippools");
     const kind = kindNamed(kindName);
     const api = await openCluster(o);
-    const all = !kind.of.namespaced || o["all-namespaces"];
+    const isClusterWide = !kind.collection.namespaced || o["all-namespaces"];
     const found: readonly KubeObject[] =
       names.length > 0
         ? await Promise.all(names.map((name) => api.get<KubeObject>(targetOf(kind, name, o.namespace))))
-        : (await resource(api, kind.of, all ? undefined : o.namespace).list()).items;
-    const items = found.map((object) => ({ ...object, apiVersion: `${kind.of.group}/${kind.of.version}`, kind: kind.of.kind }));
-    const shown = names.length === 1 ? items[0] : { apiVersion: "projectcalico.org/v3", kind: `${kind.of.kind}List`, items };
-    if (o.output === "json") process.stdout.write(`${JSON.stringify(shown, null, 2)}\n`);
-    else if (o.output === "yaml") process.stdout.write((await import("../../api/codec/yaml.ts")).encodeYaml(shown));
+        : (await resource(api, kind.collection, isClusterWide ? undefined : o.namespace).list()).items;
+    const items = found.map((object) => ({
+      ...object,
+      apiVersion: `${kind.collection.group}/${kind.collection.version}`,
+      kind: kind.collection.kind,
+    }));
+    const document = names.length === 1 ? items[0] : { apiVersion: "projectcalico.org/v3", kind: `${kind.collection.kind}List`, items };
+    if (o.output === "json") process.stdout.write(`${JSON.stringify(document, null, 2)}\n`);
+    else if (o.output === "yaml") process.stdout.write((await import("../../api/codec/yaml.ts")).encodeYaml(document));
     else process.stdout.write(`${formatColumns(rowsOf(kind, found, o.output === "wide"))}\n`);
     return 0;
   },

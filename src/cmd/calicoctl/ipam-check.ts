@@ -19,21 +19,21 @@ export default command({
       resource(api, ipPools).list(),
       resource(api, pods).list(),
     ]);
-    const found = checkAddresses({ pools: pools.items, blocks: blocks.items, handles: handles.items, pods: all.items });
+    const report = checkAddresses({ pools: pools.items, blocks: blocks.items, handles: handles.items, pods: all.items });
     const lists: [names: readonly string[], each: string, all: string][] = [
-      [found.leaked, "leaked", "IPs that are allocated in IPAM but not actually in use."],
+      [report.leaked, "leaked", "IPs that are allocated in IPAM but not actually in use."],
       [
-        found.unknown,
+        report.unallocated,
         "in use by a pod and in an IP pool, but without an allocation",
         "in-use IPs that are in IP pools but have no corresponding IPAM allocation.",
       ],
-      [found.emptyHandles, "doesn't have any active IPs", "handles with no matching IPs."],
-      [found.missingHandles, "is in use in a block but doesn't exist", "handles mentioned in blocks with no matching handle resource."],
+      [report.emptyHandles, "doesn't have any active IPs", "handles with no matching IPs."],
+      [report.missingHandles, "is in use in a block but doesn't exist", "handles mentioned in blocks with no matching handle resource."],
     ];
     const problems = lists.reduce((sum, [names]) => sum + names.length, 0);
     const lines = [
-      `IPAM blocks record ${found.allocations} allocations.`,
-      `Found ${pools.items.length} IP pools and ${found.podAddresses} workload IPs.`,
+      `IPAM blocks record ${report.allocations} allocations.`,
+      `Found ${pools.items.length} IP pools and ${report.podAddresses} workload IPs.`,
       ...lists.flatMap(([names, each, what]) => [...names.map((name) => `  ${name} ${each}.`), `Found ${names.length} ${what}`]),
       `Check complete; found ${problems} problems.`,
     ];

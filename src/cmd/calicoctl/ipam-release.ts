@@ -16,15 +16,15 @@ export default command({
   async run(o) {
     const address = parseAddress(o.ip);
     if (!address) throw new UsageError("calicoctl ipam release needs --ip with an IP address");
-    const shown = formatAddress(address);
+    const canonicalIp = formatAddress(address);
     const api = await openCluster(o);
     for (const { spec } of (await resource(api, ipamBlocks).list()).items) {
-      const found = allocationsOf(spec).filter((allocation) => formatAddress(allocation.address) === shown);
+      const found = allocationsOf(spec).filter((allocation) => formatAddress(allocation.address) === canonicalIp);
       if (found.length === 0) continue;
       await new Ipam(api).releaseAllocations(parseNetwork(spec.cidr), found);
-      process.stdout.write(`Successfully released IP address ${shown}\n`);
+      process.stdout.write(`Successfully released IP address ${canonicalIp}\n`);
       return 0;
     }
-    throw new Error(`IP address ${shown} is not assigned`);
+    throw new Error(`IP address ${canonicalIp} is not assigned`);
   },
 });

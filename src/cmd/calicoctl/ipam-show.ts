@@ -2,16 +2,16 @@
 import { formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { allocationsOf } from "../../calico/ipam/block.ts";
 import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calico/ipam/model/resources.ts";
-import { type Use, utilization } from "../../calico/ipam/report.ts";
+import { type Utilization, utilization } from "../../calico/ipam/report.ts";
 import { resource } from "../../client/resources.ts";
 import { formatBorderedTable } from "../../platform/text-table.ts";
 import { apiFlags } from "../model/api-config.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
 import { openCluster } from "./common.ts";
 
-const withPercentage = (part: bigint, { total }: Use) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
+const withPercentage = (part: bigint, { total }: Utilization) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
 
-const rowOf = (use: Use) => {
+const rowOf = (use: Utilization) => {
   const free = use.total - use.used - use.reserved;
   return [
     use.grouping,
@@ -26,14 +26,14 @@ const rowOf = (use: Use) => {
 function ownerOf(ip: string, blocks: readonly IpamBlock[]): string {
   const address = parseAddress(ip);
   if (!address) throw new UsageError(`--ip ${ip} is not an IP address`);
-  const shown = formatAddress(address);
-  const found = blocks.flatMap(({ spec }) => allocationsOf(spec)).find((a) => formatAddress(a.address) === shown);
-  if (!found) return `${shown} is not assigned\n`;
+  const canonicalIp = formatAddress(address);
+  const found = blocks.flatMap(({ spec }) => allocationsOf(spec)).find((a) => formatAddress(a.address) === canonicalIp);
+  if (!found) return `${canonicalIp} is not assigned\n`;
   const { handle_id = "<none>", secondary = {} } = found.attribute;
   const attributes = Object.entries(secondary)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, value]) => `  ${key}: ${value}\n`);
-  return `IP ${shown} is in use\nHandle ID: ${handle_id}\n${attributes.length > 0 ? "Active Owner Attributes:\n" : ""}${attributes.join("")}`;
+  return `IP ${canonicalIp} is in use\nHandle ID: ${handle_id}\n${attributes.length > 0 ? "Active Owner Attributes:\n" : ""}${attributes.join("")}`;
 }
 
 export default command({

@@ -4,15 +4,15 @@ import { join } from "node:path";
 import { sendCommand } from "../../calico/bgp/control/client.ts";
 import { nodeStatus } from "../../calico/bgp/control/node-status.ts";
 import { bgpOptions } from "../../calico/bgp/settings.ts";
-import { type ClusterChoice, clusterFlags, locateCluster } from "../model/find-cluster.ts";
+import { type ClusterSelector, clusterFlags, locateCluster } from "../model/find-cluster.ts";
 import { command, text } from "../model/flags.ts";
 
 /** The BGP control socket of the cluster's first node if it runs Calico, and otherwise upstream's path. */
-async function socketOf(choice: ClusterChoice, given: string): Promise<string> {
-  if (given !== bgpOptions.controlSocket.fallback) return given;
+async function socketOf(choice: ClusterSelector, flagValue: string): Promise<string> {
+  if (flagValue !== bgpOptions.controlSocket.fallback) return flagValue;
   const { runDir } = (await locateCluster(choice)).dir.read() ?? {};
-  const own = runDir && join(runDir, "calico.ctl");
-  return own && existsSync(own) ? own : given;
+  const clusterSocket = runDir && join(runDir, "calico.ctl");
+  return clusterSocket && existsSync(clusterSocket) ? clusterSocket : flagValue;
 }
 
 export default command({

@@ -10,8 +10,8 @@ import {
   openCluster,
   readResources,
   replaceResource,
-  strict,
-  success,
+  strictValidation,
+  successMessage,
   targetOf,
 } from "./common.ts";
 
@@ -31,7 +31,7 @@ export const create = command({
       } catch (error) {
         if (!o["skip-exists"] || !isAlreadyExists(error)) throw error;
       }
-    process.stdout.write(success("created", created));
+    process.stdout.write(successMessage("created", created));
     return 0;
   },
 });
@@ -46,7 +46,7 @@ export const replace = command({
     const api = await openCluster(o);
     for (const resource of resources) await replaceResource(api, resource, o.namespace);
     const kinds = resources.map(({ kind }) => kind);
-    process.stdout.write(success("replaced", kinds));
+    process.stdout.write(successMessage("replaced", kinds));
     return 0;
   },
 });
@@ -75,8 +75,8 @@ export const patch = command({
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
     const kind = kindNamed(kindName);
-    await (await openCluster(o)).patch(targetOf(kind, name, o.namespace), o.type === "json" ? "json" : "merge", body, strict);
-    process.stdout.write(`Successfully patched 1 '${kind.of.kind}' resource\n`);
+    await (await openCluster(o)).patch(targetOf(kind, name, o.namespace), o.type === "json" ? "json" : "merge", body, strictValidation);
+    process.stdout.write(`Successfully patched 1 '${kind.collection.kind}' resource\n`);
     return 0;
   },
 });
@@ -101,9 +101,9 @@ export const label = command({
     const target = targetOf(kind, name, o.namespace);
     const object = await api.get<KubeObject>(target);
     const { [key]: before, ...labels } = object.metadata.labels ?? {};
-    if (o.remove && before === undefined) throw new Error(`${kind.of.kind} ${name} has no label ${key}`);
+    if (o.remove && before === undefined) throw new Error(`${kind.collection.kind} ${name} has no label ${key}`);
     if (!o.remove && before !== undefined && !o.overwrite)
-      throw new Error(`${kind.of.kind} ${name} already has the label ${key}: use --overwrite`);
+      throw new Error(`${kind.collection.kind} ${name} already has the label ${key}: use --overwrite`);
     await api.update(target, { ...object, metadata: { ...object.metadata, labels: o.remove ? labels : { ...labels, [key]: value } } });
     process.stdout.write(`Successfully ${o.remove ? `removed label ${key} from` : `set label ${key} on`} ${kindName} ${name}\n`);
     return 0;

@@ -4,7 +4,7 @@ import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
 import type { Placement } from "../../cluster/control-plane/control-plane.ts";
 import { controlPlane } from "../../cluster/control-plane/control-plane.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
-import { specFrom } from "../../cluster/model/spec-values.ts";
+import { specFromValues } from "../../cluster/model/spec-values.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";
@@ -17,7 +17,7 @@ async function startAll(
 ): Promise<void> {
   if (mode === "api") return void (await group.start(apiServer));
   const { signingKeyPem } = options.serviceAccount;
-  const spec = specFrom({ ...featuresOf(options), loadBalancers: mode === "full" });
+  const spec = specFromValues({ ...featuresOf(options), loadBalancers: mode === "full" });
   // envtest does not keep the CA of the serving certificate, but clients can trust the certificate itself.
   const pki = { ca: { cert: options.tls.cert, key: "" }, serviceAccountKeys: { privateKey: signingKeyPem ?? "", publicKey: "" } };
   const controllerOptions = {
@@ -35,9 +35,9 @@ async function startAll(
     controllerOptions,
   });
   if (mode === "gc") return;
-  const { createClasses, simulationOf } = await import("../../cluster/addons/simulated-cluster.ts");
+  const { createClasses, createSimulation } = await import("../../cluster/addons/simulated-cluster.ts");
   const api = transport("system:kubun");
-  await Promise.all([createClasses(spec, api), group.start(simulationOf(spec, { transport: api, clock, simulatedNodes: nodes }))]);
+  await Promise.all([createClasses(spec, api), group.start(createSimulation(spec, { transport: api, clock, simulatedNodes: nodes }))]);
 }
 
 /** `component` starts and stops the API server and the mode's other components. Throws UsageError for invalid KUBUN_ENVTEST* values. */

@@ -11,7 +11,7 @@ export default command({
   summary: "Makes API requests to a test cluster fail or wait, and prints the fault's ID",
   usage: faultTypes.join("|"),
   maxArguments: 1,
-  words: () => faultTypes,
+  validArgs: () => faultTypes,
   description: `Types:
   error      Fail with the HTTP status of --code
   conflict   Fail with 409 Conflict; by default updates and patches

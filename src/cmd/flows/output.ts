@@ -5,7 +5,7 @@ import { localTime } from "../model/time.ts";
 
 export const headings = ["LAST SEEN", "SOURCE", "DESTINATION", "PORT", "COUNT", "VERDICT", "REASON"];
 
-export function rowOf(flow: Flow): string[] {
+export function flowAsRow(flow: Flow): string[] {
   const { lastSeen, source, destination, connections, verdict, staged } = flow;
   const reason = reasonText(verdict) + (staged ? ` (staged policies ${stagedText(staged)})` : "");
   const time = localTime(Number(lastSeen)).slice(11, 19);
@@ -21,7 +21,7 @@ export function rowOf(flow: Flow): string[] {
 }
 
 /** Formats a flow as one line of JSON. */
-export function jsonOf(flow: Flow): string {
+export function flowAsJson(flow: Flow): string {
   const formatEndpoint = (endpoint: FlowEnd) => ({ ...endpoint, kind: FlowEnd_Kind[endpoint.kind] });
   const time = (ms: bigint) => new Date(Number(ms)).toISOString();
   const plain = {

@@ -67,18 +67,18 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
       warnings.add(`A NetworkPolicy cannot allow ${flow.protocol} from ${endpointText(source)} to ${endpointText(destination)}.`);
       continue;
     }
-    for (const [direction, own, other] of [
+    for (const [direction, local, remote] of [
       ["egress", source, destination],
       ["ingress", destination, source],
     ] as const) {
-      if (own.kind === FlowEnd_Kind.POD && Object.keys(stableLabels(own)).length === 0)
-        warnings.add(`${own.namespace}/${own.workload} has no stable labels, so its rules cover all pods of its namespace.`);
-      if (own.kind !== FlowEnd_Kind.POD || own.namespace !== namespace) continue;
-      const key = JSON.stringify(stableLabels(own));
-      const workload = workloads.get(key) ?? { name: own.workload, ingress: new Map(), egress: new Map() };
+      if (local.kind === FlowEnd_Kind.POD && Object.keys(stableLabels(local)).length === 0)
+        warnings.add(`${local.namespace}/${local.workload} has no stable labels, so its rules cover all pods of its namespace.`);
+      if (local.kind !== FlowEnd_Kind.POD || local.namespace !== namespace) continue;
+      const key = JSON.stringify(stableLabels(local));
+      const workload = workloads.get(key) ?? { name: local.workload, ingress: new Map(), egress: new Map() };
       workloads.set(key, workload);
-      if (own.workload < workload.name) workload.name = own.workload;
-      const peer = JSON.stringify(peerOf(other, namespace));
+      if (local.workload < workload.name) workload.name = local.workload;
+      const peer = JSON.stringify(peerOf(remote, namespace));
       const known = workload[direction].get(peer) ?? new Map<string, Port>();
       for (const port of ports) known.set(JSON.stringify(port), port);
       workload[direction].set(peer, known);

@@ -3,7 +3,7 @@ import { servicesOf } from "../../client/services.ts";
 import { userConfig, userKubeconfig } from "../model/api-config.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, optionalText, UsageError } from "../model/flags.ts";
-import { explain, objectOf, TIMEOUT } from "./request.ts";
+import { parseObjectArgs, TIMEOUT, toHistoryError } from "./request.ts";
 
 export default command({
   name: "history forget",
@@ -21,13 +21,13 @@ export default command({
   },
   maxArguments: 2,
   async run(values, args) {
-    const { resource, name } = objectOf(args);
+    const { resource, name } = parseObjectArgs(args);
     if (!name) throw new UsageError("expected KIND/NAME, or namespace/NAME for everything in a namespace");
     const config = await userConfig(values.kubeconfig, values);
     const namespace = values.namespace ?? (config.namespace || "default");
     using services = servicesOf(config);
     const { changes } = await services.history.forget({ resource, namespace, name }, { timeout: TIMEOUT }).catch((error: unknown) => {
-      throw explain(error, "erase", config.server);
+      throw toHistoryError(error, "erase", config.server);
     });
     if (changes === 0) process.stderr.write(`No changes found for ${resource}/${name}. Check the name and --namespace.\n`);
     else process.stdout.write(`Erased ${changes} ${changes === 1 ? "change" : "changes"} of ${resource}/${name}.\n`);

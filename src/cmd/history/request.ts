@@ -6,14 +6,14 @@ import { UsageError } from "../model/flags.ts";
 export const TIMEOUT = 60_000;
 
 /** Reads KIND, KIND/NAME or KIND NAME. A missing kind or name is returned as "". */
-export function objectOf(args: readonly string[]): { resource: string; name: string } {
+export function parseObjectArgs(args: readonly string[]): { resource: string; name: string } {
   const [resource = "", name = "", ...more] = args.flatMap((word) => word.split("/"));
   if (more.length > 0 || args.some((word) => /^\/|\/$|^$/.test(word)))
     throw new UsageError(`${JSON.stringify(args.join(" "))} is not an object: use KIND/NAME, and --namespace for its namespace`);
   return { resource, name };
 }
 
-export function explain(error: unknown, action: "read" | "erase", server: string): unknown {
+export function toHistoryError(error: unknown, action: "read" | "erase", server: string): unknown {
   if (!(error instanceof RpcError)) return error;
   if (error.code === Code.InvalidArgument || error.code === Code.NotFound) return new UsageError(error.message);
   return error.code === Code.Unavailable ? new Error(`cannot ${action} the history at ${server}: ${error.message}`) : error;

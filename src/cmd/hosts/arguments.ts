@@ -6,22 +6,22 @@ import { clusterTitle } from "../../cluster/model/title.ts";
 import { isInClusterNamespaces, isRoot } from "../../cluster/model/user.ts";
 import { hasNamespaces, runInNamespaces } from "../../cluster/rootless/namespaces.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
+import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
 /** Parses a list such as "vm-2,vm-3", without duplicates. Throws UsageError for an unknown host. */
-export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {
+export function parseHostList(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {
   const names = new Set(list.split(",").filter((name) => name !== ""));
   if (names.size === 0) throw new UsageError(`a host name is required: ${remedy("hosts list")} shows them`);
   return [...names].map((name) => findHost(name, hosts));
 }
 
 /** Lists the cluster's host names, for shell completion. */
-export const hostNames = async (choice: ClusterChoice): Promise<string[]> =>
+export const hostNames = async (choice: ClusterSelector): Promise<string[]> =>
   openHosts(await findCluster(choice)).hosts.map(({ name }) => name);
 
 /** Returns the cluster and its hosts. For a rootless or isolated cluster, reruns this command in the cluster's namespaces and exits. */
-export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeof openHosts>> {
+export async function findHosts(choice: ClusterSelector): Promise<ReturnType<typeof openHosts>> {
   const found = await findCluster(choice);
   const { dir, cluster } = found;
   if (!isRoot() && !cluster.rootless) throw needsRoot("hosts are network namespaces, which only root can enter");

@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { findHost } from "../../cluster/hosts/hosts.ts";
-import { FIRST_PLANE, hostNamespace } from "../../cluster/hosts/namespaces.ts";
-import { insideNode } from "../../cluster/node/node-root.ts";
+import { FIRST_CONTROL_PLANE_INDEX, hostNamespace } from "../../cluster/hosts/namespaces.ts";
+import { enterNodeCommand } from "../../cluster/node/node-root.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
@@ -17,16 +17,16 @@ export default command({
   usage: "HOST -- COMMAND [ARGUMENT...]",
   flags: clusterFlags,
   maxArguments: Number.POSITIVE_INFINITY,
-  words: hostNames,
+  validArgs: hostNames,
   async run(values, [name, ...program]) {
     if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
     const { cluster, hosts } = await findHosts(values);
     const { index } = findHost(name, hosts);
     // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
-    const inNetwork = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
-    const inside = cluster.isolateNodes && index < FIRST_PLANE ? insideNode(cluster, index) : inNetwork;
-    if (inside.length === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
-    const [file, ...args] = [...inside, ...program] as [string, ...string[]];
+    const netnsPrefix = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
+    const commandPrefix = cluster.isolateNodes && index < FIRST_CONTROL_PLANE_INDEX ? enterNodeCommand(cluster, index) : netnsPrefix;
+    if (commandPrefix.length === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
+    const [file, ...args] = [...commandPrefix, ...program] as [string, ...string[]];
     const child = spawn(file, args, { stdio: "inherit" });
     // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});

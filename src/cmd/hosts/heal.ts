@@ -1,5 +1,5 @@
 // `kubun hosts heal`: undoes what 'hosts partition' and 'hosts netem' did.
-import { heal } from "../../cluster/hosts/hosts.ts";
+import { clearFaults } from "../../cluster/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { findHosts } from "./arguments.ts";
@@ -10,6 +10,6 @@ export default command({
   examples: [["kubun hosts heal", "Restore the network between all hosts"]],
   flags: clusterFlags,
   async run(values) {
-    await heal((await findHosts(values)).cluster);
+    await clearFaults((await findHosts(values)).cluster);
   },
 });

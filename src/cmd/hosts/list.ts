@@ -6,7 +6,7 @@ import { readFaults } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { firstNodeAddress } from "../../cluster/model/node-layout.ts";
-import { type ForwardRequest, forwardsFile, MAPPINGS } from "../../cluster/rootless/port-protocol.ts";
+import { type ForwardRequest, forwardsFile, PORT_MAPPINGS_HOLDER } from "../../cluster/rootless/port-protocol.ts";
 import { readJson } from "../../platform/files.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
@@ -16,7 +16,8 @@ import { findHosts } from "./arguments.ts";
 
 /** A node's port mappings, as `docker ps` shows them. */
 function portsOf(cluster: ClusterFile, address: string | undefined): string[] {
-  const { forwards = [] } = readJson<ForwardRequest[]>(forwardsFile(cluster.runDir))?.find(({ holder }) => holder === MAPPINGS) ?? {};
+  const { forwards = [] } =
+    readJson<ForwardRequest[]>(forwardsFile(cluster.runDir))?.find(({ holder }) => holder === PORT_MAPPINGS_HOLDER) ?? {};
   return forwards
     .filter(({ to }) => to.host === address)
     .map(({ from, to, openPort }) => `${joinHostPort(from.host, openPort!)}->${to.port}/${to.protocol ?? "TCP"}`);

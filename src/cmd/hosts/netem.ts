@@ -1,9 +1,9 @@
 // `kubun hosts netem`: adds latency, packet loss or a rate limit, like tc's netem.
-import { type Shaping, shape } from "../../cluster/hosts/faults.ts";
+import { type Shaping, withShaping } from "../../cluster/hosts/faults.ts";
 import { changeFaults } from "../../cluster/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, duration, type Flag, UsageError } from "../model/flags.ts";
-import { findHosts, hostNames, hostsOf } from "./arguments.ts";
+import { findHosts, hostNames, parseHostList } from "./arguments.ts";
 
 const percent: Flag<number> = {
   placeholder: "PERCENT",
@@ -46,15 +46,15 @@ export default command({
   usage: "HOST[,HOST...]",
   flags,
   maxArguments: 1,
-  words: hostNames,
+  validArgs: hostNames,
   async run(values, [list = ""]) {
     const { delay, jitter, loss, rate } = values;
     const shaping: Shaping = { delay, jitter, loss, rate };
     const { cluster, hosts } = await findHosts(values);
-    const affected = hostsOf(list, hosts);
+    const affected = parseHostList(list, hosts);
     if (jitter > 0 && delay === 0) throw new UsageError("--jitter has no effect without --delay");
     if (delay + loss + rate === 0) throw new UsageError("at least one of --delay, --loss and --rate is required");
     const indexes = affected.map((h) => h.index);
-    await changeFaults(cluster, (faults) => shape(faults, indexes, shaping));
+    await changeFaults(cluster, (faults) => withShaping(faults, indexes, shaping));
   },
 });

@@ -3,7 +3,7 @@ import { partition } from "../../cluster/hosts/faults.ts";
 import { changeFaults } from "../../cluster/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
-import { findHosts, hostNames, hostsOf } from "./arguments.ts";
+import { findHosts, hostNames, parseHostList } from "./arguments.ts";
 
 export default command({
   name: "hosts partition",
@@ -15,11 +15,11 @@ export default command({
   usage: "HOST[,HOST...] [HOST[,HOST...]]",
   flags: { ...clusterFlags, "one-way": bool(false, "drop only packets from the first group of hosts to the second") },
   maxArguments: 2,
-  words: hostNames,
+  validArgs: hostNames,
   async run(values, [first = "", second]) {
     const { cluster, hosts } = await findHosts(values);
-    const from = hostsOf(first, hosts);
-    const to = second === undefined ? hosts.filter((h) => !from.includes(h)) : hostsOf(second, hosts);
+    const from = parseHostList(first, hosts);
+    const to = second === undefined ? hosts.filter((h) => !from.includes(h)) : parseHostList(second, hosts);
     const both = to.find((h) => from.includes(h));
     if (both) throw new UsageError(`${both.name} can't be on both sides`);
     if (to.length === 0) throw new UsageError("there is no other host: restart the cluster with --nodes 3 to add some");

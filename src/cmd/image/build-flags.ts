@@ -3,7 +3,7 @@ import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
 import { bool, type Flag, type FlagValues, list, text } from "../model/flags.ts";
 
 /** A flag that may be repeated, and whose values may contain commas. */
-export const repeated = (placeholder: string, help: string): Flag<readonly string[]> => ({
+export const repeatableFlag = (placeholder: string, help: string): Flag<readonly string[]> => ({
   ...list(placeholder, [], `${help}; may be repeated`),
   parse: (value) => [value],
 });
@@ -17,7 +17,7 @@ const platform: Flag<string> = {
 };
 
 const addHost: Flag<readonly string[]> = {
-  ...repeated("HOST:IP", "entry in /etc/hosts during the build"),
+  ...repeatableFlag("HOST:IP", "entry in /etc/hosts during the build"),
   // Docker also takes lists, HOST=IP and brackets, but only this form suits every builder.
   parse: (value) => value.split(",").map((entry) => entry.replace(/^([^:=]*)[:=]\[?(.*?)\]?$/, "$1:$2")),
 };
@@ -26,15 +26,15 @@ export const builderFlags = {
   target: text("STAGE", "", "build stage that becomes the image"),
   platform,
   network: text("MODE", "", "network of RUN instructions, such as host or none"),
-  label: repeated("NAME=VALUE", "label of the image"),
-  secret: repeated("id=ID,src=FILE", "secret for RUN --mount=type=secret"),
-  ssh: repeated("default|ID=SOCKET", "SSH agent or key for RUN --mount=type=ssh"),
-  "build-context": repeated("NAME=VALUE", "additional build context"),
+  label: repeatableFlag("NAME=VALUE", "label of the image"),
+  secret: repeatableFlag("id=ID,src=FILE", "secret for RUN --mount=type=secret"),
+  ssh: repeatableFlag("default|ID=SOCKET", "SSH agent or key for RUN --mount=type=ssh"),
+  "build-context": repeatableFlag("NAME=VALUE", "additional build context"),
   "add-host": addHost,
-  "cache-from": repeated("SOURCE", "external source of cached layers"),
-  "cache-to": repeated("DESTINATION", "external destination of cached layers"),
+  "cache-from": repeatableFlag("SOURCE", "external source of cached layers"),
+  "cache-to": repeatableFlag("DESTINATION", "external destination of cached layers"),
   "shm-size": text("BYTES", "", "size of /dev/shm during the build"),
-  ulimit: repeated("TYPE=SOFT:HARD", "resource limit during the build"),
+  ulimit: repeatableFlag("TYPE=SOFT:HARD", "resource limit during the build"),
   pull: bool(false, "pull base images, instead of using those that the cluster has"),
 };
 

@@ -7,7 +7,7 @@ import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type BaseSources, openBase } from "../../cluster/images/builders/bases.ts";
 import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
 import { buildWith } from "../../cluster/images/builders/external.ts";
-import type { Nodes } from "../../cluster/images/nodes.ts";
+import type { ClusterImages } from "../../cluster/images/nodes.ts";
 import { chownToSudoUser } from "../../cluster/model/owner.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
@@ -19,14 +19,14 @@ import { readBuildFile } from "../../runtime/build/patterns.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
-import { builderFlags, givenBuilderFlags, repeated } from "./build-flags.ts";
+import { builderFlags, givenBuilderFlags, repeatableFlag } from "./build-flags.ts";
 import { checkedTag } from "./names.ts";
-import { importAndPrint, spool, withProgress, withTransfers } from "./progress.ts";
+import { importAndPrint, spool, withProgress, withTransferProgress } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
-import { openTarget } from "./targets.ts";
+import { openAllNodes } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
-  ...repeated("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
+  ...repeatableFlag("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
   parse: (s) => {
     if (!/^[^\s=]+(=|$)/.test(s)) throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
     return s.includes("=") || process.env[s] !== undefined ? [s] : [];
@@ -46,7 +46,7 @@ const output: Flag<string> = {
 
 const flags = {
   ...clusterFlags,
-  tag: { ...repeated("NAME", "name and tag of the image (required)"), short: "t" },
+  tag: { ...repeatableFlag("NAME", "name and tag of the image (required)"), short: "t" },
   file: {
     ...text("FILE", "", "path of the Dockerfile, or - for standard input (default: DIR/Dockerfile or DIR/Containerfile)"),
     short: "f",
@@ -73,17 +73,17 @@ interface Build {
   buildArgs: BuildArgs;
   sources: BaseSources;
   /** Imports or saves the result. */
-  deliver(archive: string): Promise<void>;
+  importOrSave(archive: string): Promise<void>;
 }
 
 /** Resolves to the reason if the built-in builder does not support the build. */
-async function buildBuiltIn({ values, context, dockerfile, buildArgs, sources, deliver }: Build): Promise<Error | undefined> {
+async function buildBuiltIn({ values, context, dockerfile, buildArgs, sources, importOrSave }: Build): Promise<Error | undefined> {
   const [flag] = givenBuilderFlags(values);
   if (flag !== undefined) return new UsageError(`--${flag[0]} needs a Dockerfile, and Docker, Podman or Buildah to build it`);
   try {
     const base = (name: string) => openBase(name, sources, values.output !== "");
     await buildImage({ dir: context.dir, name: values.tag[0]!, file: dockerfile, context, buildArgs, base }, ({ archive }) =>
-      deliver(archive),
+      importOrSave(archive),
     );
     return undefined;
   } catch (error) {
@@ -140,14 +140,14 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
     if (!existsSync(directory) && /^-$|^[a-z]+:\/\/|^git@/.test(directory))
       throw new UsageError(`the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`);
     const names = [...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag"))))];
-    await using opened = new AsyncDisposableStack();
-    const scratch = opened.use(scratchDirectory()).path;
+    await using resources = new AsyncDisposableStack();
+    const scratch = resources.use(scratchDirectory()).path;
     const dockerfile = findDockerfile(resolve(directory), await givenDockerfile(values.file, scratch));
     const context = new BuildContext(resolve(directory), dockerfile);
     if (!values.quiet)
-      for (const path of context.withheld) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
-    let opening: Promise<Nodes> | undefined;
-    const nodes = () => (opening ??= openTarget(values).then((target) => opened.use(target)));
+      for (const path of context.sensitivePaths) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
+    let opening: Promise<ClusterImages> | undefined;
+    const nodes = () => (opening ??= openAllNodes(values).then((target) => resources.use(target)));
     if (values.output === "") await nodes();
     const build: Build = {
       values,
@@ -157,20 +157,20 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
       sources: {
         // An archive can be built without a cluster.
         cluster: () => nodes().catch(() => undefined),
-        watch: (name, target, pull) => withTransfers(`pulling ${name}`, target, pull),
+        showPullProgress: (name, target, pull) => withTransferProgress(`pulling ${name}`, target, pull),
         scratch,
       },
-      deliver: async (archive) =>
+      importOrSave: async (archive) =>
         values.output === "" ? importAndPrint(await nodes(), archive, names) : save(archive, names, values.output, scratch),
     };
     const { builder } = values;
     if (builder === "auto" || builder === "builtin") {
-      const refusal = await buildBuiltIn(build);
-      if (refusal === undefined) return;
-      if (builder === "builtin" || dockerfile === undefined) throw refusal;
+      const unsupportedError = await buildBuiltIn(build);
+      if (unsupportedError === undefined) return;
+      if (builder === "builtin" || dockerfile === undefined) throw unsupportedError;
     }
     if (dockerfile === undefined) throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
-    await build.deliver(
+    await build.importOrSave(
       await buildWith(builder, { ...build, dockerfile: readBuildFile(dockerfile), flags: externalBuilderFlags(values), scratch }),
     );
   },

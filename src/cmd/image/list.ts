@@ -6,7 +6,7 @@ import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
 import { describeTransfers } from "./progress.ts";
-import { openTarget } from "./targets.ts";
+import { openAllNodes } from "./targets.ts";
 
 export default command({
   name: "image list",
@@ -21,7 +21,7 @@ export default command({
     output,
   },
   async run(values) {
-    await using nodes = await openTarget(values);
+    await using nodes = await openAllNodes(values);
     const targets = nodes.byName;
     const images = await listNodeImages(targets);
     if (values.output === "json") {

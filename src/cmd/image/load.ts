@@ -7,9 +7,9 @@ import { digestHex } from "../../runtime/images/oci.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
-import { type Destination, importAndPrint, spool } from "./progress.ts";
+import { type ImportDestination, importAndPrint, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
-import { openTarget } from "./targets.ts";
+import { openAllNodes } from "./targets.ts";
 
 const IMAGE_ID = /^(sha256:)?[0-9a-f]+$/;
 
@@ -25,7 +25,7 @@ function namesFor(requestedName: string, { id, tags, program }: EngineImage): st
 export async function loadImages(
   names: readonly string[],
   sourceEngines: readonly Engine[],
-  { open, imported }: Destination,
+  { open, onImported }: ImportDestination,
 ): Promise<void> {
   if (names.length === 0) throw new UsageError("expected the names of the images to load");
   for (const name of names.filter((name) => !IMAGE_ID.test(name)))
@@ -45,7 +45,7 @@ export async function loadImages(
     }
     const tags = namesFor(name, image);
     await spool(`reading from ${image.program.name}`, image.program.stream("save", tags[0]!), archive);
-    await importAndPrint(target, archive, tags, imported);
+    await importAndPrint(target, archive, tags, onImported);
   }
 }
 
@@ -61,5 +61,5 @@ export default command({
     ...clusterFlags,
     from: choice(["auto", ...engines], "auto", "where to take the images from; auto is the first that has the image"),
   },
-  run: (values, names) => loadImages(names, values.from === "auto" ? engines : [values.from], { open: () => openTarget(values) }),
+  run: (values, names) => loadImages(names, values.from === "auto" ? engines : [values.from], { open: () => openAllNodes(values) }),
 });

@@ -48,7 +48,7 @@ export async function withProgress<T>(
 }
 
 /** Like `withProgress`, for the images that the nodes pull or unpack. */
-export const withTransfers = <T>(what: string, nodes: ImageTarget, work: Promise<T>): Promise<T> =>
+export const withTransferProgress = <T>(what: string, nodes: ImageTarget, work: Promise<T>): Promise<T> =>
   withProgress(what, () => nodes.transfers().then(describeTransfers, () => ""), work);
 
 /** Writes a stream to a file, from which every node can then read it. Returns the number of bytes written. */
@@ -59,16 +59,16 @@ export async function spool(what: string, source: AsyncIterable<Uint8Array>, fil
 }
 
 /** Where images are imported to. The nodes are opened only once the arguments have been checked. */
-export interface Destination {
+export interface ImportDestination {
   open(): Promise<ImageTarget>;
   /** Reports an image, instead of printing its name. */
-  imported?: (name: string) => void;
+  onImported?: (name: string) => void;
 }
 
 const printName = (name: string): void => void process.stdout.write(`${name}\n`);
 
 /** Imports an archive and prints the names of its images. */
 export async function importAndPrint(nodes: ImageTarget, file: string, names: readonly string[], print = printName): Promise<void> {
-  const imported = await withTransfers("importing", nodes, nodes.import(file, names));
+  const imported = await withTransferProgress("importing", nodes, nodes.import(file, names));
   for (const name of new Set(imported)) print(name);
 }

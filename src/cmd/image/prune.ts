@@ -4,7 +4,7 @@ import { Buildah } from "../../cluster/images/builders/buildah.ts";
 import { Docker } from "../../cluster/images/builders/docker.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command } from "../model/flags.ts";
-import { openTarget } from "./targets.ts";
+import { openAllNodes } from "./targets.ts";
 
 export default command({
   name: "image prune",
@@ -26,7 +26,7 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
       await Buildah.clearCache();
       await Docker.clearCache();
     }
-    await using target = await openTarget(values);
+    await using target = await openAllNodes(values);
     const removed = [...(values.all ? await target.removeUnused() : []), ...(await target.prune())];
     for (const id of new Set(removed)) process.stdout.write(`${id}\n`);
   },

@@ -3,8 +3,8 @@ import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
-import { withTransfers } from "./progress.ts";
-import { openTarget } from "./targets.ts";
+import { withTransferProgress } from "./progress.ts";
+import { openAllNodes } from "./targets.ts";
 
 export default command({
   name: "image pull",
@@ -16,9 +16,9 @@ export default command({
   async run(values, names) {
     if (names.length === 0) throw new UsageError("expected the names of the images to pull");
     for (const name of names) checkedName(name, "NAME");
-    await using target = await openTarget(values);
+    await using target = await openAllNodes(values);
     for (const name of names) {
-      await withTransfers(`pulling ${name}`, target, target.pull(name));
+      await withTransferProgress(`pulling ${name}`, target, target.pull(name));
       process.stdout.write(`${normalizeReference(name)}\n`);
     }
   },

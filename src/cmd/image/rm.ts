@@ -2,7 +2,7 @@
 
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { openFirstNode, openTarget } from "./targets.ts";
+import { openAllNodes, openFirstNode } from "./targets.ts";
 
 export default command({
   name: "image rm",
@@ -12,7 +12,7 @@ export default command({
   examples: [["kubun image rm app:1 3f57d9401f8d", "Remove one image by name and one by ID"]],
   maxArguments: Number.POSITIVE_INFINITY,
   flags: clusterFlags,
-  async words(values) {
+  async validArgs(values) {
     const { dir, cluster } = await findCluster(values);
     await using node = await openFirstNode(dir, cluster);
     const names = (await node.list()).flatMap((image) => image.names);
@@ -21,7 +21,7 @@ export default command({
   },
   async run(values, args) {
     if (args.length === 0) throw new UsageError("expected the names or IDs of the images to remove");
-    await using target = await openTarget(values);
+    await using target = await openAllNodes(values);
     let code = 0;
     for (const name of args) {
       if (await target.remove(name)) process.stdout.write(`${name}\n`);

@@ -6,7 +6,7 @@ import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { isBuiltIn } from "../../runtime/targets/runtime.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
-import { openFirstNode, openTarget } from "./targets.ts";
+import { openAllNodes, openFirstNode } from "./targets.ts";
 
 export default command({
   name: "image sync",
@@ -23,9 +23,9 @@ export default command({
       return (await importedImages(first, nodeHome(dir, cluster, 0).dir)).flatMap(({ name }) => (isBuiltIn(name) ? [] : [name]));
     });
     if (names.length === 0) return;
-    await using nodes = await openTarget(values);
+    await using nodes = await openAllNodes(values);
     const others = [...nodes.byName].slice(1);
-    let code = nodes.isComplete ? 0 : 1;
+    let code = nodes.hasAllReadyNodes ? 0 : 1;
     for (const name of names) {
       try {
         const copied = await copyImage(

@@ -2,8 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
-import { combineNodes, type Nodes } from "../../cluster/images/nodes.ts";
-import type { OtherMachines } from "../../cluster/images/other-machines.ts";
+import { type ClusterImages, combineNodes } from "../../cluster/images/nodes.ts";
+import type { RemoteNodes } from "../../cluster/images/other-machines.ts";
 import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
@@ -14,7 +14,7 @@ import { clusterTitle } from "../../cluster/model/title.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
-import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
+import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
 /** The images of one node. */
@@ -45,23 +45,23 @@ export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<Image
 }
 
 /** Opens the nodes of other machines, and warns about those that it skips. They get imported images when they become Ready. */
-async function openOtherMachines(dir: DataDir, cluster: ClusterFile, local: readonly string[]): Promise<OtherMachines> {
-  const { otherMachines } = await import("../../cluster/images/other-machines.ts");
-  const found = await otherMachines(async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path), new Set(local));
+async function openOtherMachines(dir: DataDir, cluster: ClusterFile, local: readonly string[]): Promise<RemoteNodes> {
+  const { connectRemoteNodes } = await import("../../cluster/images/other-machines.ts");
+  const found = await connectRemoteNodes(async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path), new Set(local));
   for (const problem of [...found.notReady.map((name) => `node ${name} is left out: it is not Ready`), ...found.problems])
     process.stderr.write(`kubun: warning: ${problem}\n`);
   return found;
 }
 
-export interface OpenNodes extends Nodes {
+export interface OpenNodes extends ClusterImages {
   /** The first node comes first. */
   byName: ReadonlyMap<string, NodeImages>;
   /** False if a node that is Ready could not be reached. */
-  isComplete: boolean;
+  hasAllReadyNodes: boolean;
 }
 
 /** Opens all nodes of a cluster as one image target. */
-export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
+export async function openAllNodes(choice: ClusterSelector): Promise<OpenNodes> {
   const { dir, cluster } = await findCluster(choice);
   await using stack = new AsyncDisposableStack();
   const first = stack.use(await openFirstNode(dir, cluster));
@@ -75,13 +75,13 @@ export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
   return {
     ...combineNodes(first, [...byName.values()].slice(1)),
     byName,
-    isComplete: !remote?.problems.length,
+    hasAllReadyNodes: !remote?.problems.length,
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }
 
 /** Opens the named nodes of this machine, combined into a single image target. */
-export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: readonly string[]): Promise<Nodes> {
+export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: readonly string[]): Promise<ClusterImages> {
   await using stack = new AsyncDisposableStack();
   const nodes: ImageTarget[] = [];
   for (const name of new Set(names)) {

@@ -3,14 +3,14 @@ import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PROGRAM } from "../../cluster/service/service.ts";
+import { INSTALLED_EXECUTABLE } from "../../cluster/service/service.ts";
 import { openrcScript, systemdUnit } from "../../cluster/service/units.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { newSettings } from "../install.ts";
 import { withConfigFlag } from "../model/flag-file.ts";
 import { services } from "../services.ts";
 import up from "../up.ts";
-import { flagsIn, settingsText } from "./settings-file.ts";
+import { parseRawFlags, settingsText } from "./settings-file.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-root-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -53,7 +53,7 @@ test("uninstalling removes the installed files, and keeps the user's files", () 
     "--nodes=3",
   );
   expect(installed).toMatchObject({ status: 0, output: expect.stringContaining("installed: kubun;") });
-  const program = join(root, PROGRAM);
+  const program = join(root, INSTALLED_EXECUTABLE);
   // From the installed program there is nothing to compile.
   expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "join", "https://192.0.2.1:6443", "--token", "a.b").status).toBe(0);
   expect(readFileSync(join(root, "etc/kubun/join.yaml"), "utf8")).toMatch(/^server: https:\/\/192\.0\.2\.1:6443\ntoken: a\.b$/m);
@@ -107,14 +107,14 @@ test("a user's own unit of the same name is kept", () => {
 
 test("each service has a systemd unit and a valid OpenRC script", () => {
   for (const service of services) {
-    expect(systemdUnit(service)).toContain(`ExecStart=${PROGRAM} ${service.name} --config=/etc/kubun/`);
+    expect(systemdUnit(service)).toContain(`ExecStart=${INSTALLED_EXECUTABLE} ${service.name} --config=/etc/kubun/`);
     const { status, stderr } = spawnSync("sh", ["-n"], { input: openrcScript(service), encoding: "utf8" });
     expect([status, stderr]).toEqual([0, ""]);
   }
 });
 
 test("install merges its flags with the user's edits of the settings file", async () => {
-  const flags = await flagsIn(withConfigFlag(up), [
+  const flags = await parseRawFlags(withConfigFlag(up), [
     "--nodes",
     "3",
     "--kubeconfig=a/b",

@@ -2,9 +2,9 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { settingsOf, underRoot, workingDirOf } from "../../cluster/service/service.ts";
+import { settingsFileOf, underRoot, workingDirOf } from "../../cluster/service/service.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { withFile } from "../model/flag-file.ts";
+import { mergeConfigFile } from "../model/flag-file.ts";
 import { type AnyCommand, type Flag, parseFlags } from "../model/flags.ts";
 
 /** Wraps a flag so that parsing validates the text and returns it unparsed. */
@@ -22,9 +22,9 @@ function rawFlag(flag: Flag<unknown>): Flag<unknown> {
 }
 
 /** The raw flag values of a command line, with paths made absolute. Throws UsageError as the command would. */
-export async function flagsIn(c: AnyCommand, argv: readonly string[]): Promise<Map<string, string[]>> {
+export async function parseRawFlags(c: AnyCommand, argv: readonly string[]): Promise<Map<string, string[]>> {
   const flags = Object.fromEntries(Object.entries(c.flags).map(([name, flag]) => [name, name === "config" ? flag : rawFlag(flag)]));
-  const { values, given, help } = await withFile({ ...c, flags }, parseFlags({ ...c, flags }, argv));
+  const { values, given, help } = await mergeConfigFile({ ...c, flags }, parseFlags({ ...c, flags }, argv));
   if (help) throw new UsageError(`'kubun ${c.name} --help' lists its flags`);
   const texts = (name: string) => (name === "config" ? [resolve(values.config as string)] : (values[name] as string[]));
   return new Map([...given].filter((name) => values[name] !== undefined).map((name) => [name, texts(name)]));
@@ -33,7 +33,7 @@ export async function flagsIn(c: AnyCommand, argv: readonly string[]): Promise<M
 /** The installed cluster's data directory, which the settings file may override. */
 export async function installedDataDir(root: string, command = "up"): Promise<string> {
   const { parseTree } = await import("../../api/config/syntax-tree.ts");
-  const file = underRoot(root, settingsOf(command));
+  const file = underRoot(root, settingsFileOf(command));
   const { document, error } = parseTree(existsSync(file) ? readTextFile(file) : "", "strings");
   if (error) throw new UsageError(`${file}:${error.line}: ${error.message}`);
   const settings = document.toJS() as { "data-dir"?: string } | null;

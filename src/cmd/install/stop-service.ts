@@ -1,17 +1,17 @@
 import { existsSync } from "node:fs";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/user.ts";
-import { inits } from "../../cluster/service/init.ts";
-import { commandsWithDataDir, installed, unitOf } from "../../cluster/service/service.ts";
+import { initSystems } from "../../cluster/service/init.ts";
+import { commandsWithDataDir, findInstalledServices, unitNameOf } from "../../cluster/service/service.ts";
 import { installedDataDir } from "./settings-file.ts";
 
 /** Stops the OpenRC service that runs this directory, if any. Unlike systemd, OpenRC restarts a program that exited normally. */
 export async function stopService(dir: DataDir): Promise<void> {
   if (!isMachineRoot() || !existsSync("/run/openrc")) return;
-  for (const { name } of installed(
+  for (const { name } of findInstalledServices(
     commandsWithDataDir.map((name) => ({ name })),
     "",
-    inits.openrc.file,
+    initSystems.openrc.unitFile,
   ))
-    if (new DataDir(await installedDataDir("", name)).path === dir.path) inits.openrc.stop(unitOf(name));
+    if (new DataDir(await installedDataDir("", name)).path === dir.path) initSystems.openrc.stop(unitNameOf(name));
 }

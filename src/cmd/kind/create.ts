@@ -34,9 +34,9 @@ async function readConfig(file: string): Promise<KindConfig> {
 }
 
 /** Rewrites a message from `up` to use kind's field names, such as networking.podSubnet instead of --pod-cidr. */
-function withPlaces(message: string, places: Translation["places"]): string {
+function withKindFieldNames(message: string, places: Translation["fieldPaths"]): string {
   const byName = new Map(
-    places.entries().flatMap(([key, place]) => [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, place])),
+    places.entries().flatMap(([key, kindField]) => [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, kindField])),
   );
   return message.replace(/--[\w-]+|\b[a-z]\w+\.\w+/g, (name) => byName.get(name) ?? name);
 }
@@ -55,12 +55,12 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
   if (plan.usesSudo) log(" • Using sudo, because this cluster cannot run rootless here");
   try {
     const { stdout, stderr } = await startCluster(plan, { kubeconfig, verbosity: Math.min(values.verbosity, MAX_VERBOSITY) });
-    log((values.verbosity > 0 ? stdout : "") + withPlaces(stderr, plan.places));
+    log((values.verbosity > 0 ? stdout : "") + withKindFieldNames(stderr, plan.fieldPaths));
   } catch (cause) {
     if (!values.retain) await deleteIfExists(name, kubeconfig).catch((error: Error) => log(error.message));
     const { message } = cause as Error;
     const hint = !values.retain && message.includes(plan.dataDir) ? "\n--retain keeps the log." : "";
-    throw new Error(withPlaces(message, plan.places) + hint, { cause });
+    throw new Error(withKindFieldNames(message, plan.fieldPaths) + hint, { cause });
   }
   log(` ✓ Started Kubernetes ${plan.values.kubernetesVersion} with kubun`);
   await exportKubeconfig(existingCluster(name), kubeconfig);

@@ -23,7 +23,8 @@ export async function deleteIfExists(name: string, kubeconfig: string | undefine
   }
   log(`Deleted nodes: ${quoted(nodeNames(found))}`);
   // The cluster has no record of the files that `export kubeconfig` wrote.
-  if (access) for (const file of userKubeconfigs(kubeconfig || undefined)) await removeFromKubeconfig(file, access.caPem, access.copyId);
+  if (access)
+    for (const file of userKubeconfigs(kubeconfig || undefined)) await removeFromKubeconfig(file, access.caPem, access.restoredClusterId);
 }
 
 export const cluster = subcommand({
@@ -38,11 +39,11 @@ export const clusters = subcommand({
   usage: "NAME...",
   maxArguments: Number.POSITIVE_INFINITY,
   flags: { all: { ...bool(false, "delete all clusters that 'kind get clusters' lists"), short: "A" }, kubeconfig: kubeconfigFlag },
-  async run({ all, kubeconfig }, given) {
-    if (!all && given.length === 0) throw new UsageError("no cluster names provided");
+  async run({ all, kubeconfig }, names) {
+    if (!all && names.length === 0) throw new UsageError("no cluster names provided");
     const deleted: string[] = [];
     // kind reports a failure, goes on, and exits with 0.
-    for (const name of all ? kindClusters().map((each) => each.name) : given)
+    for (const name of all ? kindClusters().map((each) => each.name) : names)
       await deleteIfExists(name, kubeconfig).then(
         () => deleted.push(name),
         (error: Error) => log(error.message),

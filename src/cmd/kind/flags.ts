@@ -1,7 +1,7 @@
 // The flags that several of kind's commands have.
 import { DEFAULT_NAME, findKindCluster, type KindCluster } from "../../cluster/kind/clusters.ts";
 import { kubeconfigToExtend } from "../../cluster/kubeconfig/user-config.ts";
-import { setSubject } from "../../cluster/model/remedy.ts";
+import { setTargetCluster } from "../../cluster/model/remedy.ts";
 import { bool, type Command, type FlagTable, integer, optionalText, UsageError } from "../model/flags.ts";
 
 export const globalFlags = {
@@ -27,6 +27,6 @@ export const kubeconfigFile = (flag: string | undefined): string | undefined => 
 export function existingCluster(flag: string | undefined): KindCluster {
   const found = findKindCluster(clusterName(flag));
   if (!found) throw new UsageError(`no nodes found for cluster "${clusterName(flag)}"; 'kind get clusters' lists the names for --name`);
-  setSubject(found.dir);
+  setTargetCluster(found.dir);
   return found;
 }

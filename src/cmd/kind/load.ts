@@ -2,19 +2,19 @@
 import { engines } from "../../cluster/images/builders/engines.ts";
 import { importArchive } from "../image/import.ts";
 import { loadImages } from "../image/load.ts";
-import type { Destination } from "../image/progress.ts";
-import { openNamedNodes, openTarget } from "../image/targets.ts";
+import type { ImportDestination } from "../image/progress.ts";
+import { openAllNodes, openNamedNodes } from "../image/targets.ts";
 import { type FlagValues, list, UsageError } from "../model/flags.ts";
 import { existingCluster, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";
 
 const flags = { name: nameFlag, nodes: list("NAMES", [], "nodes that get the images (default: all)") };
 
-function destination({ name, nodes }: FlagValues<typeof flags>): Destination {
+function destination({ name, nodes }: FlagValues<typeof flags>): ImportDestination {
   const { dir, cluster } = existingCluster(name);
   return {
-    open: () => (nodes.length > 0 ? openNamedNodes(dir, cluster, nodes) : openTarget({ "data-dir": dir.path })),
-    imported: (image) => log(`Image: "${image}" loaded`),
+    open: () => (nodes.length > 0 ? openNamedNodes(dir, cluster, nodes) : openAllNodes({ "data-dir": dir.path })),
+    onImported: (image) => log(`Image: "${image}" loaded`),
   };
 }
 

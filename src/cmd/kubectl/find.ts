@@ -64,8 +64,8 @@ const withoutPassword = (url: string): string => url.replace(/\/\/[^/]*@/, "//")
 
 /** Downloads a file, and renames it into place only after its checksum has matched. */
 async function download(url: string, file: string): Promise<void> {
-  const published = Buffer.concat(await Array.fromAsync(fetchBytes(`${url}.sha256`))).toString();
-  const expected = /^[0-9a-f]{64}\b/i.exec(published.trim())?.[0].toLowerCase();
+  const checksumFile = Buffer.concat(await Array.fromAsync(fetchBytes(`${url}.sha256`))).toString();
+  const expected = /^[0-9a-f]{64}\b/i.exec(checksumFile.trim())?.[0].toLowerCase();
   if (!expected) throw new Error(`${withoutPassword(url)}.sha256 does not contain a SHA-256 checksum`);
   makeDirectories(dirname(file));
   await writeDurableStream(file, 0o755, async (output) => {

@@ -4,14 +4,14 @@ import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { type ClusterStatus, fetchStatus } from "../../cluster/processes/status-socket.ts";
-import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
+import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
 
 /** The timeout of the status request, in milliseconds. It is long because the main process waits for unresponsive machines. */
 const STATUS_TIMEOUT = 15_000;
 
 /** The control plane that runs on this machine. Throws UsageError if there is none. */
 export async function runningControlPlane(
-  choice: ClusterChoice,
+  choice: ClusterSelector,
 ): Promise<{ dir: DataDir; cluster: ClusterFile & RunState; status: ClusterStatus }> {
   const { dir, cluster } = await findCluster(choice);
   if (cluster.worker) throw new UsageError("this machine is a worker node: run the command on a control plane machine");

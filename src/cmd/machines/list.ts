@@ -16,11 +16,17 @@ interface MachineRow {
   etcd: string;
 }
 
-/** Control plane machines come first. `own` is this machine's node. */
-export function machineRows({ nodes, members = [] }: Pick<ClusterStatus, "nodes" | "members">, own: string): MachineRow[] {
+/** Control plane machines come first. `localNodeName` is this machine's node. */
+export function machineRows({ nodes, members = [] }: Pick<ClusterStatus, "nodes" | "members">, localNodeName: string): MachineRow[] {
   const rows = new Map<string, MachineRow>();
   for (const { name, ready, address } of nodes)
-    rows.set(name, { name, role: name === own ? "control-plane" : "worker", status: ready ? "Ready" : "NotReady", address, etcd: "" });
+    rows.set(name, {
+      name,
+      role: name === localNodeName ? "control-plane" : "worker",
+      status: ready ? "Ready" : "NotReady",
+      address,
+      etcd: "",
+    });
   for (const { name, healthy, etcd, server, etcdUrl } of members) {
     const status = !healthy ? "Unreachable" : etcd === "learner" ? "Joining" : (rows.get(name)?.status ?? "NotReady");
     rows.set(name, { name, role: "control-plane", status, address: URL.parse(server || etcdUrl)?.hostname ?? "", etcd });

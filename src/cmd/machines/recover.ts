@@ -2,7 +2,7 @@
 
 import { hasQuorum, storedPeers } from "../../cluster/control-plane/machines/admin.ts";
 import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
-import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
+import { PRE_RECOVERY_DIR, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
@@ -39,7 +39,7 @@ export default command({
     // Recovery starts a new cluster generation, and a node process must restart to switch generations.
     await terminateGroup(dir, "node");
     await recoverStore(dir);
-    process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.
+    process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(PRE_RECOVERY_DIR)}.
 
 1. Start it with ${startRemedy()}, or start its service.
 2. Keep the other control plane machines${lost.length > 0 ? ` (${lost.join(", ")})` : ""} off, and remove each with ${remedy("machines remove MACHINE")}.

@@ -4,9 +4,9 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { nodes, persistentVolumes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { adminApi, etcdMembersOf, PROBE_TIMEOUT } from "../../cluster/control-plane/machines/admin.ts";
-import { deleteRecord, readRecords } from "../../cluster/control-plane/machines/records.ts";
-import { removeMember, untilEndpointGone } from "../../cluster/control-plane/machines/removal.ts";
-import { checkDeletion, describe } from "../../cluster/deletion.ts";
+import { deleteRecord, readMachineRecords } from "../../cluster/control-plane/machines/records.ts";
+import { removeMember, waitForEndpointRemoval } from "../../cluster/control-plane/machines/removal.ts";
+import { checkDeletion, describeTarget } from "../../cluster/deletion.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
@@ -37,7 +37,7 @@ export default command({
   usage: "MACHINE",
   examples: [["kubun machines remove node-2", "Remove a dead machine; run it on a control plane machine"]],
   maxArguments: 1,
-  async words(values) {
+  async validArgs(values) {
     const { nodes, members = [] } = (await runningControlPlane(values)).status;
     return [...new Set([...members, ...nodes].map(({ name }) => name))];
   },
@@ -55,7 +55,7 @@ export default command({
     if (!member && !status.nodes.some((node) => node.name === name))
       throw new UsageError(`the cluster has no machine named ${name}: see ${remedy("machines list")}`);
     using api = adminApi(dir, cluster, [cluster.server]);
-    const records = await readRecords(api);
+    const records = await readMachineRecords(api);
     const node = await resource(api, nodes).get(name).catch(ignoreNotFound);
     const volumes = node ? await volumesOn(api, node) : [];
     if (member ? member.healthy : volumes.length > 0 && (await responds(api, name))) {
@@ -71,10 +71,10 @@ export default command({
     await removeNode(api, name);
     const address = records.get(name)?.endpoint;
     if (address)
-      await untilEndpointGone(api, address).catch(() =>
+      await waitForEndpointRemoval(api, address).catch(() =>
         process.stderr.write(`warning: ${address} is still an endpoint of the kubernetes Service: make sure that ${name} is stopped\n`),
       );
-    process.stdout.write(`removed ${name} from ${describe(dir, cluster)}\n`);
+    process.stdout.write(`removed ${name} from ${describeTarget(dir, cluster)}\n`);
     if (volumes.length > 0)
       process.stdout.write(
         `The data of the PersistentVolumes ${volumes.join(", ")} stays on it, and their pods wait until it joins again.\n`,

@@ -7,20 +7,20 @@ import { currentContext, kubectlConfig } from "../../cluster/kubeconfig/user-con
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
-import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster, whyMissing } from "./find-cluster.ts";
+import { type ClusterSelector, clusterFlags, locateCluster, missingClusterMessage, selectedCluster } from "./find-cluster.ts";
 import { text, UsageError } from "./flags.ts";
-import { clusterConfig } from "./shared-flags.ts";
+import { clusterKubeconfigFlag } from "./shared-flags.ts";
 
 /**
  * Returns the client configuration for the cluster that a flag selects. Without a flag, uses the cluster that `kubun status` shows if it is
  * running, or else kubectl's.
  */
-export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
-  const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
-  if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
+export async function apiConfig(kubeconfig: string, selector: ClusterSelector): Promise<RestConfig> {
+  const isDirGiven = selector.name !== undefined || selector["data-dir"] !== undefined;
+  if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${selector.name ? "name" : "data-dir"} cannot be used together`);
   if (kubeconfig) return loadKubeconfig(kubeconfig);
   // If several clusters run, kubectl's context may still point to a different one.
-  const located = await locateCluster(choice).catch(() => chosenCluster(choice));
+  const located = await locateCluster(selector).catch(() => selectedCluster(selector));
   const { dir } = located;
   const cluster = dir.read();
   if (isRunning(cluster)) {
@@ -28,7 +28,7 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
     const { file, context } = await readableKubeconfig(dir, cluster);
     return loadKubeconfig(file, { context });
   }
-  if (isDirGiven && !cluster) throw new Error(whyMissing(located));
+  if (isDirGiven && !cluster) throw new Error(missingClusterMessage(located));
   const notRunning = cluster ? `${clusterTitle(dir)} is not running` : `no cluster is running in ${dir.path}`;
   if (isDirGiven) throw new Error(`${notRunning}; start it with ${startRemedy()}`);
   return kubectlConfig().catch((error: Error) => {
@@ -42,14 +42,16 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
 export const apiFlags = {
   ...clusterFlags,
   name: { ...clusterFlags.name, help: "name, ID or context of a cluster on this machine, instead of --kubeconfig" },
-  kubeconfig: clusterConfig,
+  kubeconfig: clusterKubeconfigFlag,
 };
 
-export type ApiChoice = ClusterChoice & { kubeconfig: string };
+export type ApiSelector = ClusterSelector & { kubeconfig: string };
 
 /** The configuration that `apiFlags` select. */
-export const selectedConfig = (choice: ApiChoice): Promise<RestConfig> =>
-  (choice.name ?? choice["data-dir"]) === undefined ? defaultConfig(choice.kubeconfig || undefined) : apiConfig(choice.kubeconfig, choice);
+export const selectedConfig = (selector: ApiSelector): Promise<RestConfig> =>
+  (selector.name ?? selector["data-dir"]) === undefined
+    ? defaultConfig(selector.kubeconfig || undefined)
+    : apiConfig(selector.kubeconfig, selector);
 
 export const userKubeconfig = text(
   "FILE",
@@ -58,13 +60,13 @@ export const userKubeconfig = text(
 );
 
 /** Like `apiConfig`, but $KUBECONFIG takes precedence over an inferred cluster, because it determines the user's identity. */
-export function userConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
-  const isChosen = kubeconfig || choice.name || choice["data-dir"] || process.env.KUBUN_CLUSTER;
-  return !isChosen && process.env.KUBECONFIG ? kubectlConfig() : apiConfig(kubeconfig, choice);
+export function userConfig(kubeconfig: string, selector: ClusterSelector): Promise<RestConfig> {
+  const isChosen = kubeconfig || selector.name || selector["data-dir"] || process.env.KUBUN_CLUSTER;
+  return !isChosen && process.env.KUBECONFIG ? kubectlConfig() : apiConfig(kubeconfig, selector);
 }
 
 /** For a command that works with any Kubernetes cluster: without a flag, kubectl's current context comes first. */
-export async function anyClusterConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
-  const isChosen = kubeconfig || choice.name || choice["data-dir"];
-  return !isChosen && (await currentContext()) ? kubectlConfig() : userConfig(kubeconfig, choice);
+export async function anyClusterConfig(kubeconfig: string, selector: ClusterSelector): Promise<RestConfig> {
+  const isChosen = kubeconfig || selector.name || selector["data-dir"];
+  return !isChosen && (await currentContext()) ? kubectlConfig() : userConfig(kubeconfig, selector);
 }

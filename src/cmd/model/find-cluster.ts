@@ -1,20 +1,27 @@
 // How every command finds its cluster.
 import { existsSync } from "node:fs";
 import { INSTALLED_CLUSTER, type KnownCluster, knownClusters } from "../../cluster/catalog/catalog.ts";
-import { byContextName, byName, flagFor, infer, inferToStop, noClusterMessage } from "../../cluster/catalog/select.ts";
+import {
+  findByContextName,
+  findByName,
+  flagFor,
+  inferCluster,
+  inferClusterToStop,
+  noClusterMessage,
+} from "../../cluster/catalog/select.ts";
 import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/owner.ts";
-import { remedy, setSubject, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
-import { namedDir } from "../../cluster/model/state-dir.ts";
+import { remedy, setTargetCluster, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
+import { namedClusterDir } from "../../cluster/model/state-dir.ts";
 import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
 import { dataDir } from "./shared-flags.ts";
 
-export const clusterName = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
+export const clusterNameFlag = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
 
 /** An unnamed cluster's context name is derived from its directory, so it may have characters that a cluster name may not. */
 const CONTEXT_NAME = /^kubun-[\p{L}\p{N}._-]+$/u;
@@ -25,7 +32,7 @@ export const clusterNames = (): string[] => knownClusters().flatMap(({ name, id 
 /** The flags of commands that work on an existing cluster. */
 export const clusterFlags = {
   name: {
-    ...clusterName(
+    ...clusterNameFlag(
       "name, ID or context of the cluster (default: $KUBUN_CLUSTER, ./.kubun, kubectl's current context, or the only one running)",
     ),
     parse: (text: string): string | undefined => (CONTEXT_NAME.test(text) ? text : parseClusterName(text)),
@@ -33,12 +40,12 @@ export const clusterFlags = {
   "data-dir": optionalText("DIR", "data directory of the cluster, instead of --name"),
 };
 
-export interface ClusterChoice {
+export interface ClusterSelector {
   name?: string | undefined;
   "data-dir"?: string | undefined;
 }
 
-export interface Located {
+export interface LocatedCluster {
   /** The data directory, which may not hold a cluster. */
   dir: DataDir;
   /** The name that the user gave. */
@@ -46,13 +53,13 @@ export interface Located {
   /** Set if the cluster still runs but its data directory is gone. */
   orphan?: ClusterFile;
   /** If the cluster was inferred, the flag that would select it explicitly. */
-  inferred?: string;
+  inferredSelector?: string;
 }
 
 /** The flags, or else KUBUN_CLUSTER, which is a name or, with a slash in it, a directory. */
-function withEnvironment(choice: ClusterChoice): ClusterChoice {
+function withEnvironment(selector: ClusterSelector): ClusterSelector {
   const { KUBUN_CLUSTER: text = "" } = process.env;
-  if (choice.name !== undefined || choice["data-dir"] !== undefined || text === "") return choice;
+  if (selector.name !== undefined || selector["data-dir"] !== undefined || text === "") return selector;
   if (text.includes("/")) return { "data-dir": text };
   try {
     return { name: parseClusterName(text) };
@@ -61,22 +68,22 @@ function withEnvironment(choice: ClusterChoice): ClusterChoice {
   }
 }
 
-const locatedAt = ({ path, state, cluster }: KnownCluster): Located => ({
+const locatedAt = ({ path, state, cluster }: KnownCluster): LocatedCluster => ({
   dir: new DataDir(path),
   ...(state === "orphaned" ? { orphan: cluster } : {}),
 });
 
-function atPath(path: string): Located {
+function atPath(path: string): LocatedCluster {
   const dir = new DataDir(path);
   if (existsSync(dir.file("cluster.json"))) return { dir };
   return { dir, orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster };
 }
 
 /** If both flags are given, the directory must not belong to a cluster with another name. */
-function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
+function resolveChoice({ name, "data-dir": path }: ClusterSelector): LocatedCluster {
   if (name === undefined) return atPath(path ?? dataDir.fallback);
-  const known = byName(knownClusters(), name);
-  if (path === undefined) return { ...(known ? locatedAt(known) : atPath(namedDir(name))), name: known ? known.name : name };
+  const known = findByName(knownClusters(), name);
+  if (path === undefined) return { ...(known ? locatedAt(known) : atPath(namedClusterDir(name))), name: known ? known.name : name };
   const located = atPath(path);
   if (known && known.path !== located.dir.path)
     throw new UsageError(`--name ${name} is the cluster in ${known.path}, not the one in --data-dir ${located.dir.path}`);
@@ -87,57 +94,61 @@ function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
 }
 
 /** Records the selected cluster, so that commands suggested in messages include its --name or --data-dir. */
-function recordAsSubject(located: Located, isImplicit: boolean): Located {
-  setSubject({ path: located.dir.path, name: located.orphan?.id ?? (storedCluster(located.dir) ? undefined : located.name), isImplicit });
+function recordAsTarget(located: LocatedCluster, isImplicit: boolean): LocatedCluster {
+  setTargetCluster({
+    path: located.dir.path,
+    name: located.orphan?.id ?? (storedCluster(located.dir) ? undefined : located.name),
+    isImplicit,
+  });
   return located;
 }
 
 /** Returns the cluster selected by a flag or KUBUN_CLUSTER, or else ./.kubun. Unlike `locateCluster`, it never infers a cluster. */
-export function chosenCluster(choice: ClusterChoice): Located {
-  const effective = withEnvironment(choice);
-  return recordAsSubject(resolveChoice(effective), effective !== choice);
+export function selectedCluster(selector: ClusterSelector): LocatedCluster {
+  const effective = withEnvironment(selector);
+  return recordAsTarget(resolveChoice(effective), effective !== selector);
 }
 
 /**
  * Finds the cluster by the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, or the only one running.
  *
- * @param stops the command stops the cluster, so fewer clusters are inferred (see `inferToStop`)
+ * @param stops the command stops the cluster, so fewer clusters are inferred (see `inferClusterToStop`)
  * @param deletes the command deletes the cluster, so context names are not resolved: a script that passes "kubun-dev" must not delete "dev"
  * @throws UsageError if several clusters match
  */
-export async function locateCluster(choice: ClusterChoice, { stops = false, deletes = false } = {}): Promise<Located> {
-  const { name, "data-dir": path } = withEnvironment(choice);
-  const chosen = chosenCluster(choice);
+export async function locateCluster(selector: ClusterSelector, { stops = false, deletes = false } = {}): Promise<LocatedCluster> {
+  const { name, "data-dir": path } = withEnvironment(selector);
+  const chosen = selectedCluster(selector);
   if (path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
   const known = knownClusters();
   if (name !== undefined) {
-    const contextCluster = deletes ? undefined : byContextName(known, name);
-    return contextCluster ? recordAsSubject(locatedAt(contextCluster), name !== choice.name) : chosen;
+    const contextCluster = deletes ? undefined : findByContextName(known, name);
+    return contextCluster ? recordAsTarget(locatedAt(contextCluster), name !== selector.name) : chosen;
   }
   if (known.length === 0) return chosen;
-  const found = (stops ? inferToStop : infer)(known, await currentContext(), realPath(INSTALLED_CLUSTER));
-  return found ? recordAsSubject({ ...locatedAt(found), inferred: flagFor(found) }, true) : chosen;
+  const found = (stops ? inferClusterToStop : inferCluster)(known, await currentContext(), realPath(INSTALLED_CLUSTER));
+  return found ? recordAsTarget({ ...locatedAt(found), inferredSelector: flagFor(found) }, true) : chosen;
 }
 
 /** Explains why the located directory has no usable cluster, and what to do. */
-export function whyMissing({ dir, name, orphan }: Located): string {
+export function missingClusterMessage({ dir, name, orphan }: LocatedCluster): string {
   if (!orphan) return noClusterMessage(name ? `no cluster named ${name}` : `no cluster in ${dir.path}`, knownClusters());
   const down = remedy("down");
   return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
 }
 
 /** The cluster that a command works on, running or not. Throws UsageError if there is none. */
-export async function findCluster(choice: ClusterChoice): Promise<{ dir: DataDir; cluster: ClusterFile }> {
-  const located = await locateCluster(choice);
+export async function findCluster(selector: ClusterSelector): Promise<{ dir: DataDir; cluster: ClusterFile }> {
+  const located = await locateCluster(selector);
   const cluster = located.orphan ? undefined : located.dir.read();
-  if (!cluster) throw new UsageError(whyMissing(located));
+  if (!cluster) throw new UsageError(missingClusterMessage(located));
   return { dir: located.dir, cluster };
 }
 
 /** Where `up` creates or finds its cluster. Throws UsageError if it must not start there. */
-export function clusterToStart(choice: ClusterChoice): Located {
-  const located = chosenCluster(choice);
-  if (isRunning(located.orphan)) throw new UsageError(whyMissing(located));
+export function clusterToStart(selector: ClusterSelector): LocatedCluster {
+  const located = selectedCluster(selector);
+  if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
   if (dir.read()?.worker) throw new UsageError(`${dir.path} holds a worker node of another cluster: ${startRemedy()} starts it`);
   if (isMachineRoot() && name && isUsersCluster(dir.read()))

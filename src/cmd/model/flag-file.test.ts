@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { controlPlaneGatesOption } from "../../api/features/option.ts";
 import kubelet from "../kubelet.ts";
-import { withConfigFlag, withFile } from "./flag-file.ts";
+import { mergeConfigFile, withConfigFlag } from "./flag-file.ts";
 import { type AnyCommand, bool, command, integer, list, parseFlags, text } from "./flags.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-flags-"));
@@ -28,7 +28,7 @@ const up = withConfigFlag(
 
 const read = (content: string, argv: string[] = [], of: AnyCommand = up) => {
   writeFileSync(file, content);
-  return withFile(of, parseFlags(of, ["--config", file, ...argv]));
+  return mergeConfigFile(of, parseFlags(of, ["--config", file, ...argv]));
 };
 
 test("a flag file is equivalent to flags, with YAML lists and maps", async () => {
@@ -74,7 +74,7 @@ for (const [content, message] of wrong)
   });
 
 test("a missing file is named in the error", async () => {
-  await expect(withFile(up, parseFlags(up, ["--config=/nowhere.yaml"]))).rejects.toThrow("/nowhere.yaml");
+  await expect(mergeConfigFile(up, parseFlags(up, ["--config=/nowhere.yaml"]))).rejects.toThrow("/nowhere.yaml");
 });
 
 test("a component reads its own kind of configuration file, which a flag file may name", async () => {

@@ -4,7 +4,7 @@ import { closestMatch } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
 import { kebabCase } from "../../api/options/settings.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { type AnyCommand, type Flag, type FlagTable, optionalText, type Parsed, UsageError } from "./flags.ts";
+import { type AnyCommand, type Flag, type FlagTable, optionalText, type ParsedFlags, UsageError } from "./flags.ts";
 
 const configFlag = optionalText("FILE", 'YAML file with one flag per line, such as "v: 2"; command-line flags take precedence');
 
@@ -21,14 +21,18 @@ export interface FlagSource {
 }
 
 /** Merges flags from the command line and a file. The command line takes precedence. */
-export function overlay(flags: FlagTable, line: FlagSource, file: FlagSource): { values: Record<string, unknown>; given: Set<string> } {
-  const values = { ...line.values };
+export function mergeFlagSources(
+  flags: FlagTable,
+  commandLine: FlagSource,
+  file: FlagSource,
+): { values: Record<string, unknown>; given: Set<string> } {
+  const values = { ...commandLine.values };
   for (const name of file.given) {
     const { merge, mergesWithConfig } = flags[name]!;
-    if (!line.given.has(name)) values[name] = file.values[name];
-    else if (merge && mergesWithConfig) values[name] = merge(file.values[name], line.values[name]);
+    if (!commandLine.given.has(name)) values[name] = file.values[name];
+    else if (merge && mergesWithConfig) values[name] = merge(file.values[name], commandLine.values[name]);
   }
-  return { values, given: new Set([...file.given, ...line.given]) };
+  return { values, given: new Set([...file.given, ...commandLine.given]) };
 }
 
 /**
@@ -37,7 +41,7 @@ export function overlay(flags: FlagTable, line: FlagSource, file: FlagSource): {
  *
  * @throws UsageError that names the line of the file
  */
-export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
+export async function mergeConfigFile(c: AnyCommand, parsed: ParsedFlags): Promise<ParsedFlags> {
   const path = parsed.values.config;
   if (typeof path !== "string" || path === "" || parsed.help) return parsed;
   let text: string;
@@ -51,8 +55,11 @@ export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
   if (text.trim() === "") process.stderr.write(`kubun: warning: --config ${path} is empty\n`);
   const file = await readFlags(c, path, text);
   // The flag file may set `config` to a component configuration file.
-  const line = { values: { ...parsed.values, config: undefined }, given: new Set([...parsed.given].filter((name) => name !== "config")) };
-  return { ...parsed, ...overlay(c.flags, line, file) };
+  const commandLine = {
+    values: { ...parsed.values, config: undefined },
+    given: new Set([...parsed.given].filter((name) => name !== "config")),
+  };
+  return { ...parsed, ...mergeFlagSources(c.flags, commandLine, file) };
 }
 
 /** Whether YAML or JSON has a `kind` or an `apiVersion`. An invalid file that mentions one counts, so that the component's parser reports the error. */

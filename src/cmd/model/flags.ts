@@ -17,7 +17,7 @@ export type FlagTable = Record<string, Flag<unknown>>;
 export type FlagValues<F extends FlagTable> = { [K in keyof F]: F[K] extends Flag<infer T> ? T : never };
 
 /** The raw values of each flag, one for each time that it was given. */
-export type FlagTexts = ReadonlyMap<string, readonly string[]>;
+export type RawFlagValues = ReadonlyMap<string, readonly string[]>;
 
 /** `--v` and `-v`: how much is logged, as in every Kubernetes component. */
 export const verbosity: Flag<number> = {
@@ -54,7 +54,7 @@ export interface Command<F extends FlagTable> {
   /** The progress message: "stopping the cluster". */
   readonly progressMessage?: string;
   /** Shell completions for the argument after `args`, given the flags that were typed so far. */
-  words?(values: FlagValues<F>, args: readonly string[]): readonly string[] | Promise<readonly string[]>;
+  validArgs?(values: FlagValues<F>, args: readonly string[]): readonly string[] | Promise<readonly string[]>;
   /** Shell completions from the program that gets its arguments. The last of `args` is being typed. */
   complete?(values: FlagValues<F>, args: readonly string[]): Promise<Candidates>;
   /** Paragraphs that help prints below the summary, with their line breaks. */
@@ -67,7 +67,7 @@ export interface Command<F extends FlagTable> {
    * Adjusts the flags before `kubun install` saves them. For example, paths become absolute, since the service runs in another directory.
    * A flag with an empty list of values is removed from the settings file.
    */
-  forService?(texts: FlagTexts): Promise<FlagTexts>;
+  adjustServiceFlags?(texts: RawFlagValues): Promise<RawFlagValues>;
   run(values: FlagValues<F>, args: string[], given: ReadonlySet<keyof F>): Promise<number | void>;
 }
 
@@ -84,9 +84,10 @@ export function withSettings(command: string, flags: FlagTable, settings: Option
   return { ...options, ...flags };
 }
 
-export interface Parsed {
+export interface ParsedFlags {
   values: Record<string, unknown>;
   args: string[];
+  /** The names of the flags that the user set explicitly. */
   given: Set<string>;
   help: boolean;
 }
@@ -95,7 +96,7 @@ export interface Parsed {
 export function parseFlags(
   c: Pick<AnyCommand, "name" | "flags" | "maxArguments" | "forwardsArguments" | "suggestions">,
   argv: readonly string[],
-): Parsed {
+): ParsedFlags {
   const shorts = new Map(Object.entries(c.flags).flatMap(([name, f]) => (f.short ? [[f.short, name] as const] : [])));
   const values: Record<string, unknown> = Object.fromEntries(Object.entries(c.flags).map(([k, f]) => [k, f.fallback]));
   const given = new Set<string>();
@@ -117,21 +118,21 @@ export function parseFlags(
     }
     const long = arg.startsWith("--");
     const eq = arg.indexOf("=");
-    const written = arg.slice(long ? 2 : 1, eq < 0 ? undefined : eq).replaceAll("_", "-");
-    if (written === "help" || (!long && written === "h")) {
+    const rawName = arg.slice(long ? 2 : 1, eq < 0 ? undefined : eq).replaceAll("_", "-");
+    if (rawName === "help" || (!long && rawName === "h")) {
       help = true;
       continue;
     }
     // A short flag can have its value attached, as in "-v2" or "-ojson".
-    const letter = long || c.flags[written] ? undefined : shorts.get(written[0] ?? "");
-    const attached = letter !== undefined && written.length > 1 && !c.flags[letter]!.boolean;
-    const name = attached ? letter : c.flags[written] ? written : long ? undefined : shorts.get(written);
+    const letter = long || c.flags[rawName] ? undefined : shorts.get(rawName[0] ?? "");
+    const attached = letter !== undefined && rawName.length > 1 && !c.flags[letter]!.boolean;
+    const name = attached ? letter : c.flags[rawName] ? rawName : long ? undefined : shorts.get(rawName);
     const flag = name === undefined ? undefined : c.flags[name];
     if (!flag && c.forwardsArguments === "flags too") {
       args.push(...argv.slice(i));
       break;
     }
-    if (!flag || name === undefined) throw unknownFlag(c, arg.slice(0, eq < 0 ? undefined : eq), written);
+    if (!flag || name === undefined) throw unknownFlag(c, arg.slice(0, eq < 0 ? undefined : eq), rawName);
     let value = attached ? arg.slice(2).replace(/^=/, "") : eq < 0 ? undefined : arg.slice(eq + 1);
     if (value === undefined) {
       const next = argv[i + 1];
@@ -157,11 +158,11 @@ export function parseFlags(
   return { values, args, given, help };
 }
 
-function unknownFlag(c: Pick<AnyCommand, "name" | "flags" | "suggestions">, arg: string, written: string): UsageError {
+function unknownFlag(c: Pick<AnyCommand, "name" | "flags" | "suggestions">, arg: string, rawName: string): UsageError {
   const known = Object.entries(c.flags).flatMap(([name, flag]) => (flag.hidden ? [] : [name]));
   // A single letter is too little for a suggestion, unless only one flag begins with it.
-  const prefixMatches = known.filter((name) => name.startsWith(written));
-  const name = written.length > 1 ? closestMatch(written, known) : prefixMatches.length === 1 ? prefixMatches[0] : undefined;
+  const prefixMatches = known.filter((name) => name.startsWith(rawName));
+  const name = rawName.length > 1 ? closestMatch(rawName, known) : prefixMatches.length === 1 ? prefixMatches[0] : undefined;
   const suggestion = c.suggestions?.[arg] ?? (name && `--${name}`);
   const hint = suggestion ? `did you mean ${suggestion}?` : seeHelp(c.name);
   return new UsageError(`unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`);

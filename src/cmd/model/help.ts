@@ -1,7 +1,7 @@
 // The text of `--help`.
 import { displayName } from "../../cluster/model/component-names.ts";
 import type { AnyCommand, Flag } from "./flags.ts";
-import { namesOf, type Row } from "./row.ts";
+import { type CommandEntry, namesOf } from "./row.ts";
 
 /** The maximum width of the flag column. The description of a longer flag starts on the next line. */
 const MAX_FLAG_WIDTH = 32;
@@ -45,7 +45,7 @@ const shellLines = (call: string, width: number): string[] =>
   fill(call.split(/ (?=-)/), width - 4).map((line, i, all) => `${i > 0 ? "  " : ""}${line}${i < all.length - 1 ? " \\" : ""}`);
 
 /** The default as help shows it; empty for none, false and 0. */
-export function shownDefault(flag: Flag<unknown>): string {
+export function formatDefault(flag: Flag<unknown>): string {
   const { fallback } = flag;
   if (fallback === undefined) return "";
   if (flag.show) return flag.show(fallback);
@@ -57,9 +57,9 @@ export function shownDefault(flag: Flag<unknown>): string {
 export const section = (title: string, lines: readonly string[]): string =>
   lines.length === 0 ? "" : `\n${title}:\n${lines.map((line) => `${" ".repeat(INDENT)}${line}\n`).join("")}`;
 
-/** Commands with their summaries for a `section`, aligned as if all of `among` were listed. */
-export function commandLines(rows: readonly Row[], width: number, among: readonly Row[] = rows): string[] {
-  const left = Math.max(...among.map(({ name }) => displayName(name).length));
+/** Commands with their summaries for a `section`, aligned as if all of `alignWith` were listed. */
+export function commandLines(rows: readonly CommandEntry[], width: number, alignWith: readonly CommandEntry[] = rows): string[] {
+  const left = Math.max(...alignWith.map(({ name }) => displayName(name).length));
   return rows.flatMap(({ name, summary }) => wrapAfter(`${displayName(name).padEnd(left)}  `, summary, width - INDENT));
 }
 
@@ -68,8 +68,8 @@ type NamedFlag = readonly [name: string, flag: Flag<unknown>];
 function flagLines(flags: readonly NamedFlag[], width: number): string[] {
   const rows = flags.map(([name, f]) => {
     const left = `${f.short && f.short !== name ? `-${f.short}, ` : "    "}${name.length === 1 ? "-" : "--"}${name}${f.placeholder ? ` ${f.placeholder}` : ""}`;
-    const shown = shownDefault(f);
-    return [left, `${f.help}${shown === "" ? "" : ` (default ${shown})`}`] as const;
+    const defaultText = formatDefault(f);
+    return [left, `${f.help}${defaultText === "" ? "" : ` (default ${defaultText})`}`] as const;
   });
   const column = Math.min(Math.max(0, ...rows.map(([left]) => left.length)), MAX_FLAG_WIDTH, Math.floor(width * 0.35));
   return rows.flatMap(([left, text]) => {
@@ -81,15 +81,15 @@ function flagLines(flags: readonly NamedFlag[], width: number): string[] {
 /** The common flags are those that the examples use, in their order. */
 function flagSections({ flags, examples = [] }: AnyCommand, width: number): string {
   const all = Object.entries(flags).filter(([, flag]) => !flag.hidden);
-  const used = examples.flatMap(([call]) => [...call.matchAll(/ --?([\w-]+)/g)].map(([, written]) => written));
-  const common = new Set(used.flatMap((written) => all.filter(([name, { short }]) => name === written || short === written)));
+  const used = examples.flatMap(([call]) => [...call.matchAll(/ --?([\w-]+)/g)].map(([, flagName]) => flagName));
+  const common = new Set(used.flatMap((flagName) => all.filter(([name, { short }]) => name === flagName || short === flagName)));
   if (all.length <= MAX_UNSORTED_FLAGS || common.size === 0) return section("Flags", flagLines(all, width));
   const others = all.filter((entry) => !common.has(entry));
   return section("Common flags", flagLines([...common], width)) + section("Other flags", flagLines(others, width));
 }
 
 /** @param commands the command table, for aliases and subcommands */
-export function helpText(c: AnyCommand, width: number, commands: readonly Row[] = []): string {
+export function helpText(c: AnyCommand, width: number, commands: readonly CommandEntry[] = []): string {
   const name = displayName(c.name);
   // Flags come first where the arguments are another command line.
   const usage = ["kubun", name, ...(c.forwardsArguments || c.usage?.includes(" -- ") ? ["[flags]", c.usage] : [c.usage, "[flags]"])].filter(

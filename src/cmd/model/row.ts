@@ -1,7 +1,7 @@
 import type { AnyCommand } from "./flags.ts";
 
 /** An entry of the command table: the metadata that is available without importing the command's module. */
-export interface Row {
+export interface CommandEntry {
   readonly name: string;
   readonly summary: string;
   /** Also accepted as the last word of `name`: "ls" for "image list". */
@@ -9,15 +9,15 @@ export interface Row {
   /** The command manages containers or kernel networking through Bun-only APIs. */
   readonly needsBun?: true;
   /** The command loads most of kubun, so it has much code to release when idle. */
-  readonly isLarge?: true;
+  readonly releasesMemoryWhenIdle?: true;
   load(): Promise<AnyCommand>;
 }
 
 /** Every way to write the command. */
-export const namesOf = ({ name, aliases = [] }: Row): string[] => [name, ...aliases.map((alias) => name.replace(/\S+$/, alias))];
+export const namesOf = ({ name, aliases = [] }: CommandEntry): string[] => [name, ...aliases.map((alias) => name.replace(/\S+$/, alias))];
 
 /** A command that runs until it is stopped. */
-export interface Service extends Row {
+export interface Service extends CommandEntry {
   /** The description in service listings. */
   readonly service: string;
 }

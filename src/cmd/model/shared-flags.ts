@@ -13,7 +13,7 @@ export const clientFlags = {
 };
 
 /** For commands that query a cluster. */
-export const clusterConfig = text("FILE", "", "kubeconfig file of the cluster (default: $KUBECONFIG or ~/.kube/config)");
+export const clusterKubeconfigFlag = text("FILE", "", "kubeconfig file of the cluster (default: $KUBECONFIG or ~/.kube/config)");
 
 /** For Calico's per-node components. */
 export const calicoNodeFlags = {

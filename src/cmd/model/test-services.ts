@@ -1,10 +1,10 @@
 // How `kubun clock` and `kubun fault` call proto/kubun/test.
 
 import { Code, RpcError, type Services, servicesOf } from "../../client/services.ts";
-import { type ApiChoice, selectedConfig } from "./api-config.ts";
+import { type ApiSelector, selectedConfig } from "./api-config.ts";
 import { UsageError } from "./flags.ts";
 
-export async function withTestServices<T>(choice: ApiChoice, call: (services: Services) => Promise<T>): Promise<T> {
+export async function withTestServices<T>(choice: ApiSelector, call: (services: Services) => Promise<T>): Promise<T> {
   using services = servicesOf(await selectedConfig(choice));
   try {
     return await call(services);

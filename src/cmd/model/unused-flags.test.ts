@@ -4,12 +4,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { flagsByField, type Options } from "../../api/options/settings.ts";
 import { apiServerFlags } from "../../cluster/components/apiserver/flags.ts";
-import { managerFlags } from "../../cluster/components/controller-manager.ts";
+import { controllerManagerFlags } from "../../cluster/components/controller-manager.ts";
 import { kubeletFlags } from "../../cluster/components/kubelet.ts";
 import { resolveArguments } from "../../cluster/components/model/arguments.ts";
 import {
   checkUnused,
-  each,
+  forFlags,
   ignoredBoolean,
   ignoredFlag,
   rejectedFlag,
@@ -20,7 +20,7 @@ import { schedulerFlags } from "../../cluster/components/scheduler.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../../flannel/subnets/settings.ts";
 import { storeOptions } from "../../store/member/settings.ts";
-import { unused as unusedByEtcd } from "../store/unused.ts";
+import { unusedEtcdFlags as unusedByEtcd } from "../store/unused.ts";
 import { commands } from "../table.ts";
 import { parseFlags } from "./flags.ts";
 
@@ -68,7 +68,7 @@ describe("flags of Kubernetes 1.35", () => {
 test("an unimplemented flag causes a warning, is ignored if it has its default, or is rejected", () => {
   const unused = {
     "a-period": ignoredFlag("it is always a minute", "1m"),
-    ...each("b c", ignoredBoolean("there is none", "false")),
+    ...forFlags("b c", ignoredBoolean("there is none", "false")),
     "audit-file": rejectedFlag("there is no audit log"),
     strict: rejectedIfTrue("it is never strict"),
   };
@@ -83,16 +83,16 @@ test("an unimplemented flag causes a warning, is ignored if it has its default, 
 });
 
 describe("every flag has an effect or a warning", () => {
-  const components = [apiServerFlags, managerFlags, schedulerFlags, kubeletFlags, proxyFlags];
+  const components = [apiServerFlags, controllerManagerFlags, schedulerFlags, kubeletFlags, proxyFlags];
   const flagsOfCommand = async (name: string) => (await commands.find((c) => c.name === name)!.load()).flags;
 
   test.each([...components, { name: "store", unused: unusedByEtcd }])(
     "$name gives the reason for each that it lacks",
     async (component) => {
       const flags = await flagsOfCommand(component.name);
-      for (const [name, { why, boolean, silent }] of Object.entries(component.unused)) {
-        expect(flags[name]!.help, `${name} is implemented, so its row is false`).toBe(why);
-        const value = boolean ? String(!silent.includes("true")) : "7";
+      for (const [name, { reason, boolean, acceptedValues }] of Object.entries(component.unused)) {
+        expect(flags[name]!.help, `${name} is implemented, so its row is false`).toBe(reason);
+        const value = boolean ? String(!acceptedValues.includes("true")) : "7";
         const logged: string[] = [];
         try {
           if ("managed" in component)
@@ -101,7 +101,7 @@ describe("every flag has an effect or a warning", () => {
         } catch (error) {
           logged.push((error as Error).message);
         }
-        expect(logged, name).toEqual([expect.stringContaining(why)]);
+        expect(logged, name).toEqual([expect.stringContaining(reason)]);
       }
     },
   );

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { whileWorking } from "./working.ts";
+import { withProgressMessages } from "./working.ts";
 
 test("slow work prints progress on a terminal, but quick work and pipes get none", async () => {
   const lines: string[] = [];
@@ -8,9 +8,9 @@ test("slow work prints progress on a terminal, but quick work and pipes get none
     lines.push(text);
     if (lines.length === 2) printed.resolve();
   };
-  expect(await whileWorking("stopping", () => printed.promise.then(() => 7), { isTTY: true, write }, 1)).toBe(7);
+  expect(await withProgressMessages("stopping", () => printed.promise.then(() => 7), { isTTY: true, write }, 1)).toBe(7);
   expect(lines).toEqual(["… stopping, 2 s\n", "… stopping, 12 s\n"]);
-  await whileWorking("stopping", async () => {}, { isTTY: true, write }, 1);
-  await whileWorking("stopping", () => Bun.sleep(5), { write }, 1);
+  await withProgressMessages("stopping", async () => {}, { isTTY: true, write }, 1);
+  await withProgressMessages("stopping", () => Bun.sleep(5), { write }, 1);
   expect(lines).toHaveLength(2);
 });

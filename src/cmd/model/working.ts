@@ -10,7 +10,12 @@ interface Screen {
 }
 
 /** Prints the elapsed time periodically until `work` settles. Silent without a TTY. */
-export async function whileWorking<T>(what: string, work: () => Promise<T>, screen: Screen = process.stderr, second = 1000): Promise<T> {
+export async function withProgressMessages<T>(
+  what: string,
+  work: () => Promise<T>,
+  screen: Screen = process.stderr,
+  second = 1000,
+): Promise<T> {
   if (!screen.isTTY) return work();
   let seconds = INITIAL_DELAY_SECONDS;
   const report = () => {

@@ -2,7 +2,7 @@
 import { storeOptions } from "../../store/member/settings.ts";
 import { BootstrapError } from "../../store/membership/bootstrap.ts";
 import { bool, command, integer, list, optionalText, text, UsageError } from "../model/flags.ts";
-import { explainFile, onlyFile } from "./arguments.ts";
+import { requireFileArgument, toFileUsageError } from "./arguments.ts";
 
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
@@ -26,7 +26,7 @@ export default command({
   flags,
   maxArguments: 1,
   async run(values, args) {
-    const path = onlyFile("restore", args);
+    const path = requireFileArgument("restore", args);
     const { name } = values;
     // The revisions between the snapshot's and the new one no longer exist, so clients must relist.
     if (values["mark-compacted"] !== values["bump-revision"] > 0)
@@ -48,7 +48,7 @@ export default command({
       process.stdout.write(`Restored ${restored.keys} keys at revision ${restored.revision} to ${dataDir} (${ids})\n`);
     } catch (error) {
       if (error instanceof BootstrapError) throw new UsageError(error.message);
-      throw explainFile(path, error);
+      throw toFileUsageError(path, error);
     }
   },
 });

@@ -6,7 +6,7 @@ import { chownToSudoUser } from "../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../model/flags.ts";
-import { onlyFile } from "./arguments.ts";
+import { requireFileArgument } from "./arguments.ts";
 
 const HASH_BYTES = 32;
 
@@ -33,7 +33,7 @@ export default command({
   flags,
   maxArguments: 1,
   async run(values, args, given) {
-    const path = onlyFile("save", args);
+    const path = requireFileArgument("save", args);
     const dir = values["data-dir"];
     if (dir !== undefined && given.size > 1)
       throw new UsageError("--data-dir takes an offline snapshot and cannot be combined with connection flags");
@@ -44,17 +44,17 @@ export default command({
 });
 
 /** Writes a snapshot and verifies its checksum. The last 32 bytes, which may span chunks, are the SHA-256 of the preceding bytes. */
-async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+async function write(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   const target = realPath(path);
   if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
   await writeDurableStream(target, 0o600, async (file) => {
     const hash = createHash("sha256");
     let tail: Uint8Array = new Uint8Array(0);
     let size = 0;
-    for await (const piece of pieces) {
-      await file.writeFile(piece);
-      size += piece.length;
-      const bytes = Buffer.concat([tail, piece]);
+    for await (const chunk of chunks) {
+      await file.writeFile(chunk);
+      size += chunk.length;
+      const bytes = Buffer.concat([tail, chunk]);
       const cut = Math.max(0, bytes.length - HASH_BYTES);
       hash.update(bytes.subarray(0, cut));
       tail = bytes.subarray(cut);

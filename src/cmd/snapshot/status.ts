@@ -4,7 +4,7 @@ import { formatBorderedTable } from "../../platform/text-table.ts";
 import type { SnapshotStatus } from "../../store/backup/status.ts";
 import { snapshotStatus } from "../../store/backup/status.ts";
 import { choice, command } from "../model/flags.ts";
-import { explainFile, onlyFile } from "./arguments.ts";
+import { requireFileArgument, toFileUsageError } from "./arguments.ts";
 
 const units = ["B", "kB", "MB", "GB", "TB", "PB"];
 
@@ -44,13 +44,13 @@ export default command({
   flags,
   maxArguments: 1,
   async run(values, args) {
-    const path = onlyFile("status", args);
+    const path = requireFileArgument("status", args);
     const { openSnapshot } = await import("../../store/backup/file.ts");
     try {
       using file = openSnapshot(path);
       process.stdout.write(`${formats[values["write-out"]](snapshotStatus(file.db))}\n`);
     } catch (error) {
-      throw explainFile(path, error);
+      throw toFileUsageError(path, error);
     }
   },
 });

@@ -2,7 +2,7 @@
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { rowTitle } from "../../cluster/model/component-names.ts";
 import { isError, type Problem } from "../../cluster/model/problems.ts";
-import { kubernetesOf } from "../../cluster/model/title.ts";
+import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
 import type { ClusterStatus, ComponentStatus, MemberStatus, NodeStatus } from "../../cluster/processes/status-socket.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
@@ -20,10 +20,10 @@ export function renderProblems(problems: readonly Problem[]): string {
   // Components fail for unrelated reasons, so group ComponentUnhealthy problems by component name, and other problems by code.
   const kindOf = ({ code, message }: Problem) => (code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code);
   return [...Map.groupBy(sorted, kindOf).values()]
-    .map((alike) =>
-      alike.length > MAX_UNGROUPED
-        ? `${render(alike[0]!)}  and ${alike.length - 1} more like it; -o json lists them\n`
-        : alike.map(render).join(""),
+    .map((similar) =>
+      similar.length > MAX_UNGROUPED
+        ? `${render(similar[0]!)}  and ${similar.length - 1} more like it; -o json lists them\n`
+        : similar.map(render).join(""),
     )
     .join("");
 }
@@ -44,9 +44,9 @@ function componentTable(
   kubunVersion: string | undefined,
 ): string {
   const kindOf = ({ name, healthy }: ComponentStatus) => `${name} ${healthy}`;
-  const alike = Map.groupBy(components, kindOf);
+  const similar = Map.groupBy(components, kindOf);
   const rows = components.flatMap((c) => {
-    const group = alike.get(kindOf(c))!;
+    const group = similar.get(kindOf(c))!;
     const isMerged = group.length > MAX_UNGROUPED;
     if (isMerged && c !== group[0]) return [];
     const sizes = (isMerged ? group : [c]).flatMap((each) => memory.get(each) ?? []);
@@ -93,7 +93,7 @@ export function renderStatus(s: ClusterStatus, cluster: ClusterFile): string {
   return [
     `${title}: ${state}\n`,
     renderProblems(s.problems ?? []),
-    `${kubernetesOf(cluster)}${kubunVersion ? ` on kubun ${kubunVersion}` : ""}, ${usage}\n`,
+    `${kubernetesVersionLabel(cluster)}${kubunVersion ? ` on kubun ${kubunVersion}` : ""}, ${usage}\n`,
     consoleLine(cluster, s.server),
     ...tables.map((table) => `\n${table}\n`),
   ].join("");

@@ -16,7 +16,7 @@ import {
   text,
   verbosity,
 } from "../model/flags.ts";
-import { unused } from "./unused.ts";
+import { unusedEtcdFlags } from "./unused.ts";
 
 /** etcd's --auto-compaction-retention: a number of hours or a duration, or of revisions. */
 const retention: Flag<string> = {
@@ -121,7 +121,7 @@ const renamed = Object.fromEntries(
   Object.entries(renamedFlags).map(([old, current]) => [old, { ...settings[current]!, hidden: true }]),
 ) satisfies FlagTable;
 
-/** A flag that became a feature gate. */
+/** Deprecated flags that are still accepted but hidden from the help. */
 const hidden = {
   "experimental-initial-corrupt-check": { ...bool(false, "compare data with the other members before serving"), hidden: true },
   "experimental-peer-skip-client-san-verification": { ...implementedFlags["peer-skip-client-san-verification"], hidden: true },
@@ -130,5 +130,5 @@ const hidden = {
 
 const flags = { ...implementedFlags, ...hidden };
 /** All flags of the command. */
-export const table: FlagTable = { ...unusedFlags(unused), ...renamed, ...settings, ...flags };
-export type Values = FlagValues<typeof flags>;
+export const etcdFlags: FlagTable = { ...unusedFlags(unusedEtcdFlags), ...renamed, ...settings, ...flags };
+export type EtcdFlagValues = FlagValues<typeof flags>;

@@ -2,7 +2,7 @@
 import { appendFileSync } from "node:fs";
 import { setLogWriter, setVerbosity } from "../../platform/log.ts";
 import { UsageError } from "../model/flags.ts";
-import type { Values } from "./flags.ts";
+import type { EtcdFlagValues } from "./flags.ts";
 
 /** The klog severity letters that each level shows. */
 const shownLevels = { debug: "IWE", info: "IWE", warn: "WE", error: "E", dpanic: "", panic: "", fatal: "" } as const;
@@ -38,7 +38,7 @@ function outputOf(target: string): Write {
 }
 
 /** Sends the log where the flags say; throws UsageError. */
-export function setUpLog(v: Values): void {
+export function setUpLog(v: EtcdFlagValues): void {
   const debug = v.debug || v["log-level"] === "debug";
   setVerbosity(debug ? Math.max(DEBUG, v.v) : v.v);
   const outputs = [...new Set(v["log-outputs"])].map(outputOf);

@@ -8,41 +8,42 @@ import { storeOptions } from "../../store/member/settings.ts";
 import { checkInitialCluster, checkTimeouts, parseInitialCluster } from "../../store/membership/bootstrap.ts";
 import type { StoreOptions } from "../../store/mod.ts";
 import { duration, UsageError } from "../model/flags.ts";
-import { DEFAULT_CLIENT_URL, type Values } from "./flags.ts";
+import { DEFAULT_CLIENT_URL, type EtcdFlagValues } from "./flags.ts";
 import type { Settings } from "./sources.ts";
 import { readTls, serverTls, type Tls } from "./tls.ts";
 import { unusedGates } from "./unused.ts";
-import { advertised, type ListenUrl, listensAnywhere, parseListenUrls, parseUrls } from "./urls.ts";
+import { hasWildcardAddress, type ListenUrl, parseListenUrls, parseUrls, resolveAdvertiseUrls } from "./urls.ts";
 
-export interface Plan {
+export interface EtcdConfig {
   readonly store: StoreOptions;
-  readonly clients: readonly ListenUrl[];
+  readonly clientListenUrls: readonly ListenUrl[];
   /** The URLs that serve only HTTP. */
-  readonly http: readonly ListenUrl[];
-  /** The client TLS settings, for the https:// URLs in `http`. */
+  readonly httpListenUrls: readonly ListenUrl[];
+  /** The client TLS settings, for the https:// URLs in `httpListenUrls`. */
   readonly tls: Tls;
 }
 
 /** @throws UsageError */
-export async function plan({ values, given }: Settings, warnings: string[]): Promise<Plan> {
+export async function buildEtcdConfig({ values, given }: Settings, warnings: string[]): Promise<EtcdConfig> {
   const dataDir = values["data-dir"] ?? `${settingsOf(storeOptions, values).name}.etcd`;
-  const clients = parseListenUrls("listen-client-urls", values["listen-client-urls"]);
-  const clientUrls = clientUrlsOf(values, given, clients);
-  const cluster = await clusterOf(values, dataDir, gatesOf(values, warnings));
-  const http = [...parseListenUrls("listen-metrics-urls", values["listen-metrics-urls"])];
-  http.push(...parseListenUrls("listen-client-http-urls", values["listen-client-http-urls"]));
-  const flag = clients.some((u) => u.secure) ? "listen-client-urls" : "listen-metrics-urls";
-  const tls = await serverTls(flag, "", [...clients, ...http], readTls(values, ""), values, dataDir);
-  for (const { url, secure } of clients) {
-    if (!secure && clients.some((u) => u.secure)) throw new UsageError(`--listen-client-urls ${url}: cannot be combined with https URLs`);
+  const clientListenUrls = parseListenUrls("listen-client-urls", values["listen-client-urls"]);
+  const clientUrls = clientUrlsOf(values, given, clientListenUrls);
+  const cluster = await buildClusterOptions(values, dataDir, parseFeatureGates(values, warnings));
+  const httpListenUrls = [...parseListenUrls("listen-metrics-urls", values["listen-metrics-urls"])];
+  httpListenUrls.push(...parseListenUrls("listen-client-http-urls", values["listen-client-http-urls"]));
+  const flag = clientListenUrls.some((u) => u.secure) ? "listen-client-urls" : "listen-metrics-urls";
+  const tls = await serverTls(flag, "", [...clientListenUrls, ...httpListenUrls], readTls(values, ""), values, dataDir);
+  for (const { url, secure } of clientListenUrls) {
+    if (!secure && clientListenUrls.some((u) => u.secure))
+      throw new UsageError(`--listen-client-urls ${url}: cannot be combined with https URLs`);
   }
-  const token = await tokenOf(values["auth-token"]);
+  const token = await parseAuthTokenFlag(values["auth-token"]);
   const store: StoreOptions = {
     ...cluster,
     dataDir,
     walDir: values["wal-dir"],
-    listen: clients.map((u) => u.address),
-    tls: clients.some((u) => u.secure) ? tls.server : undefined,
+    listen: clientListenUrls.map((u) => u.address),
+    tls: clientListenUrls.some((u) => u.secure) ? tls.server : undefined,
     advertiseClientUrls: clientUrls,
     timeCalls: values.metrics === "extensive",
     connections: {
@@ -52,7 +53,7 @@ export async function plan({ values, given }: Settings, warnings: string[]): Pro
       keepaliveInterval: values["grpc-keepalive-interval"] || Number.POSITIVE_INFINITY,
       keepaliveTimeout: values["grpc-keepalive-timeout"],
     },
-    autoCompaction: compactionOf(values["auto-compaction-mode"], values["auto-compaction-retention"]),
+    autoCompaction: parseAutoCompaction(values["auto-compaction-mode"], values["auto-compaction-retention"]),
     auth: {
       token,
       tokenTtl: values["auth-token-ttl"] * 1000,
@@ -60,25 +61,25 @@ export async function plan({ values, given }: Settings, warnings: string[]): Pro
       useCommonNameAsUser: values["client-cert-auth"],
     },
   };
-  return { store, clients, http, tls };
+  return { store, clientListenUrls, httpListenUrls, tls };
 }
 
 /** The advertised client URLs. Empty means the listen URLs, whose ports may not be known yet. */
-function clientUrlsOf(v: Values, given: ReadonlySet<string>, listen: readonly ListenUrl[]): readonly string[] {
+function clientUrlsOf(v: EtcdFlagValues, given: ReadonlySet<string>, listen: readonly ListenUrl[]): readonly string[] {
   const urls = v["advertise-client-urls"];
   parseUrls("advertise-client-urls", urls);
-  if (urls.length > 0) return advertised(urls, DEFAULT_CLIENT_URL, listen);
+  if (urls.length > 0) return resolveAdvertiseUrls(urls, DEFAULT_CLIENT_URL, listen);
   if (!given.has("listen-client-urls")) return [DEFAULT_CLIENT_URL];
-  if (listensAnywhere(listen)) throw new UsageError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+  if (hasWildcardAddress(listen)) throw new UsageError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   return [];
 }
 
 /** Derives the cluster's membership from the flags. */
-async function clusterOf(v: Values, dataDir: string, gates: ReadonlyMap<string, boolean>): Promise<ClusterOptions> {
+async function buildClusterOptions(v: EtcdFlagValues, dataDir: string, gates: ReadonlyMap<string, boolean>): Promise<ClusterOptions> {
   const settings = settingsOf(storeOptions, v);
   const { name } = settings;
   const listen = parseListenUrls("listen-peer-urls", v["listen-peer-urls"]);
-  const peerUrls = advertised(v["initial-advertise-peer-urls"], DEFAULT_PEER_URL, listen);
+  const peerUrls = resolveAdvertiseUrls(v["initial-advertise-peer-urls"], DEFAULT_PEER_URL, listen);
   const initialCluster = v["initial-cluster"] ?? peerUrls.map((url) => `${name}=${url}`).join(",");
   parseUrls("initial-advertise-peer-urls", peerUrls);
   try {
@@ -107,26 +108,28 @@ async function clusterOf(v: Values, dataDir: string, gates: ReadonlyMap<string, 
   };
 }
 
-function gatesOf(v: Values, warnings: string[]): ReadonlyMap<string, boolean> {
+function parseFeatureGates(v: EtcdFlagValues, warnings: string[]): ReadonlyMap<string, boolean> {
   const gates = new Map<string, boolean>();
   for (const pair of (v["feature-gates"] ?? "").split(",").filter((p) => p.trim() !== "")) {
     const [name = "", value] = pair.split("=").map((s) => s.trim());
-    const bad = (why: string) => new UsageError(`invalid value ${JSON.stringify(v["feature-gates"])} for flag --feature-gates: ${why}`);
-    if (value === undefined) throw bad(`missing bool value for ${name}`);
-    if (!/^(true|t|1|false|f|0)$/i.test(value)) throw bad(`invalid value of ${name}=${value}`);
-    if (name !== "InitialCorruptCheck" && !Object.hasOwn(unusedGates, name)) throw bad(`unrecognized feature gate: ${name}`);
-    const on = /^(true|t|1)$/i.test(value);
+    const invalid = (why: string) => new UsageError(`invalid value ${JSON.stringify(v["feature-gates"])} for flag --feature-gates: ${why}`);
+    if (value === undefined) throw invalid(`missing bool value for ${name}`);
+    if (!/^(true|t|1|false|f|0)$/i.test(value)) throw invalid(`invalid value of ${name}=${value}`);
+    if (name !== "InitialCorruptCheck" && !Object.hasOwn(unusedGates, name)) throw invalid(`unrecognized feature gate: ${name}`);
+    const enabled = /^(true|t|1)$/i.test(value);
     const unused = unusedGates[name];
-    if (unused && !unused.silent.includes(String(on)))
+    if (unused && !unused.acceptedValues.includes(String(enabled)))
       warnings.push(
-        unused.restricts ? notEnforced(`the feature gate ${name}`, unused.why) : `the feature gate ${name} is ignored: ${unused.why}`,
+        unused.isSecurityRelevant
+          ? notEnforced(`the feature gate ${name}`, unused.reason)
+          : `the feature gate ${name} is ignored: ${unused.reason}`,
       );
-    gates.set(name, on);
+    gates.set(name, enabled);
   }
   return gates;
 }
 
-async function tokenOf(text: string): Promise<TokenOptions> {
+async function parseAuthTokenFlag(text: string): Promise<TokenOptions> {
   try {
     const options = parseTokenOptions(text);
     if (options.kind === "simple") return options;
@@ -138,10 +141,10 @@ async function tokenOf(text: string): Promise<TokenOptions> {
   }
 }
 
-function compactionOf(mode: "periodic" | "revision", text: string) {
-  const bare = /^\d+$/.test(text);
-  if (mode === "revision" && !bare)
+function parseAutoCompaction(mode: "periodic" | "revision", text: string) {
+  const isPlainNumber = /^\d+$/.test(text);
+  if (mode === "revision" && !isPlainNumber)
     throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --auto-compaction-retention: must be a number of revisions`);
-  const amount = bare ? Number(text) * (mode === "periodic" ? 3_600_000 : 1) : (duration(0, "").parse(text) as number);
+  const amount = isPlainNumber ? Number(text) * (mode === "periodic" ? 3_600_000 : 1) : (duration(0, "").parse(text) as number);
   return amount > 0 ? { mode, retention: amount } : undefined;
 }

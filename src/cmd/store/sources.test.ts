@@ -5,22 +5,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { parseFlags, UsageError } from "../model/flags.ts";
-import { table } from "./flags.ts";
-import { plan } from "./options.ts";
+import { etcdFlags } from "./flags.ts";
+import { buildEtcdConfig } from "./options.ts";
 import { readSettings } from "./sources.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-store-flags-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 async function settings(line: string, env: Record<string, string> = {}) {
-  const { values, given } = parseFlags({ name: "store", flags: table }, line.split(" ").filter(Boolean));
+  const { values, given } = parseFlags({ name: "store", flags: etcdFlags }, line.split(" ").filter(Boolean));
   return readSettings(values, given, env);
 }
 
 async function planned(line: string, env: Record<string, string> = {}) {
   const found = await settings(line, env);
   const warnings = [...found.warnings];
-  return { ...(await plan(found, warnings)), warnings };
+  return { ...(await buildEtcdConfig(found, warnings)), warnings };
 }
 
 const refusal = (line: string, env: Record<string, string> = {}) =>
@@ -74,7 +74,7 @@ test("the flags of kubeadm's manifests mean here what they mean to etcd", async 
     "--feature-gates=InitialCorruptCheck=true --watch-progress-notify-interval=5s",
   ];
   for (const flags of versions) {
-    const { store, http, warnings } = await planned(`${kubeadm} ${files.join(" ")} ${flags}`);
+    const { store, httpListenUrls, warnings } = await planned(`${kubeadm} ${files.join(" ")} ${flags}`);
     expect(warnings).toEqual([]);
     expect(store).toMatchObject({
       name: "m",
@@ -90,7 +90,7 @@ test("the flags of kubeadm's manifests mean here what they mean to etcd", async 
       progressInterval: 5000,
       snapshotCount: 10_000,
     });
-    expect(http.map((h) => h.address)).toEqual([{ host: "127.0.0.1", port: 2381 }]);
+    expect(httpListenUrls.map((h) => h.address)).toEqual([{ host: "127.0.0.1", port: 2381 }]);
   }
 });
 
@@ -195,12 +195,12 @@ test.skipIf(lacks("etcd"))("every flag of `etcd --help` is known, with its defau
   const help = await new Response(Bun.spawn(["etcd", "--help"], { stdout: "pipe", stderr: "pipe" }).stdout).text();
   const theirs = [...help.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)].map(([, name, value = ""]) => [name!, value] as const);
   expect(theirs.length).toBeGreaterThan(75);
-  expect(theirs.filter(([name]) => !table[name]).map(([name]) => name)).toEqual([]);
+  expect(theirs.filter(([name]) => !etcdFlags[name]).map(([name]) => name)).toEqual([]);
   const { values } = await settings("");
   const own = values as Record<string, unknown>;
   const different = theirs.filter(([name, value]) => {
     if (own[name] === undefined || value === "" || otherDefaults[name]) return false;
-    return JSON.stringify(table[name]!.parse(value)) !== JSON.stringify(own[name]);
+    return JSON.stringify(etcdFlags[name]!.parse(value)) !== JSON.stringify(own[name]);
   });
   expect(different).toEqual([]);
 });

@@ -5,13 +5,13 @@ import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
 import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type FlagTable, UsageError } from "../model/flags.ts";
-import { renamedFlags, table, type Values } from "./flags.ts";
-import { unused } from "./unused.ts";
+import { type EtcdFlagValues, etcdFlags, renamedFlags } from "./flags.ts";
+import { unusedEtcdFlags } from "./unused.ts";
 
-type Given = ReadonlyMap<string, unknown>;
+type ExplicitFlags = ReadonlyMap<string, unknown>;
 
 export interface Settings {
-  readonly values: Values;
+  readonly values: EtcdFlagValues;
   /** The flags that any source set explicitly. */
   readonly given: ReadonlySet<string>;
   /** Logged once the log outputs are configured. */
@@ -19,17 +19,21 @@ export interface Settings {
 }
 
 /** Flags without an environment variable. */
-const noVariable = new Set(["v", "version"]);
-const variableOf = (flag: string) => `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
+const flagsWithoutEnvVar = new Set(["v", "version"]);
+const envVarName = (flag: string) => `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
 /**
  * Reads the settings from the command line, the environment or the configuration file.
  * @throws UsageError
  */
-export async function readSettings(line: Record<string, unknown>, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Promise<Settings> {
+export async function readSettings(
+  flagValues: Record<string, unknown>,
+  given: ReadonlySet<string>,
+  env: NodeJS.ProcessEnv,
+): Promise<Settings> {
   const warnings: string[] = [];
-  const fromCommandLine: Given = new Map([...given].map((name) => [name, line[name]]));
-  const file = (line["config-file"] as string | undefined) || env[variableOf("config-file")];
+  const fromCommandLine: ExplicitFlags = new Map([...given].map((name) => [name, flagValues[name]]));
+  const file = (flagValues["config-file"] as string | undefined) || env[envVarName("config-file")];
   if (file) {
     logger("etcd").info("Loading server configuration from file; flags and environment variables are ignored", { path: file });
     return toSettings(await readConfigFile(file, warnings), warnings);
@@ -41,15 +45,15 @@ function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
   for (const [old, current] of Object.entries(renamedFlags)) {
     if (given.has(old)) given.set(current, given.get(old));
   }
-  warnings.push(...checkUnused(unused, (name) => given.get(name)));
-  const fallbacks = Object.entries(table as FlagTable).map(([name, flag]) => [name, flag.fallback] as const);
-  const values = Object.fromEntries([...fallbacks, ...given]) as unknown as Values;
+  warnings.push(...checkUnused(unusedEtcdFlags, (name) => given.get(name)));
+  const fallbacks = Object.entries(etcdFlags as FlagTable).map(([name, flag]) => [name, flag.fallback] as const);
+  const values = Object.fromEntries([...fallbacks, ...given]) as unknown as EtcdFlagValues;
   return { values, given: new Set(given.keys()), warnings };
 }
 
 function parse(name: string, text: string, where: string): unknown {
   try {
-    return table[name]!.parse(text);
+    return etcdFlags[name]!.parse(text);
   } catch (error) {
     throw new UsageError(`invalid value ${JSON.stringify(text)} for ${where}: ${(error as Error).message}`);
   }
@@ -57,7 +61,9 @@ function parse(name: string, text: string, where: string): unknown {
 
 function readEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, warnings: string[]): Map<string, unknown> {
   const found = new Map<string, unknown>();
-  const names = new Map(Object.keys(table).flatMap((name) => (noVariable.has(name) ? [] : [[variableOf(name), name] as const])));
+  const names = new Map(
+    Object.keys(etcdFlags).flatMap((name) => (flagsWithoutEnvVar.has(name) ? [] : [[envVarName(name), name] as const])),
+  );
   for (const [variable, text] of Object.entries(env)) {
     if (!variable.startsWith("ETCD_") || !text) continue;
     const name = names.get(variable);
@@ -89,7 +95,7 @@ async function readConfigFile(path: string, warnings: string[]): Promise<Map<str
   for (const [key, value] of Object.entries(document).flatMap(([key, value]) => flattenSection(path, key, value))) {
     const text = textOf(key, value);
     if (text === undefined) continue;
-    if (table[key] && !noVariable.has(key)) found.set(key, parse(key, text, `${key} in ${path}`));
+    if (etcdFlags[key] && !flagsWithoutEnvVar.has(key)) found.set(key, parse(key, text, `${key} in ${path}`));
     else warnings.push(`unrecognized key ${key} in ${path}`);
   }
   return found;
@@ -108,5 +114,5 @@ function textOf(key: string, value: unknown): string | undefined {
   if (Array.isArray(value)) return value.join(",");
   if (typeof value === "object") return JSON.stringify(value);
   // As in etcd, a numeric duration is in nanoseconds. A string such as "5s" is also accepted.
-  return typeof value === "number" && table[key]?.placeholder === "DURATION" ? `${value}ns` : String(value);
+  return typeof value === "number" && etcdFlags[key]?.placeholder === "DURATION" ? `${value}ns` : String(value);
 }

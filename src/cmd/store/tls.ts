@@ -6,7 +6,7 @@ import { openSslNames } from "../../api/options/tls.ts";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import { UsageError } from "../model/flags.ts";
-import type { Values } from "./flags.ts";
+import type { EtcdFlagValues } from "./flags.ts";
 import type { ListenUrl } from "./urls.ts";
 
 export interface Tls {
@@ -28,14 +28,18 @@ function readPem(flag: string, path: string): string {
   return pem;
 }
 
-function readPair(v: Values, certFlag: keyof Values & string, keyFlag: keyof Values & string): { cert: string; key: string } | undefined {
+function readPair(
+  v: EtcdFlagValues,
+  certFlag: keyof EtcdFlagValues & string,
+  keyFlag: keyof EtcdFlagValues & string,
+): { cert: string; key: string } | undefined {
   const [cert, key] = [v[certFlag], v[keyFlag]] as (string | undefined)[];
   if (!cert !== !key) throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
   return cert && key ? { cert: readPem(certFlag, cert), key: readPem(keyFlag, key) } : undefined;
 }
 
 /** Reads and validates the TLS files. Throws UsageError. */
-export function readTls(v: Values, prefix: "" | "peer-"): Tls {
+export function readTls(v: EtcdFlagValues, prefix: "" | "peer-"): Tls {
   const limits = tlsLimits(v);
   const serverPair = readPair(v, `${prefix}cert-file`, `${prefix}key-file`);
   const clientPair = prefix === "peer-" ? readPair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
@@ -52,7 +56,7 @@ export function readTls(v: Values, prefix: "" | "peer-"): Tls {
 
 const tlsVersions = { "": undefined, "TLS1.2": 0x0303, "TLS1.3": 0x0304 } as const;
 
-function tlsLimits(v: Values): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
+function tlsLimits(v: EtcdFlagValues): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
   const [minVersion, maxVersion] = [tlsVersions[v["tls-min-version"]], tlsVersions[v["tls-max-version"]]];
   if (minVersion && maxVersion && minVersion > maxVersion)
     throw new UsageError(`min version (${v["tls-min-version"]}) is greater than max version (${v["tls-max-version"]})`);
@@ -66,7 +70,7 @@ function tlsLimits(v: Values): Pick<TlsServerOptions, "ciphers" | "minVersion" |
 }
 
 /** The certificate of --auto-tls or --peer-auto-tls, made at the first start. */
-export function selfSigned(dir: string, urls: readonly ListenUrl[], years: number): KeyPair {
+export function loadOrCreateSelfSignedCert(dir: string, urls: readonly ListenUrl[], years: number): KeyPair {
   const [certFile, keyFile] = [join(dir, "cert.pem"), join(dir, "key.pem")];
   try {
     return { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
@@ -93,13 +97,13 @@ export async function serverTls(
   prefix: "" | "peer-",
   urls: readonly ListenUrl[],
   tls: Tls,
-  v: Values,
+  v: EtcdFlagValues,
   dir: string,
 ): Promise<Tls> {
   const secure = urls.find((u) => u.secure);
   if (!secure) return { client: tls.client };
   if (tls.server) return tls;
   if (!v[`${prefix}auto-tls`]) throw new UsageError(`--${flag} ${secure.url}: https needs --${prefix}cert-file and --${prefix}key-file`);
-  const generated = selfSigned(join(dir, "fixtures", prefix ? "peer" : "client"), urls, v["self-signed-cert-validity"]);
+  const generated = loadOrCreateSelfSignedCert(join(dir, "fixtures", prefix ? "peer" : "client"), urls, v["self-signed-cert-validity"]);
   return { server: { ...generated, ...tlsLimits(v) }, client: { insecureSkipVerify: true } };
 }

@@ -4,7 +4,7 @@ import {
   ignoredFlag,
   rejectedFlag,
   rejectedIfTrue,
-  restricts,
+  securityRelevant,
   type UnusedFlags,
 } from "../../cluster/components/model/unused-flags.ts";
 
@@ -24,7 +24,7 @@ const tracing = ["", "experimental-"].flatMap((prefix) => [
   ),
 ]);
 
-export const unused: UnusedFlags = {
+export const unusedEtcdFlags: UnusedFlags = {
   "initial-election-tick-advance": ignoredBoolean("a single member becomes leader immediately", "true"),
   "max-snapshots": ignoredFlag(NO_FILE_RETENTION),
   "max-wals": ignoredFlag(NO_FILE_RETENTION),
@@ -69,8 +69,8 @@ export const unused: UnusedFlags = {
   "compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
   "experimental-compact-hash-check-enabled": ignoredBoolean("--corrupt-check-time compares all of the data", "false"),
   "experimental-compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
-  "experimental-enable-lease-checkpoint": restricts(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
-  "experimental-enable-lease-checkpoint-persist": restricts(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
+  "experimental-enable-lease-checkpoint": securityRelevant(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
+  "experimental-enable-lease-checkpoint-persist": securityRelevant(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
   "compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
   "compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
   "experimental-compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
@@ -92,10 +92,10 @@ export const unused: UnusedFlags = {
 export const unusedGates: UnusedFlags = {
   AllAlpha: ignoredBoolean("name each gate instead", "false"),
   AllBeta: ignoredBoolean("name each gate instead", "false"),
-  CompactHashCheck: unused["experimental-compact-hash-check-enabled"]!,
-  LeaseCheckpoint: unused["experimental-enable-lease-checkpoint"]!,
-  LeaseCheckpointPersist: unused["experimental-enable-lease-checkpoint-persist"]!,
+  CompactHashCheck: unusedEtcdFlags["experimental-compact-hash-check-enabled"]!,
+  LeaseCheckpoint: unusedEtcdFlags["experimental-enable-lease-checkpoint"]!,
+  LeaseCheckpointPersist: unusedEtcdFlags["experimental-enable-lease-checkpoint-persist"]!,
   SetMemberLocalAddr: ignoredBoolean("the kernel chooses the source address of connections to peers", "false"),
-  StopGRPCServiceOnDefrag: unused["experimental-stop-grpc-service-on-defrag"]!,
-  TxnModeWriteWithSharedBuffer: unused["experimental-txn-mode-write-with-shared-buffer"]!,
+  StopGRPCServiceOnDefrag: unusedEtcdFlags["experimental-stop-grpc-service-on-defrag"]!,
+  TxnModeWriteWithSharedBuffer: unusedEtcdFlags["experimental-txn-mode-write-with-shared-buffer"]!,
 };

@@ -5,7 +5,7 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
-import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
+import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
 export interface AdminSession {
@@ -16,7 +16,7 @@ export interface AdminSession {
 }
 
 /** The API of a cluster whose control plane runs on this machine, as its administrator. */
-export async function openAdmin(choice: ClusterChoice): Promise<AdminSession> {
+export async function openAdminSession(choice: ClusterSelector): Promise<AdminSession> {
   const { dir, cluster } = await findCluster(choice);
   if (cluster.worker) throw new UsageError("this machine is a worker node: tokens are managed on the control plane's machine");
   if (!isRunning(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running: start it with ${startRemedy()}`);

@@ -21,11 +21,11 @@ import { clusterInfo, fetchSettings, publishClusterInfo, readClusterInfo, rotati
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
-import { closedChains } from "../../network/firewall/firewall.ts";
+import { listBlockingChains } from "../../network/firewall/firewall.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
-import { openAdmin } from "./api.ts";
+import { openAdminSession } from "./api.ts";
 
 /** The timeout and polling interval, in milliseconds, for the API server to start listening on the advertised address. */
 const LISTEN_TIMEOUT = 10_000;
@@ -39,14 +39,14 @@ const note = (line: string): void => void process.stderr.write(`${line}\n`);
  * The API server's URL at an address of this machine that others can reach.
  * @param preferred candidate URLs; the first with such an address is used
  */
-function ownServer(cluster: ClusterFile, { server }: RestConfig, preferred: readonly (string | undefined)[] = []): string {
+function reachableServerUrl(cluster: ClusterFile, { server }: RestConfig, preferred: readonly (string | undefined)[] = []): string {
   if (cluster.bindAddress === "127.0.0.1")
     throw new UsageError("this cluster was started with --bind-address 127.0.0.1, so no other machine can reach it: start it with another");
   const family = familyOf(cluster.podCidr);
-  const own = preferred
+  const preferredAddress = preferred
     .flatMap((url) => (url ? hostOf(url) : []))
     .find((host) => isOwnAddress(host) && !["127.0.0.1", "::1"].includes(host));
-  const address = own ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family);
+  const address = preferredAddress ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family);
   if (address === undefined)
     throw new UsageError(`this machine has no ${family} address besides loopback, so no other machine can reach it`);
   return `https://${joinHostPort(address, new URL(server).port)}`;
@@ -64,8 +64,8 @@ async function waitUntilReachable(config: RestConfig, server: string): Promise<v
 }
 
 /** Warns if the firewall drops incoming connections, because kubun opens no port to machines that have not joined. */
-async function noteFirewall(server: string): Promise<void> {
-  const closed = isRoot() ? await closedChains().catch(() => []) : [];
+async function warnIfFirewalled(server: string): Promise<void> {
+  const closed = isRoot() ? await listBlockingChains().catch(() => []) : [];
   const input = closed.find((chain) => /input/i.test(chain));
   if (input)
     note(
@@ -96,7 +96,7 @@ export default command({
     if (nodeName !== undefined && nodeNameOf(nodeName) !== nodeName)
       throw new UsageError(`--node-name ${nodeName}: must be a DNS name in lower case, of at most 63 characters`);
     const serverOverride = values.server === undefined ? undefined : parseServer(values.server);
-    const { dir, cluster, config, api } = await openAdmin(values);
+    const { dir, cluster, config, api } = await openAdminSession(values);
     if (cluster.isolateNodes)
       throw new UsageError("other machines cannot join a cluster with isolated nodes: create one without --isolate-nodes");
     if (cluster.rootless) throw new UsageError("other machines cannot join a cluster that runs without root: create one with sudo");
@@ -109,17 +109,17 @@ export default command({
     const problem = multiMachineConflict(await fetchSettings(api));
     if (problem) throw new UsageError(problem);
     const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreNotFound);
-    const isFixed = isControlPlane || (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
-    const server = ownServer(cluster, config, [serverOverride, isFixed ? undefined : published?.server]);
-    if (isControlPlane && server !== ownServer(cluster, config))
+    const hasFixedAddress = isControlPlane || (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
+    const server = reachableServerUrl(cluster, config, [serverOverride, hasFixedAddress ? undefined : published?.server]);
+    if (isControlPlane && server !== reachableServerUrl(cluster, config))
       note(
-        `etcd uses ${hostOf(ownServer(cluster, config))}. If the new machine cannot reach that, run ${remedy("down")} and ${remedy(`up --detach --node-ip ${hostOf(server)}`)} first.`,
+        `etcd uses ${hostOf(reachableServerUrl(cluster, config))}. If the new machine cannot reach that, run ${remedy("down")} and ${remedy(`up --detach --node-ip ${hostOf(server)}`)} first.`,
       );
     const wasListening = await isReachable(config, server);
     await publishClusterInfo(api, server, config.ca!);
     await waitUntilReachable(config, server);
     if (!wasListening) note(`The API server now also listens on ${server}.`);
-    await noteFirewall(server);
+    await warnIfFirewalled(server);
     if (cluster.runtime === "none")
       note("A cluster with --control-plane-only has no DNS server and no default StorageClass for the pods of other machines.");
     for (const { id, expires } of await listTokens(api)) if (expires !== undefined && expires < Date.now()) await revokeToken(api, id);

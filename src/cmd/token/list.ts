@@ -6,7 +6,7 @@ import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { openAdmin } from "./api.ts";
+import { openAdminSession } from "./api.ts";
 
 export default command({
   name: "token list",
@@ -14,7 +14,7 @@ export default command({
   examples: [["kubun token list", "List the IDs of the tokens that have not expired; their secrets are not shown"]],
   flags: { ...clusterFlags, output },
   async run(values) {
-    const { api } = await openAdmin(values);
+    const { api } = await openAdminSession(values);
     const tokens = (await listTokens(api))
       .filter(({ expires }) => expires === undefined || expires > Date.now())
       .map(({ id, expires, nodeName = "", description, groups }) => ({

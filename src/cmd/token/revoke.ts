@@ -4,7 +4,7 @@ import { remedy } from "../../cluster/model/remedy.ts";
 import { listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { openAdmin } from "./api.ts";
+import { openAdminSession } from "./api.ts";
 
 export default command({
   name: "token revoke",
@@ -15,7 +15,7 @@ export default command({
   flags: clusterFlags,
   async run(values, words) {
     if (words.length === 0) throw new UsageError(`name the tokens to revoke: ${remedy("token list")} shows their IDs`);
-    const { api } = await openAdmin(values);
+    const { api } = await openAdminSession(values);
     const ids = words.map((word) => word.split(".")[0]!);
     const known = (await listTokens(api)).map(({ id }) => id);
     const unknown = ids.find((id) => !known.includes(id));

@@ -12,19 +12,22 @@ import { readTextFile } from "../../platform/text-file.ts";
 import { UsageError } from "../model/flags.ts";
 
 /** As in kind, paths are relative to the working directory, and missing sources of mounts are created. */
-export async function readKindFile(path: string, flags: SpecValues): Promise<{ values: SpecValues; places: Map<SettingKey, string> }> {
+export async function readKindFile(
+  path: string,
+  flags: SpecValues,
+): Promise<{ values: SpecValues; sourceLocations: Map<SettingKey, string> }> {
   try {
     const config = parseKindConfig(readTextFile(path));
     const name = flags.name ?? (config.name && withFieldPath("name", () => parseClusterName(config.name!)));
-    const substitute = flags.kubernetesVersion ?? environmentVersion();
-    const { values, places, warnings } = await translate(config, { name: name || DEFAULT_NAME, substitute, cwd: process.cwd() });
+    const fallbackVersion = flags.kubernetesVersion ?? environmentVersion();
+    const { values, fieldPaths, warnings } = await translate(config, { name: name || DEFAULT_NAME, fallbackVersion, cwd: process.cwd() });
     for (const warning of warnings) process.stderr.write(`kubun: warning: ${path}: ${warning}\n`);
     createHostPaths(values);
     // Without an image, an existing cluster keeps its version.
     const { kubernetesVersion, ...others } = values;
     return {
       values: { ...others, ...(name && { name }), ...(config.nodes?.some(({ image }) => image) && { kubernetesVersion }) },
-      places: new Map(places.entries().map(([key, place]) => [key, `${path}: ${place}`])),
+      sourceLocations: new Map(fieldPaths.entries().map(([key, location]) => [key, `${path}: ${location}`])),
     };
   } catch (error) {
     throw new UsageError(`${path}: ${(error as Error).message}`);

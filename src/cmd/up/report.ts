@@ -3,28 +3,28 @@
 import { LATEST_VERSION, minorOf } from "../../api/version.ts";
 import type { Reporter } from "../../cluster/lifecycle/up.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { rangesOf } from "../../cluster/model/dual-stack.ts";
+import { cidrsOf } from "../../cluster/model/dual-stack.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
-import { kubernetesOf } from "../../cluster/model/title.ts";
+import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
 import { versionOf } from "../../cluster/model/upgrade.ts";
 import { connectKubectl } from "../model/connect-kubectl.ts";
 import { consoleLine } from "../model/console-line.ts";
-import { withFlags } from "./request.ts";
+import { renderWithFlagNames } from "./request.ts";
 
-const noNetwork = (cluster: ClusterFile): string =>
-  `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${rangesOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n\n`;
+const missingCniHint = (cluster: ClusterFile): string =>
+  `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${cidrsOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n\n`;
 
 function versionLine(cluster: ClusterFile): string {
   const isOldByDefault = !cluster.kubernetesVersion && minorOf(versionOf(cluster)) < minorOf(LATEST_VERSION);
   const hint = isOldByDefault ? "; --kubernetes-version selects a newer one" : "";
-  return `The cluster ${cluster.name ? `${cluster.name} ` : ""}runs ${kubernetesOf(cluster)}${hint}.\n`;
+  return `The cluster ${cluster.name ? `${cluster.name} ` : ""}runs ${kubernetesVersionLabel(cluster)}${hint}.\n`;
 }
 
 export const reporter: Reporter = {
-  warn: (template) => void process.stderr.write(`${withFlags(new SpecError(template))}\n`),
+  warn: (template) => void process.stderr.write(`${renderWithFlagNames(new SpecError(template))}\n`),
   async ready(dir, kubeconfig) {
     const cluster = dir.read()!;
-    const next = cluster.network?.name === "none" && cluster.runtime !== "none" ? noNetwork(cluster) : "";
-    process.stdout.write(`\n${next}${versionLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`);
+    const cniHint = cluster.network?.name === "none" && cluster.runtime !== "none" ? missingCniHint(cluster) : "";
+    process.stdout.write(`\n${cniHint}${versionLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`);
   },
 };

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { environmentVersion } from "../../cluster/model/default-version.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
-import { fieldOf, settingRows } from "../../cluster/model/spec.ts";
+import { fieldPlaceholder, settingRows } from "../../cluster/model/spec.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
 import { decodeValues } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
@@ -12,13 +12,13 @@ import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import type { FlagSource } from "../model/flag-file.ts";
 import { flagOf } from "./flags.ts";
 
-export const withFlags = (error: SpecError): string =>
+export const renderWithFlagNames = (error: SpecError): string =>
   error.render(
     (field) => settingRows.flatMap(([key, row]) => (row.field !== field ? [] : row.placeholder === "JSON" ? field : `--${flagOf(key)}`))[0],
   );
 
 /** The settings whose flags were given, with absolute paths. */
-export function requestOf({ values, given }: FlagSource, cwd = "."): Promise<SpecValues> {
+export function specValuesFromFlags({ values, given }: FlagSource, cwd = "."): Promise<SpecValues> {
   const request = Object.fromEntries(settingRows.flatMap(([key]) => (given.has(flagOf(key)) ? [[key, values[flagOf(key)]]] : [])));
   return mapSpecPaths(request as SpecValues, (path) => absolutePath(cwd, path));
 }
@@ -34,16 +34,19 @@ export function withEnvironmentVersion(request: SpecValues): SpecValues {
 }
 
 /** Runs `work` with the settings from --config, overridden by flags. An error about a field of the file is given its line number. */
-export async function withRequest<T>(line: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
-  const { config, request } = line.values as { config?: string; request?: string };
-  const flags = request ? decodeValues(request) : await requestOf(line, cwd);
+export async function withSpecValues<T>(flagSource: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
+  const { config, request } = flagSource.values as { config?: string; request?: string };
+  const flags = request ? decodeValues(request) : await specValuesFromFlags(flagSource, cwd);
   if (!config) return work(flags);
-  const { values, places } = await (await import("./spec-file.ts")).readSpecFile(cwd === "." ? config : resolve(cwd, config), flags);
+  const { values, sourceLocations } = await (await import("./spec-file.ts")).readSpecFile(
+    cwd === "." ? config : resolve(cwd, config),
+    flags,
+  );
   try {
     return await work({ ...values, ...flags, featureGates: { ...values.featureGates, ...flags.featureGates } });
   } catch (error) {
     if (!(error instanceof SpecError)) throw error;
-    const key = places.keys().find((key) => !(key in flags) && error.template.startsWith(fieldOf(key)));
-    throw key ? new UsageError(`${places.get(key)}: ${error.message.replace(/^[\w.]+:? ?/, "")}`) : error;
+    const key = sourceLocations.keys().find((key) => !(key in flags) && error.template.startsWith(fieldPlaceholder(key)));
+    throw key ? new UsageError(`${sourceLocations.get(key)}: ${error.message.replace(/^[\w.]+:? ?/, "")}`) : error;
   }
 }

@@ -8,18 +8,18 @@ export const API_VERSION = "kubun.dev/v1alpha1";
 export const KIND = "ClusterSpec";
 
 /** Builds a nested object from dotted paths: ["a.b", 1] becomes { a: { b: 1 } }. `section` wraps the members of each level. */
-export function nested(
+export function nestByPath(
   entries: readonly (readonly [string, unknown])[],
   section: (members: object) => object = (members) => members,
 ): object {
   const groups = Map.groupBy(entries, ([path]) => path.split(".")[0]!);
   const members = [...groups].map(([name, group]) => {
-    const own = group.find(([path]) => path === name);
+    const leaf = group.find(([path]) => path === name);
     return [
       name,
-      own
-        ? own[1]
-        : nested(
+      leaf
+        ? leaf[1]
+        : nestByPath(
             group.map(([path, value]) => [path.slice(name.length + 1), value]),
             section,
           ),
@@ -45,6 +45,6 @@ export function specSchema(): object {
     title: KIND,
     description: "A cluster for 'kubun up --config'",
     required: ["apiVersion", "kind"],
-    ...nested([["apiVersion", { const: API_VERSION }], ["kind", { const: KIND }], ...properties], section),
+    ...nestByPath([["apiVersion", { const: API_VERSION }], ["kind", { const: KIND }], ...properties], section),
   };
 }

@@ -4,23 +4,23 @@ import { checkServiceSpec } from "../../cluster/lifecycle/checks.ts";
 import { checkServiceStart } from "../../cluster/lifecycle/up.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
-import { specFrom } from "../../cluster/model/spec-values.ts";
+import { specFromValues } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
 import { workingDirOf } from "../../cluster/service/service.ts";
 import { checkArguments } from "../../cluster/spec/check.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import { clusterToStart } from "../model/find-cluster.ts";
 import type { FlagSource } from "../model/flag-file.ts";
-import type { FlagTexts } from "../model/flags.ts";
+import type { RawFlagValues } from "../model/flags.ts";
 import { flagOf } from "./flags.ts";
 import { reporter } from "./report.ts";
-import { withName, withRequest } from "./request.ts";
+import { withName, withSpecValues } from "./request.ts";
 import { readSpecFile } from "./spec-file.ts";
 
 const absolute = (path: string): string => absolutePath(".", path);
 
 /** Makes the paths in component arguments absolute. */
-export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts> {
+export async function withAbsoluteArguments(texts: RawFlagValues): Promise<RawFlagValues> {
   const result = new Map(texts);
   for (const [key, { flag = kebabCase(key), placeholder, parse }] of settingRows) {
     const args = placeholder === "FLAG=VALUE" ? texts.get(flag)?.flatMap(parse) : undefined;
@@ -29,15 +29,15 @@ export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts
   return result;
 }
 
-export async function flagsForService(texts: FlagTexts): Promise<FlagTexts> {
+export async function flagsForService(texts: RawFlagValues): Promise<RawFlagValues> {
   const [config] = texts.get("config") ?? [];
   // Clear the saved or default flag of each field that the ClusterSpec file sets, because flags take precedence over the file.
-  const inFile = config ? [...(await readSpecFile(config)).places.keys()] : [];
+  const inFile = config ? [...(await readSpecFile(config)).sourceLocations.keys()] : [];
   return new Map([...inFile.map((key) => [flagOf(key), []] as const), ...(await withAbsoluteArguments(texts))]);
 }
 
 /** The existing cluster that the flags or KUBUN_CLUSTER name, which the service is to run. */
-export async function adoptedCluster(texts: FlagTexts): Promise<DataDir | undefined> {
+export async function adoptedCluster(texts: RawFlagValues): Promise<DataDir | undefined> {
   const [config, flag, path] = ["config", "name", "data-dir"].map((name) => texts.get(name)?.[0]);
   const name = flag ?? (config && (await readSpecFile(config)).values.name);
   if (!name && !path && !process.env.KUBUN_CLUSTER) return undefined;
@@ -50,12 +50,12 @@ export async function adoptedCluster(texts: FlagTexts): Promise<DataDir | undefi
  *
  * @param dataDir undefined if the service starts later, so that only the spec itself can be checked
  */
-export function checkService(line: FlagSource, dataDir: string | undefined): Promise<void> {
-  return withRequest(
-    line,
+export function checkService(flagSource: FlagSource, dataDir: string | undefined): Promise<void> {
+  return withSpecValues(
+    flagSource,
     async (request) => {
       checkServiceSpec(request);
-      if (dataDir === undefined) return void (await checkArguments(specFrom(request), "."));
+      if (dataDir === undefined) return void (await checkArguments(specFromValues(request), "."));
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir });
       (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);
     },

@@ -7,12 +7,12 @@ import { settingRows } from "../../cluster/model/spec.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
 import { resolveSpec } from "../../cluster/spec/resolve.ts";
 import { specFileOf } from "../config.ts";
-import { flagsIn, settingsText } from "../install/settings-file.ts";
-import { withFile } from "../model/flag-file.ts";
+import { parseRawFlags, settingsText } from "../install/settings-file.ts";
+import { mergeConfigFile } from "../model/flag-file.ts";
 import { parseFlags } from "../model/flags.ts";
 import up from "../up.ts";
 import { allFlags, flagOf } from "./flags.ts";
-import { withRequest } from "./request.ts";
+import { withSpecValues } from "./request.ts";
 import { checkService, flagsForService } from "./service.ts";
 import { readSpecFile } from "./spec-file.ts";
 
@@ -82,15 +82,15 @@ test("a file resets the arguments that it leaves out, and neither encryption, th
 test("flags take precedence, and a later error about a field names its line", async () => {
   const file = save(`${HEAD}nodes: { count: 3 }\nnetworking:\n  mtu: 100\n`);
   const line = parseFlags(up, ["--nodes=2", `--config=${file}`]);
-  expect(await withRequest(line, async (values) => values)).toMatchObject({ nodes: 2, mtu: 100 });
-  const failing = (message: string) => withRequest(line, () => Promise.reject(new SpecError(message)));
+  expect(await withSpecValues(line, async (values) => values)).toMatchObject({ nodes: 2, mtu: 100 });
+  const failing = (message: string) => withSpecValues(line, () => Promise.reject(new SpecError(message)));
   await expect(failing("{networking.mtu} 100: too small")).rejects.toThrow(`${file}:5: networking.mtu: 100: too small`);
   await expect(failing("{nodes.count} 2: too many")).rejects.toThrow(/^nodes.count 2/);
 });
 
 test("a flag file is recognized even with the word kind in a comment or a value", async () => {
   const file = save('# like kind: three nodes\nnodes: 3\nnode-label: { kind: small }\napiserver-arg: ["anonymous-auth=false"]\n');
-  const { values } = await withFile(up, parseFlags(up, ["--config", file]));
+  const { values } = await mergeConfigFile(up, parseFlags(up, ["--config", file]));
   expect(values).toMatchObject({ config: undefined, nodes: 3, "node-label": ["kind=small"], "apiserver-arg": ["anonymous-auth=false"] });
 });
 
@@ -130,15 +130,20 @@ test("a service gets absolute paths in arguments, and none that up would refuse"
 
 test("an installed service reads its ClusterSpec, whose fields replace the flags that were saved before", async () => {
   const file = save(`${HEAD}nodes: { count: 2 }\n`);
-  const saved = await settingsText("up", "nodes: 3\nport: 7443\n", {}, await flagsForService(await flagsIn(up, [`--config=${file}`])));
+  const saved = await settingsText(
+    "up",
+    "nodes: 3\nport: 7443\n",
+    {},
+    await flagsForService(await parseRawFlags(up, [`--config=${file}`])),
+  );
   expect(saved).toBe(`port: 7443\nconfig: ${file}\n`);
   writeFileSync(join(dir, "up.yaml"), saved);
-  const line = await withFile(up, parseFlags(up, [`--config=${join(dir, "up.yaml")}`]));
-  expect(await withRequest(line, async (values) => values)).toMatchObject({ nodes: 2, port: 7443 });
+  const line = await mergeConfigFile(up, parseFlags(up, [`--config=${join(dir, "up.yaml")}`]));
+  expect(await withSpecValues(line, async (values) => values)).toMatchObject({ nodes: 2, port: 7443 });
 });
 
 const requestFrom = async (text: string, ...flags: string[]) =>
-  withRequest(await withFile(up, parseFlags(up, ["--config", save(text), ...flags])), async (request) => request);
+  withSpecValues(await mergeConfigFile(up, parseFlags(up, ["--config", save(text), ...flags])), async (request) => request);
 
 test("kind's file describes the cluster, but leaves its version and context to up", async () => {
   const request = await requestFrom("kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: [{}, { role: worker }]\n", "--name=dev");

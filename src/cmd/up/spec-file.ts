@@ -20,7 +20,7 @@ export interface SpecFile {
   /** The file's values, with absolute paths. An omitted setting that resets to its default is present as `undefined`. */
   readonly values: SpecValues;
   /** The position of each setting in the file, such as "cluster.yaml:7: nodes.count". */
-  readonly places: ReadonlyMap<SettingKey, string>;
+  readonly sourceLocations: ReadonlyMap<SettingKey, string>;
 }
 
 type Field = Setting<unknown> & { key: SettingKey; flag: string };
@@ -29,12 +29,12 @@ const fields: readonly Field[] = settingRows.map(([key, row]) => ({ ...row, key,
 
 const isNull = (value: unknown): boolean => value === null || value === "" || value === "null" || value === "~";
 
-/** A file parsed in two ways: `written` keeps scalars as strings for the flag parsers, and `typed` has YAML types for JSON settings. */
+/** A file parsed in two ways: `raw` keeps scalars as strings for the flag parsers, and `typed` has YAML types for JSON settings. */
 class Source {
   readonly #path: string;
   readonly #document: Document;
   readonly #lineAt: (offset: number) => number;
-  readonly written: Record<string, unknown>;
+  readonly raw: Record<string, unknown>;
   readonly typed: unknown;
 
   constructor(path: string) {
@@ -44,12 +44,12 @@ class Source {
     if (error) throw new UsageError(`${path}:${error.line}: ${error.message}`);
     this.#document = document;
     this.#lineAt = lineAt;
-    this.written = isMap(document.contents) ? this.#withFileInErrors(() => document.toJS()) : {};
+    this.raw = isMap(document.contents) ? this.#withFileInErrors(() => document.toJS()) : {};
     this.typed = this.#withFileInErrors(() => parseDocument(text));
   }
 
   /** Returns "FILE:LINE: FIELD". If the field comes from a YAML alias, LINE is the line of its nearest parent key. */
-  placeOf(field: string): string {
+  locationOf(field: string): string {
     let [node, offset]: [unknown, number] = [this.#document.contents, 0];
     for (const name of field.split(".")) {
       const pair = isMap(node) ? node.items.find(({ key }) => String(key) === name) : undefined;
@@ -69,12 +69,14 @@ class Source {
 }
 
 function checkKind(source: Source): void {
-  const { apiVersion, kind } = source.written;
+  const { apiVersion, kind } = source.raw;
   const remedy = "docs/configuration.md has an example";
-  if (kind === undefined) throw new UsageError(`${source.placeOf("kind")}: is missing: add the line "kind: ${KIND}"; ${remedy}`);
-  if (kind !== KIND) throw new UsageError(`${source.placeOf("kind")}: must be ${KIND}, not ${JSON.stringify(kind)}; ${remedy}`);
+  if (kind === undefined) throw new UsageError(`${source.locationOf("kind")}: is missing: add the line "kind: ${KIND}"; ${remedy}`);
+  if (kind !== KIND) throw new UsageError(`${source.locationOf("kind")}: must be ${KIND}, not ${JSON.stringify(kind)}; ${remedy}`);
   if (apiVersion !== API_VERSION)
-    throw new UsageError(`${source.placeOf("apiVersion")}: this version of kubun reads ${API_VERSION}, not ${JSON.stringify(apiVersion)}`);
+    throw new UsageError(
+      `${source.locationOf("apiVersion")}: this version of kubun reads ${API_VERSION}, not ${JSON.stringify(apiVersion)}`,
+    );
 }
 
 function unknownField(path: string, prefix: string): string {
@@ -95,35 +97,36 @@ function* walk(source: Source, section: Record<string, unknown>, prefix: string)
     const path = prefix + name;
     const known = fields.find(({ field }) => field === path);
     if (!known && !fields.some(({ field }) => field.startsWith(`${path}.`)))
-      throw new UsageError(`${source.placeOf(path)}: ${unknownField(path, prefix)}`);
+      throw new UsageError(`${source.locationOf(path)}: ${unknownField(path, prefix)}`);
     if (isNull(value)) continue;
     if (known) yield [known, value];
     else if (isObject(value)) yield* walk(source, value, `${path}.`);
-    else throw new UsageError(`${source.placeOf(path)}: must be a mapping of fields; 'kubun config --schema' lists them`);
+    else throw new UsageError(`${source.locationOf(path)}: must be a mapping of fields; 'kubun config --schema' lists them`);
   }
 }
 
 /** Converts a YAML mapping to FLAG=VALUE arguments. A list repeats the flag, and a nested mapping becomes FLAG=KEY=VALUE,KEY=VALUE. */
-const argumentsIn = (mapping: Record<string, unknown>): string[] =>
+const mappingToArguments = (mapping: Record<string, unknown>): string[] =>
   Object.entries(mapping).flatMap(([name, value]) =>
     [value].flat().map((item) => `${name}=${isObject(item) ? Object.entries(item).map((pair) => pair.join("=")) : item}`),
   );
 
-function parseField(source: Source, field: Field, written: unknown): unknown {
+function parseField(source: Source, field: Field, rawValue: unknown): unknown {
   if (field.placeholder === "JSON") {
     const typed = field.field.split(".").reduce((section, name) => (section as Record<string, unknown>)[name], source.typed);
     return field.parse(JSON.stringify(typed));
   }
-  if (field.placeholder === "FLAG=VALUE") return parseValue(field.flag, field, isObject(written) ? argumentsIn(written) : written);
+  if (field.placeholder === "FLAG=VALUE")
+    return parseValue(field.flag, field, isObject(rawValue) ? mappingToArguments(rawValue) : rawValue);
   const { type } = schemaOf(field);
-  if (typeof written === "object" && type !== "object" && (type !== "array" || isObject(written)))
+  if (typeof rawValue === "object" && type !== "object" && (type !== "array" || isObject(rawValue)))
     throw new Error(type === "array" ? "must be a list" : "must be a single value");
-  return parseValue(field.flag, field, written);
+  return parseValue(field.flag, field, rawValue);
 }
 
 /** Whether a field's value is a path. Some fields that take a path also take a URL. */
-const isPath = ({ placeholder = "" }: Field, written: unknown): written is string =>
-  typeof written === "string" && /\b(FILE|DIR)\b/.test(placeholder) && !written.includes("://");
+const isPath = ({ placeholder = "" }: Field, rawValue: unknown): rawValue is string =>
+  typeof rawValue === "string" && /\b(FILE|DIR)\b/.test(placeholder) && !rawValue.includes("://");
 
 /**
  * Paths are relative to the file. Throws a UsageError that names the file, the line and the field.
@@ -131,7 +134,7 @@ const isPath = ({ placeholder = "" }: Field, written: unknown): written is strin
  */
 export async function readSpecFile(path: string, flags: SpecValues = {}): Promise<SpecFile> {
   const source = new Source(path);
-  const { apiVersion, kind: _, ...rest } = source.written;
+  const { apiVersion, kind: _, ...rest } = source.raw;
   if (String(apiVersion).startsWith("kind.")) return (await import("./other-tools.ts")).readKindFile(path, flags);
   if (String(apiVersion).startsWith("k3d.io/")) {
     const fields = (await import("./other-tools.ts")).k3dEquivalents(rest).join("\n");
@@ -141,17 +144,17 @@ export async function readSpecFile(path: string, flags: SpecValues = {}): Promis
   }
   checkKind(source);
   const values: Record<string, unknown> = {};
-  const places = new Map<SettingKey, string>();
+  const sourceLocations = new Map<SettingKey, string>();
   const absolute = (file: string) => absolutePath(dirname(path), file);
-  for (const [field, written] of walk(source, rest, "")) {
-    const place = source.placeOf(field.field);
-    places.set(field.key, place);
+  for (const [field, rawValue] of walk(source, rest, "")) {
+    const location = source.locationOf(field.field);
+    sourceLocations.set(field.key, location);
     try {
-      values[field.key] = parseField(source, field, isPath(field, written) ? absolute(written) : written);
+      values[field.key] = parseField(source, field, isPath(field, rawValue) ? absolute(rawValue) : rawValue);
     } catch (error) {
-      throw new UsageError(`${place}: invalid value ${JSON.stringify(written)}: ${(error as Error).message}`);
+      throw new UsageError(`${location}: invalid value ${JSON.stringify(rawValue)}: ${(error as Error).message}`);
     }
   }
-  for (const { key, change } of fields) if (change === "restart" && !places.has(key)) values[key] = undefined;
-  return { values: await mapSpecPaths(values, absolute), places };
+  for (const { key, change } of fields) if (change === "restart" && !sourceLocations.has(key)) values[key] = undefined;
+  return { values: await mapSpecPaths(values, absolute), sourceLocations };
 }

@@ -199,14 +199,14 @@ describe("the controller", () => {
     const crons = resource(api, cronJobs, "default");
     await crons.create({ metadata: { name: "c" }, spec: cron().spec });
     clock.advance(3_600_000);
-    api.refuse = (verb, target) => {
+    api.beforeWrite = (verb, target) => {
       if (verb === "update" && target.resource === "cronjobs") throw new Error("the connection is gone");
     };
     await start(api, clock);
     const listJobs = async () => (await resource(api, jobs, "default").list()).items;
     await until("a Job", async () => (await listJobs()).length === 1);
     await running.pop()!.stop();
-    api.refuse = undefined;
+    api.beforeWrite = undefined;
     await start(api, clock);
     await until("its place in the status", async () => (await crons.get("c")).status?.active?.length === 1);
     const [only, ...others] = await listJobs();

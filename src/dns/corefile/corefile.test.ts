@@ -10,10 +10,10 @@ const files: Record<string, string> = {
 const context: CorefileContext = {
   domain: "cluster.local",
   env: { RESOLVER: "192.0.2.53" },
-  files: (pattern) =>
+  readGlob: (pattern) =>
     new Map(Object.entries(files).filter(([path]) => path === pattern || (pattern === "conf.d/*.conf" && path.startsWith("conf.d")))),
-  read: (path) => `text of ${path}`,
-  check(path) {
+  readFile: (path) => `text of ${path}`,
+  validatePath(path) {
     if (path.startsWith("/secret")) throw new Error(`${path} cannot be read by a Corefile in a ConfigMap`);
   },
 };
@@ -46,7 +46,7 @@ const KUBEADM = `.:53 {
 `;
 
 test("kubeadm's Corefile is accepted, with warnings for the settings that flags control", () => {
-  const { servers, notes } = read(KUBEADM);
+  const { servers, warnings } = read(KUBEADM);
   expect(servers).toEqual([
     {
       zones: [""],
@@ -56,11 +56,11 @@ test("kubeadm's Corefile is accepted, with warnings for the settings that flags 
       cache: {
         success: { ttl: 30, min: 5, capacity: 9984, except: ["cluster.local"] },
         denial: { ttl: 30, min: 5, capacity: 9984, except: ["cluster.local"] },
-        failure: 5,
+        servfailTtl: 5,
       },
     },
   ]);
-  expect(notes.map((n) => n.slice(0, 22))).toEqual(["line 3: health: it is "]);
+  expect(warnings.map((n) => n.slice(0, 22))).toEqual(["line 3: health: it is "]);
 });
 
 test("server blocks have zones of their own, snippets, files, variables and comments", () => {
@@ -90,7 +90,7 @@ test("server blocks have zones of their own, snippets, files, variables and comm
     ],
   });
   expect(servers.map((s) => s.cache.success.ttl)).toEqual([60, 60]);
-  expect(servers[1]!.hosts).toMatchObject({ lines: ["192.0.2.7 seven.test"], zones: [""], fallthrough: [""] });
+  expect(servers[1]!.hosts).toMatchObject({ inlineEntries: ["192.0.2.7 seven.test"], zones: [""], fallthrough: [""] });
 });
 
 describe("an error names the line of", () => {

@@ -8,13 +8,13 @@ import {
   type LogConfig,
   type ServerConfig,
 } from "../model/config.ts";
-import { cache, withoutCache } from "./cache.ts";
-import { type ForwardContext, forward } from "./forward.ts";
-import { type Block, type Directive, parseServerBlocks, type Sources } from "./parser.ts";
-import { rewriteRule } from "./rewrite.ts";
-import { checkArgCount, directiveError, eachOption, numberOf, zoneOf, zonesOr } from "./values.ts";
+import { disabledCacheConfig, parseCache } from "./cache.ts";
+import { type ForwardContext, parseForward } from "./forward.ts";
+import { type Block, type Directive, type ParserContext, parseServerBlocks } from "./parser.ts";
+import { parseRewriteRule } from "./rewrite.ts";
+import { checkArgCount, directiveError, parseIntegerArg, parseOptions, parseZone, parseZonesOrDefault } from "./values.ts";
 
-export interface CorefileContext extends Sources, Pick<ForwardContext, "read" | "check"> {
+export interface CorefileContext extends ParserContext, Pick<ForwardContext, "readFile" | "validatePath"> {
   /** The cluster's domain: "cluster.local". */
   domain: string;
 }
@@ -22,7 +22,7 @@ export interface CorefileContext extends Sources, Pick<ForwardContext, "read" | 
 export interface Corefile {
   servers: ServerConfig[];
   /** A warning for each setting that has no effect. */
-  notes: string[];
+  warnings: string[];
 }
 
 type Draft = { -readonly [K in keyof ServerConfig]: ServerConfig[K] } & { rewrites: ServerConfig["rewrites"][number][] };
@@ -32,15 +32,15 @@ function serverZone(key: string, at: Directive): string {
   const [, scheme = "dns", zone = "", port = "53"] = /^(?:([a-z0-9]+):\/\/)?(.*?)(?::(\d+))?$/.exec(key) ?? [];
   if (scheme !== "dns") throw directiveError(at, `${scheme}:// is not served, only DNS over UDP and TCP`);
   if (port !== "53") throw directiveError(at, `the port is set by --listen: remove :${port}`);
-  return zoneOf(zone, at);
+  return parseZone(zone, at);
 }
 
 const classes: readonly AnswerClass[] = ["all", "success", "denial", "error"];
 
-function log(directive: Directive): LogConfig {
+function parseLog(directive: Directive): LogConfig {
   if (directive.args.some((a) => a.includes("{"))) throw directiveError(directive, "custom log formats are not supported");
   let logClasses: AnswerClass[] = [];
-  eachOption(directive, {
+  parseOptions(directive, {
     class: (option) => {
       for (const name of option.args) {
         const answerClass = classes.find((c) => c === name);
@@ -49,16 +49,16 @@ function log(directive: Directive): LogConfig {
       }
     },
   });
-  return { zones: zonesOr(directive.args, [""], directive), classes: logClasses.length > 0 ? logClasses : ["all"] };
+  return { zones: parseZonesOrDefault(directive.args, [""], directive), classes: logClasses.length > 0 ? logClasses : ["all"] };
 }
 
-function kubernetes(
+function parseKubernetes(
   directive: Directive,
   zones: readonly string[],
   { domain }: CorefileContext,
-  notes: (at: Directive) => void,
+  warnIgnored: (at: Directive) => void,
 ): KubernetesConfig {
-  const served = zonesOr(directive.args, zones, directive);
+  const served = parseZonesOrDefault(directive.args, zones, directive);
   const isReverse = (zone: string) => zone.endsWith(".arpa");
   const other = served.find((zone) => !isReverse(zone) && zone !== domain && zone !== "");
   if (other !== undefined)
@@ -72,40 +72,47 @@ function kubernetes(
     ttl: 5,
     fallthrough: [],
   };
-  eachOption(directive, {
+  parseOptions(directive, {
     pods: (option) => {
       const mode = (["disabled", "insecure", "verified"] as const).find((m) => m === option.args[0]);
       if (!mode) throw directiveError(option, "takes disabled, insecure or verified");
       config = { ...config, pods: mode };
     },
     ttl: (option) => {
-      config = { ...config, ttl: numberOf(option.args[0], option, [0, 3600]) };
+      config = { ...config, ttl: parseIntegerArg(option.args[0], option, [0, 3600]) };
     },
     fallthrough: (option) => {
-      config = { ...config, fallthrough: zonesOr(option.args, [""], option) };
+      config = { ...config, fallthrough: parseZonesOrDefault(option.args, [""], option) };
     },
     // This option has had no effect since CoreDNS 1.7.
-    upstream: notes,
-    resyncperiod: notes,
+    upstream: warnIgnored,
+    resyncperiod: warnIgnored,
   });
   return config;
 }
 
-function hosts(directive: Directive, zones: readonly string[], { check }: CorefileContext): HostsConfig {
+function parseHosts(directive: Directive, zones: readonly string[], { validatePath }: CorefileContext): HostsConfig {
   const [file = "/etc/hosts", ...names] = directive.args;
   try {
-    check(file);
+    validatePath(file);
   } catch (error) {
     throw directiveError(directive, (error as Error).message);
   }
-  const lines: string[] = [];
-  let config: HostsConfig = { file, lines, zones: zonesOr(names, zones, directive), ttl: 3600, reverse: true, fallthrough: [] };
+  const inlineEntries: string[] = [];
+  let config: HostsConfig = {
+    file,
+    inlineEntries,
+    zones: parseZonesOrDefault(names, zones, directive),
+    ttl: 3600,
+    reverse: true,
+    fallthrough: [],
+  };
   const table: Record<string, (option: Directive) => void> = {
     fallthrough: (option) => {
-      config = { ...config, fallthrough: zonesOr(option.args, [""], option) };
+      config = { ...config, fallthrough: parseZonesOrDefault(option.args, [""], option) };
     },
     ttl: (option) => {
-      config = { ...config, ttl: numberOf(option.args[0], option, [1, 65_535]) };
+      config = { ...config, ttl: parseIntegerArg(option.args[0], option, [1, 65_535]) };
     },
     no_reverse: (option) => {
       checkArgCount(option, option, 0);
@@ -115,8 +122,8 @@ function hosts(directive: Directive, zones: readonly string[], { check }: Corefi
     reload: (option) => checkArgCount(option, option, 1),
   };
   const isEntry = ({ name }: Directive) => /^[\d.]+$|:/.test(name);
-  for (const option of directive.options.filter(isEntry)) lines.push([option.name, ...option.args].join(" "));
-  eachOption({ ...directive, options: directive.options.filter((o) => !isEntry(o)) }, table);
+  for (const option of directive.options.filter(isEntry)) inlineEntries.push([option.name, ...option.args].join(" "));
+  parseOptions({ ...directive, options: directive.options.filter((o) => !isEntry(o)) }, table);
   return config;
 }
 
@@ -133,26 +140,26 @@ const alwaysEnabled: Readonly<Record<string, string>> = {
 
 const plugins = [...Object.keys(alwaysEnabled), "cache", "forward", "hosts", "kubernetes", "log", "rewrite"].sort().join(", ");
 
-function server(block: Block, context: CorefileContext, note: (at: Directive, what: string) => void): ServerConfig {
+function parseServerBlock(block: Block, context: CorefileContext, warn: (at: Directive, message: string) => void): ServerConfig {
   const at: Directive = { name: "server block", args: [], options: [], line: block.line };
   const zones = block.keys.map((key) => serverZone(key, at));
-  const draft: Draft = { zones, rewrites: [], forwards: [], cache: withoutCache };
+  const draft: Draft = { zones, rewrites: [], forwards: [], cache: disabledCacheConfig };
   const seen = new Set<string>();
   for (const d of block.directives) {
     if (seen.has(d.name) && !["forward", "rewrite", "log"].includes(d.name)) throw directiveError(d, "appears twice in a server block");
     seen.add(d.name);
-    if (d.name === "cache") draft.cache = cache(d, zones);
-    else if (d.name === "forward") draft.forwards = [...draft.forwards, forward(d, { ...context, note })];
-    else if (d.name === "hosts") draft.hosts = hosts(d, zones, context);
+    if (d.name === "cache") draft.cache = parseCache(d, zones);
+    else if (d.name === "forward") draft.forwards = [...draft.forwards, parseForward(d, { ...context, warn })];
+    else if (d.name === "hosts") draft.hosts = parseHosts(d, zones, context);
     else if (d.name === "kubernetes")
-      draft.kubernetes = kubernetes(d, zones, context, (option) => note(option, "it has no effect in CoreDNS either"));
-    else if (d.name === "log") draft.log = log(d);
-    else if (d.name === "rewrite") draft.rewrites = [...draft.rewrites, rewriteRule(d)];
+      draft.kubernetes = parseKubernetes(d, zones, context, (option) => warn(option, "it has no effect in CoreDNS either"));
+    else if (d.name === "log") draft.log = parseLog(d);
+    else if (d.name === "rewrite") draft.rewrites = [...draft.rewrites, parseRewriteRule(d)];
     else if (Object.hasOwn(alwaysEnabled, d.name)) {
       if (d.name === "loadbalance" && d.args.length > 0 && d.args[0] !== "round_robin")
         throw directiveError(d, `${d.args[0]} is not supported, only round_robin is`);
       const isDefault = d.name === "prometheus" && d.args.join() === ":9153";
-      if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0) note(d, alwaysEnabled[d.name]!);
+      if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0) warn(d, alwaysEnabled[d.name]!);
       if (d.name === "prometheus" && /^(localhost|127\.[\d.]+|\[::1\]):/.test(d.args[0] ?? "")) draft.hasLocalMetrics = true;
     } else throw new ConfigError(d.line, `plugin ${JSON.stringify(d.name)} is not supported; supported plugins are ${plugins}`, d.file);
   }
@@ -161,11 +168,11 @@ function server(block: Block, context: CorefileContext, note: (at: Directive, wh
 
 /** Throws a ConfigError if the Corefile is malformed or uses something unsupported. */
 export function readCorefile(text: string, context: CorefileContext): Corefile {
-  const notes: string[] = [];
-  const note = ({ name, line }: Directive, what: string) => notes.push(`line ${line}: ${name}: ${what}`);
+  const warnings: string[] = [];
+  const warn = ({ name, line }: Directive, message: string) => warnings.push(`line ${line}: ${name}: ${message}`);
   const blocks = parseServerBlocks(text, context);
   if (blocks.length === 0) throw new ConfigError(1, "has no server block");
-  const servers = blocks.map((block) => server(block, context, note));
+  const servers = blocks.map((block) => parseServerBlock(block, context, warn));
   const lineByZone = new Map<string, number>();
   servers.forEach(({ zones, kubernetes }, i) => {
     const { line } = blocks[i]!;
@@ -179,5 +186,5 @@ export function readCorefile(text: string, context: CorefileContext): Corefile {
     if (kubernetes && first && (first.ttl !== ttl || first.pods !== pods))
       throw new ConfigError(line, "kubernetes must have the same ttl and pods in every server block");
   });
-  return { servers, notes };
+  return { servers, warnings };
 }

@@ -2,25 +2,25 @@
 import type { ForwardConfig } from "../model/config.ts";
 import { parseUpstream, type UpstreamAddress, type UpstreamTls } from "../model/upstream.ts";
 import type { Directive } from "./parser.ts";
-import { checkArgCount, directiveError, eachOption, numberOf, zoneOf } from "./values.ts";
+import { checkArgCount, directiveError, parseIntegerArg, parseOptions, parseZone } from "./values.ts";
 
 const policies = ["random", "round_robin", "sequential"] as const;
 const DEFAULT_MAX_CONCURRENT = 100_000;
 
 export interface ForwardContext {
   /** Throws an Error with a user-facing message. */
-  read(path: string): string;
+  readFile(path: string): string;
   /** Throws if the Corefile cannot refer to this path. */
-  check(path: string): void;
+  validatePath(path: string): void;
   /** Warns that an option has no effect. */
-  note(at: Directive, what: string): void;
+  warn(at: Directive, message: string): void;
 }
 
 /** Parses `tls [CERT KEY] [CA]`, whose arguments are file paths. */
-function tlsOf({ args }: Directive, at: Directive, { read }: ForwardContext): UpstreamTls {
+function tlsOf({ args }: Directive, at: Directive, { readFile }: ForwardContext): UpstreamTls {
   const text = (path: string | undefined) => {
     try {
-      return path === undefined ? undefined : read(path);
+      return path === undefined ? undefined : readFile(path);
     } catch (error) {
       throw directiveError(at, (error as Error).message);
     }
@@ -30,7 +30,7 @@ function tlsOf({ args }: Directive, at: Directive, { read }: ForwardContext): Up
   return { ...(cert ? { cert: text(cert), key: text(key) } : {}), ...(ca ? { ca: text(ca) } : {}) };
 }
 
-export function forward(directive: Directive, context: ForwardContext): ForwardConfig {
+export function parseForward(directive: Directive, context: ForwardContext): ForwardConfig {
   const [zone, ...to] = directive.args;
   if (zone === undefined || to.length === 0) throw directiveError(directive, "takes a zone and its upstream servers");
   let except: string[] = [];
@@ -38,11 +38,11 @@ export function forward(directive: Directive, context: ForwardContext): ForwardC
   let maxConcurrent = DEFAULT_MAX_CONCURRENT;
   let tcp = false;
   let tls: UpstreamTls = {};
-  const ignoreHealthOption = (option: Directive) => context.note(option, "upstream health checks are not configurable");
-  eachOption(directive, {
+  const ignoreHealthOption = (option: Directive) => context.warn(option, "upstream health checks are not configurable");
+  parseOptions(directive, {
     except: (option) => {
       checkArgCount(option, option, 1, Number.POSITIVE_INFINITY);
-      except = [...except, ...option.args.map((name) => zoneOf(name, option))];
+      except = [...except, ...option.args.map((name) => parseZone(name, option))];
     },
     policy: (option) => {
       const found = policies.find((p) => p === option.args[0]);
@@ -50,7 +50,7 @@ export function forward(directive: Directive, context: ForwardContext): ForwardC
       policy = found;
     },
     max_concurrent: (option) => {
-      maxConcurrent = numberOf(option.args[0], option, [0, 1_000_000]) || DEFAULT_MAX_CONCURRENT;
+      maxConcurrent = parseIntegerArg(option.args[0], option, [0, 1_000_000]) || DEFAULT_MAX_CONCURRENT;
     },
     force_tcp: (option) => {
       checkArgCount(option, option, 0);
@@ -67,12 +67,12 @@ export function forward(directive: Directive, context: ForwardContext): ForwardC
     },
     health_check: ignoreHealthOption,
     max_fails: ignoreHealthOption,
-    expire: (option) => context.note(option, "the idle timeout of upstream connections is not configurable"),
+    expire: (option) => context.warn(option, "the idle timeout of upstream connections is not configurable"),
   });
-  const server = (text: string): UpstreamAddress | { file: string } => {
+  const parseTarget = (text: string): UpstreamAddress | { file: string } => {
     try {
       if (text.startsWith("/")) {
-        context.check(text);
+        context.validatePath(text);
         return { file: text };
       }
       const found = parseUpstream(text);
@@ -81,5 +81,5 @@ export function forward(directive: Directive, context: ForwardContext): ForwardC
       throw directiveError(directive, (error as Error).message);
     }
   };
-  return { zone: zoneOf(zone, directive), except, to: to.map(server), policy, maxConcurrent };
+  return { zone: parseZone(zone, directive), except, to: to.map(parseTarget), policy, maxConcurrent };
 }

@@ -5,9 +5,9 @@ import type { Directive } from "./parser.ts";
 import { directiveError } from "./values.ts";
 
 const fqdn = (name: string) => `${name.toLowerCase().replace(/\.$/, "")}.`;
-const kinds = ["exact", "prefix", "suffix", "substring", "regex"];
+const matchTypes = ["exact", "prefix", "suffix", "substring", "regex"];
 
-function patternOf(text: string, at: Directive): RegExp {
+function parseRegex(text: string, at: Directive): RegExp {
   // Go writes flags inline, as in "(?i)".
   const [, flags = "", rest = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
   try {
@@ -25,40 +25,40 @@ function checkGroups(pattern: RegExp, to: string, at: Directive): void {
 }
 
 /** Parses "[TYPE] PATTERN", which at least `trailing` further arguments must follow. The default type is exact. */
-function matchOf(args: readonly string[], at: Directive, trailing: number): { match: NameMatch; rest: readonly string[] } {
+function parseNameMatch(args: readonly string[], at: Directive, trailing: number): { match: NameMatch; rest: readonly string[] } {
   const hasKind = args.length > trailing + 1;
   const kind = hasKind ? args[0]!.toLowerCase() : "exact";
   const [text, ...rest] = hasKind ? args.slice(1) : args;
-  if (!kinds.includes(kind))
-    throw directiveError(at, `${JSON.stringify(args[0])} is not a match type; supported types are ${kinds.join(", ")}`);
+  if (!matchTypes.includes(kind))
+    throw directiveError(at, `${JSON.stringify(args[0])} is not a match type; supported types are ${matchTypes.join(", ")}`);
   if (text === undefined || rest.length < trailing) throw directiveError(at, "has too few arguments");
-  if (kind === "regex") return { match: { kind, pattern: patternOf(text, at) }, rest };
+  if (kind === "regex") return { match: { kind, pattern: parseRegex(text, at) }, rest };
   return { match: { kind: kind as Exclude<NameMatch["kind"], "regex">, text: fqdn(text) }, rest };
 }
 
-function answersOf(args: readonly string[], at: Directive): { auto: boolean; answers: AnswerRewrite[] } {
+function parseAnswerRewrites(args: readonly string[], at: Directive): { auto: boolean; answers: AnswerRewrite[] } {
   const answers: AnswerRewrite[] = [];
   let auto = false;
   if (args.length > 0 && args[0] !== "answer") throw directiveError(at, `expected "answer", got ${JSON.stringify(args[0])}`);
   for (let i = 0; i < args.length; ) {
     if (args[i] === "answer") i++;
-    const of = args[i++];
-    if (of === "auto") auto = true;
-    else if (of === "name" || of === "value") {
+    const field = args[i++];
+    if (field === "auto") auto = true;
+    else if (field === "name" || field === "value") {
       const [from, to] = [args[i++], args[i++]];
-      if (from === undefined || to === undefined) throw directiveError(at, `answer ${of} takes two arguments`);
-      const pattern = patternOf(from, at);
+      if (from === undefined || to === undefined) throw directiveError(at, `answer ${field} takes two arguments`);
+      const pattern = parseRegex(from, at);
       checkGroups(pattern, to, at);
-      answers.push({ of, pattern, to: fqdn(to) });
-    } else throw directiveError(at, `answer takes auto, name or value, not ${JSON.stringify(of ?? "nothing")}`);
+      answers.push({ field, pattern, to: fqdn(to) });
+    } else throw directiveError(at, `answer takes auto, name or value, not ${JSON.stringify(field ?? "nothing")}`);
   }
-  if (auto && answers.some((a) => a.of === "name")) throw directiveError(at, "answer auto and answer name are mutually exclusive");
+  if (auto && answers.some((a) => a.field === "name")) throw directiveError(at, "answer auto and answer name are mutually exclusive");
   return { auto, answers };
 }
 
 const MAX_TTL = 2 ** 31 - 1;
 
-export function rewriteRule(directive: Directive): RewriteRule {
+export function parseRewriteRule(directive: Directive): RewriteRule {
   // A rule's arguments may be spread over the lines of a block.
   const words = [...directive.args, ...directive.options.flatMap((o) => [o.name, ...o.args])];
   const continues = words[0] === "continue";
@@ -66,14 +66,14 @@ export function rewriteRule(directive: Directive): RewriteRule {
   const at = directive;
   switch (field) {
     case "name": {
-      const { match, rest } = matchOf(args, at, 1);
+      const { match, rest } = parseNameMatch(args, at, 1);
       const [to = "", ...options] = rest;
       if (match.kind === "regex") checkGroups(match.pattern, to, at);
-      const { auto, answers } = answersOf(options, at);
+      const { auto, answers } = parseAnswerRewrites(options, at);
       return { continues, rewrite: { field, match, to: fqdn(to), auto: auto || match.kind === "exact", answers } };
     }
     case "ttl": {
-      const { match, rest } = matchOf(args, at, 1);
+      const { match, rest } = parseNameMatch(args, at, 1);
       const [, min, dash, max] = /^(\d*)(-?)(\d*)$/.exec(rest[0]!) ?? [];
       if (rest.length > 1 || (!min && !max))
         throw directiveError(at, `${JSON.stringify(rest.join(" "))} is not a TTL such as 30, 30-300, 30- or -300`);

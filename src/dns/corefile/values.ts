@@ -18,7 +18,7 @@ function reverseZone(text: string): string | undefined {
 }
 
 /** Parses a domain name or a CIDR as a zone. Throws a ConfigError. */
-export function zoneOf(text: string, at: Directive): string {
+export function parseZone(text: string, at: Directive): string {
   if (text.includes("/")) {
     let zone: string | undefined;
     try {
@@ -37,10 +37,10 @@ export function zoneOf(text: string, at: Directive): string {
 }
 
 /** Parses `args` as zones, or returns `fallback` if there are none. */
-export const zonesOr = (args: readonly string[], fallback: readonly string[], at: Directive): readonly string[] =>
-  args.length === 0 ? fallback : args.map((text) => zoneOf(text, at));
+export const parseZonesOrDefault = (args: readonly string[], fallback: readonly string[], at: Directive): readonly string[] =>
+  args.length === 0 ? fallback : args.map((text) => parseZone(text, at));
 
-export function numberOf(text: string | undefined, at: Directive, [min, max]: readonly [number, number]): number {
+export function parseIntegerArg(text: string | undefined, at: Directive, [min, max]: readonly [number, number]): number {
   const n = Number(text);
   if (text === undefined || !/^\d+$/.test(text) || n < min || n > max)
     throw directiveError(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a number from ${min} to ${max}`);
@@ -48,7 +48,7 @@ export function numberOf(text: string | undefined, at: Directive, [min, max]: re
 }
 
 /** Parses a Go duration, such as "1h30m", into milliseconds. */
-export function durationOf(text: string | undefined, at: Directive): number {
+export function parseDurationArg(text: string | undefined, at: Directive): number {
   try {
     return duration(0, "").parse(text ?? "");
   } catch {
@@ -64,7 +64,7 @@ export function checkArgCount({ args }: Directive, at: Directive, min: number, m
 }
 
 /** Calls each option's handler in `table`. Throws a ConfigError on an unknown option. */
-export function eachOption(directive: Directive, table: Readonly<Record<string, (option: Directive) => void>>): void {
+export function parseOptions(directive: Directive, table: Readonly<Record<string, (option: Directive) => void>>): void {
   for (const option of directive.options) {
     const read = Object.hasOwn(table, option.name) ? table[option.name] : undefined;
     if (!read)

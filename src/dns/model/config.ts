@@ -36,7 +36,7 @@ export interface HostsConfig {
   /** A file in the format of /etc/hosts. */
   file?: string;
   /** Inline entries in the same format. */
-  lines: readonly string[];
+  inlineEntries: readonly string[];
   zones: readonly string[];
   ttl: number;
   reverse: boolean;
@@ -69,11 +69,11 @@ export interface CacheConfig {
   success: CacheLimits;
   denial: CacheLimits;
   /** Seconds for which SERVFAIL is cached. */
-  failure: number;
+  servfailTtl: number;
   /** Serve-stale (RFC 8767). */
   stale?: {
     /** Milliseconds for which an expired entry may be served. */
-    for: number;
+    maxAge: number;
     /** Milliseconds to wait for a fresh response before serving the stale one. */
     clientTimeout: number;
     /** The TTL of stale responses, in seconds. */
@@ -81,11 +81,11 @@ export interface CacheConfig {
   };
   /** Refreshes popular entries before they expire. */
   prefetch?: {
-    /** An entry is popular after this many hits without a gap of `within` milliseconds. */
-    amount: number;
-    within: number;
+    /** An entry is popular after this many hits without a gap of `window` milliseconds. */
+    minHits: number;
+    window: number;
     /** The fraction of the TTL that remains when the refresh starts. */
-    left: number;
+    remainingFraction: number;
   };
 }
 
@@ -94,7 +94,7 @@ export type NameMatch = { kind: "exact" | "prefix" | "suffix" | "substring"; tex
 
 /** Rewrites matching names in the response. "{1}" in `to` is the first capture group. */
 export interface AnswerRewrite {
-  of: "name" | "value";
+  field: "name" | "value";
   pattern: RegExp;
   to: string;
 }
@@ -109,7 +109,7 @@ export interface RewriteRule {
 }
 
 /** Whether a name equals, or is a subdomain of, any of the zones. */
-export const isWithin = (name: string, zones: readonly string[]): boolean =>
+export const isInZones = (name: string, zones: readonly string[]): boolean =>
   zones.some((zone) => zone === "" || name === zone || name.endsWith(`.${zone}`));
 
 /** An invalid or unsupported configuration. */

@@ -6,13 +6,13 @@ test("a source that fills the queue loses its own items, and others do not wait 
   const queue = new FairQueue<string>(4);
   const dropped = ["a1", "a2", "a3", "a4", "a5", "b1", "c1", "a6"].map((item) => queue.push(item[0]!, item));
   expect(dropped.filter((item) => item !== undefined)).toEqual(["a5", "a4", "a3", "a6"]);
-  expect([queue.take(2), queue.take(9), queue.size]).toEqual([["a1", "b1"], ["c1", "a2"], 0]);
+  expect([queue.dequeue(2), queue.dequeue(9), queue.size]).toEqual([["a1", "b1"], ["c1", "a2"], 0]);
 });
 
 test("the queue stays bounded when every item has another source", () => {
   const queue = new FairQueue<number>(4);
   for (let i = 0; i < 100; i++) queue.push(String(i), i);
-  expect(queue.take(100)).toEqual([0, 1, 2, 3]);
+  expect(queue.dequeue(100)).toEqual([0, 1, 2, 3]);
 });
 
 test("a burst is handled over several turns of the event loop", async () => {

@@ -9,7 +9,7 @@ export class FairQueue<T> {
   readonly #capacity: number;
   /** Each source's non-empty queue, in the order in which they are served next. */
   readonly #queues = new Map<string, T[]>();
-  /** The longest queue, updated only on push. It can be stale after `take`, but a flooding source's next push corrects it. */
+  /** The longest queue, updated only on push. It can be stale after `dequeue`, but a flooding source's next push corrects it. */
   #longest: { source: string; items: T[] } | undefined;
   #size = 0;
 
@@ -35,7 +35,7 @@ export class FairQueue<T> {
     return longest.items.pop();
   }
 
-  take(count: number): T[] {
+  dequeue(count: number): T[] {
     const batch: T[] = [];
     // A Map iterator also visits re-inserted entries, so this loop cycles through the sources until the batch is full.
     for (const [source, items] of this.#queues) {
@@ -68,7 +68,7 @@ export class FairScheduler<T> {
   }
 
   #nextTurn(): void {
-    const items = this.#waiting.take(BATCH_SIZE);
+    const items = this.#waiting.dequeue(BATCH_SIZE);
     this.#handled = items.length;
     if (items.length > 0) setImmediate(() => this.#nextTurn());
     for (const item of items) this.#handle(item);

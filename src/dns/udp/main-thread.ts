@@ -12,8 +12,8 @@ export interface UdpOptions {
   answer(data: Uint8Array, from: string): Answer | Promise<Answer | undefined> | undefined;
   /** Whether the same query bytes are likely to recur. */
   isCacheable(data: Uint8Array): boolean;
-  /** The index of the response's kind in `counts`. */
-  kindOf(query: Uint8Array, answer: Answer): number;
+  /** The index of the response's metric series in `counts`. */
+  seriesIndexOf(query: Uint8Array, answer: Answer): number;
   counts: Int32Array;
   /** The zone's generation. */
   generation: Uint32Array;
@@ -35,7 +35,7 @@ interface Datagram {
 interface CachedResponse {
   answers: readonly Uint8Array[];
   rotation: number;
-  count: number;
+  seriesIndex: number;
 }
 
 const MAX_CACHED = 20_000;
@@ -59,7 +59,7 @@ export class MainThreadUdp implements UdpServer {
   static async open(at: HostPort, options: UdpOptions): Promise<MainThreadUdp> {
     const udp = new MainThreadUdp(options);
     udp.#socket = await bindUdp(at, {
-      data: (socket, data, port, address) => udp.#datagram(socket, data, port, address),
+      data: (socket, data, port, address) => udp.#onDatagram(socket, data, port, address),
       drain: (socket) => {
         for (const { data, port, address } of udp.#unsent.splice(0)) udp.#send(socket, data, port, address);
       },
@@ -78,14 +78,14 @@ export class MainThreadUdp implements UdpServer {
     this.#socket = undefined;
   }
 
-  #datagram(socket: UdpSocket, data: Buffer, port: number, address: string): void {
+  #onDatagram(socket: UdpSocket, data: Buffer, port: number, address: string): void {
     if (data.length < 12) return;
     const cached = this.#lookUp(data);
     if (cached) {
       const bytes = cached.answers[cached.rotation++ % cached.answers.length]!;
       bytes[0] = data[0]!;
       bytes[1] = data[1]!;
-      countAnswer(this.#options.counts, cached.count, data.length, bytes.length, isIPv6Client(address));
+      countAnswer(this.#options.counts, cached.seriesIndex, data.length, bytes.length, isIPv6Client(address));
       this.#send(socket, bytes, port, address);
       return;
     }
@@ -115,7 +115,11 @@ export class MainThreadUdp implements UdpServer {
   #store(data: Buffer, answer: Answer): void {
     const { bytes, rotations = [bytes], generation } = answer;
     if (generation === this.#generation && this.#options.isCacheable(data))
-      this.#cache.set(data.toString("latin1", 2), { answers: rotations, rotation: 1, count: this.#options.kindOf(data, answer) });
+      this.#cache.set(data.toString("latin1", 2), {
+        answers: rotations,
+        rotation: 1,
+        seriesIndex: this.#options.seriesIndexOf(data, answer),
+      });
   }
 
   /** Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is full too. */

@@ -9,7 +9,7 @@ import type { Logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Answer } from "../model/answer.ts";
 import type { UdpOptions, UdpServer } from "./main-thread.ts";
-import { MAX_DATAGRAM_SIZE, type Question, type WorkerMessage, type WorkerTask } from "./worker.ts";
+import { type CacheMiss, MAX_DATAGRAM_SIZE, type WorkerMessage, type WorkerTask } from "./worker.ts";
 
 /** The socket buffer holds thousands of queries. */
 const SOCKET_BUFFER_SIZE = 4 << 20;
@@ -19,9 +19,9 @@ const SEND_RETRY_DELAY = 5;
 
 /** Formats the IP address of a sockaddr_in or sockaddr_in6. */
 function formatSockaddr(socket: Uint8Array): string {
-  const big = (bytes: Uint8Array) => BigInt(`0x${Buffer.from(bytes).toString("hex")}`);
-  if (socket.length === 16) return formatAddress({ family: "IPv4", value: big(socket.subarray(4, 8)) });
-  const value = big(socket.subarray(8, 24));
+  const toBigInt = (bytes: Uint8Array) => BigInt(`0x${Buffer.from(bytes).toString("hex")}`);
+  if (socket.length === 16) return formatAddress({ family: "IPv4", value: toBigInt(socket.subarray(4, 8)) });
+  const value = toBigInt(socket.subarray(8, 24));
   // A dual-stack socket shows IPv4 clients as IPv4-mapped addresses.
   return formatAddress(value >> 32n === 0xffffn ? { family: "IPv4", value: value & 0xffff_ffffn } : { family: "IPv6", value });
 }
@@ -32,8 +32,8 @@ export class UdpThread implements UdpServer {
   readonly #log: Logger;
   readonly #socket: number;
   readonly #wake = new Waker();
-  readonly #ended = Promise.withResolvers<void>();
-  #posted = new Int32Array(new SharedArrayBuffer(4));
+  readonly #workerExited = Promise.withResolvers<void>();
+  #postedMessageCount = new Int32Array(new SharedArrayBuffer(4));
   #worker: Worker;
   #closed = false;
   #unsent: { answer: Uint8Array; to: Uint8Array }[] = [];
@@ -50,9 +50,9 @@ export class UdpThread implements UdpServer {
 
   #start(): Worker {
     const worker = new Worker(threadFile("dns/udp/worker.ts"), { name: "dns-udp" });
-    this.#posted = new Int32Array(new SharedArrayBuffer(4));
-    worker.onmessage = ({ data }: MessageEvent<Question[] | "ended">) => {
-      if (data === "ended") return this.#ended.resolve();
+    this.#postedMessageCount = new Int32Array(new SharedArrayBuffer(4));
+    worker.onmessage = ({ data }: MessageEvent<CacheMiss[] | "ended">) => {
+      if (data === "ended") return this.#workerExited.resolve();
       setImmediate(() => {
         if (!this.#closed) this.#post("ready");
       });
@@ -61,21 +61,27 @@ export class UdpThread implements UdpServer {
     worker.onerror = (event) => {
       this.#log.error("UDP worker thread failed; restarting it", event.message);
       worker.terminate();
-      if (this.#closed) this.#ended.resolve();
+      if (this.#closed) this.#workerExited.resolve();
       else this.#worker = this.#start();
     };
     const { generation, counts } = this.#options;
-    worker.postMessage({ socket: this.#socket, wake: this.#wake.fd, posted: this.#posted, generation, counts } satisfies WorkerTask);
+    worker.postMessage({
+      socket: this.#socket,
+      wakeFd: this.#wake.fd,
+      postedMessageCount: this.#postedMessageCount,
+      generation,
+      counts,
+    } satisfies WorkerTask);
     return worker;
   }
 
   #post(message: WorkerMessage): void {
     this.#worker.postMessage(message);
-    Atomics.add(this.#posted, 0, 1);
+    Atomics.add(this.#postedMessageCount, 0, 1);
     this.#wake.wake();
   }
 
-  #resolve({ data, from }: Question): void {
+  #resolve({ data, from }: CacheMiss): void {
     if (this.#closed) return;
     const answer = this.#options.answer(data, formatSockaddr(from));
     if (answer instanceof Promise) void answer.then((a) => a && this.#send(a.bytes, from));
@@ -88,8 +94,8 @@ export class UdpThread implements UdpServer {
   #store(data: Uint8Array, answer: Answer): void {
     const { bytes, rotations = [bytes], generation } = answer;
     if (generation === undefined || !this.#options.isCacheable(data) || rotations.some((r) => r.length > MAX_DATAGRAM_SIZE)) return;
-    const question = Buffer.from(data.buffer, data.byteOffset, data.length).toString("latin1", 2);
-    this.#post({ question, answers: rotations, generation, count: this.#options.kindOf(data, answer) });
+    const cacheKey = Buffer.from(data.buffer, data.byteOffset, data.length).toString("latin1", 2);
+    this.#post({ cacheKey, answers: rotations, generation, seriesIndex: this.#options.seriesIndexOf(data, answer) });
   }
 
   /** Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is full too. */
@@ -106,7 +112,7 @@ export class UdpThread implements UdpServer {
     if (this.#closed) return;
     this.#closed = true;
     this.#post("end");
-    await this.#ended.promise;
+    await this.#workerExited.promise;
     this.#worker.terminate();
     closeSync(this.#socket);
     this.#wake[Symbol.dispose]();

@@ -7,7 +7,7 @@ import { connectUdp } from "../../platform/sockets.ts";
 import { until } from "../../testing/until.ts";
 import { Metrics } from "../metrics.ts";
 import type { Answer } from "../model/answer.ts";
-import { newCounts, takeCounts } from "../model/counts.ts";
+import { drainCounts, newCounts } from "../model/counts.ts";
 import { BATCH_SIZE } from "../model/fair-queue.ts";
 import { MainThreadUdp, type UdpOptions, type UdpServer } from "./main-thread.ts";
 import { UdpThread } from "./thread.ts";
@@ -45,7 +45,7 @@ for (const [name, open] of Object.entries(servers))
       const at = generation[0]!;
       return { bytes: bytes(`first ${at}`), rotations: [bytes(`first ${at}`), bytes(`second ${at}`)], rcode: 0, type: 1, generation: at };
     };
-    const udp = await open({ answer, isCacheable: () => true, kindOf: () => 1, counts, generation, log: logger("dns") });
+    const udp = await open({ answer, isCacheable: () => true, seriesIndexOf: () => 1, counts, generation, log: logger("dns") });
     using client = await connectClient(udp.port);
     try {
       const found: string[] = [];
@@ -54,7 +54,7 @@ for (const [name, open] of Object.entries(servers))
       const before = queries.length;
       expect([await client.sendQuery("a question"), await client.sendQuery("a question")]).toEqual(["first 1", "second 1"]);
       expect(queries.length).toBe(before);
-      expect(takeCounts(counts, 1).answers).toBe(found.length + 2 - before);
+      expect(drainCounts(counts, 1).answers).toBe(found.length + 2 - before);
       Atomics.store(generation, 0, 2);
       expect(await client.sendQuery("a question")).toBe("first 2");
       expect(await client.sendQuery("elsewhere ..")).toBe("there");
@@ -69,7 +69,7 @@ for (const [name, open] of Object.entries(servers))
       await (
         await MainThreadUdp.open(
           { host: "127.0.0.1", port },
-          { answer, isCacheable: () => true, kindOf: () => 0, counts, generation, log: logger("dns") },
+          { answer, isCacheable: () => true, seriesIndexOf: () => 0, counts, generation, log: logger("dns") },
         )
       ).close();
   });
@@ -90,7 +90,7 @@ for (const [name, open] of Object.entries(servers))
       return undefined;
     };
     const [generation, counts] = [new Uint32Array(new SharedArrayBuffer(4)), newCounts(1)];
-    const udp = await open({ answer, isCacheable: () => true, kindOf: () => 0, counts, generation, log: logger("dns") });
+    const udp = await open({ answer, isCacheable: () => true, seriesIndexOf: () => 0, counts, generation, log: logger("dns") });
     const [flooder, other] = await Promise.all(["127.0.0.1", "127.0.0.2"].map((hostname) => Bun.udpSocket({ hostname })));
     try {
       // Few enough for a socket's default buffer, and all are sent before this thread answers one.
@@ -115,12 +115,15 @@ for (const [name, open] of Object.entries(servers))
     let [sent, misses] = [0, 0];
     const answer = (data: Uint8Array, from: string): Answer => {
       const echo = { bytes: Buffer.from(data), rcode: 0, type: 1, generation: 0 };
-      metrics.answered("udp", data, echo, from);
+      metrics.recordResponse("udp", data, echo, from);
       misses++;
       return echo;
     };
-    const [generation, kindOf] = [new Uint32Array(new SharedArrayBuffer(4)), metrics.kindOf.bind(metrics, "udp")];
-    const udp = await open({ answer, isCacheable: () => true, kindOf, counts: metrics.counts, generation, log: logger("dns") }, host);
+    const [generation, seriesIndexOf] = [new Uint32Array(new SharedArrayBuffer(4)), metrics.seriesIndexOf.bind(metrics, "udp")];
+    const udp = await open(
+      { answer, isCacheable: () => true, seriesIndexOf, counts: metrics.counts, generation, log: logger("dns") },
+      host,
+    );
     try {
       using client = await connectClient(udp.port, source);
       for (; sent === misses; sent++) await client.sendQuery("a question");

@@ -9,10 +9,10 @@ import { BATCH_SIZE, FairQueue } from "../model/fair-queue.ts";
 export interface WorkerTask {
   /** The socket, and an eventfd that wakes the worker. The main thread closes both. */
   socket: number;
-  wake: number;
+  wakeFd: number;
   /** The zone's generation, and the number of messages posted to the worker. */
   generation: Uint32Array;
-  posted: Int32Array;
+  postedMessageCount: Int32Array;
   /** The response counters of model/counts.ts. */
   counts: Int32Array;
 }
@@ -20,16 +20,16 @@ export interface WorkerTask {
 /** A response that is valid for one generation of the zone. */
 export interface CachedResponse {
   /** The cache key: the query's bytes after the 2-byte message ID, as a Latin-1 string. */
-  question: string;
+  cacheKey: string;
   /** Copies of the response with the records in different orders, which are served round-robin. */
   answers: readonly Uint8Array[];
   generation: number;
   /** The index of this response's metric counters in `WorkerTask.counts`. */
-  count: number;
+  seriesIndex: number;
 }
 
 /** A cache miss, with the client's sockaddr. */
-export interface Question {
+export interface CacheMiss {
   data: Uint8Array;
   from: Uint8Array;
 }
@@ -41,19 +41,19 @@ export type WorkerMessage = CachedResponse | "ready" | "end";
 const sourceOf = (from: Uint8Array): string => String.fromCharCode(...(from.length === 16 ? from.subarray(4, 8) : from.subarray(8, 24)));
 
 /** The number of datagrams per system call. */
-const BATCH = 64;
+const DATAGRAMS_PER_SYSCALL = 64;
 /** Limits both queries and cached responses. */
 export const MAX_DATAGRAM_SIZE = 4096;
-const HEADER = 12;
+const HEADER_SIZE = 12;
 const MAX_CACHED = 20_000;
 
 declare const self: Worker;
 
 class UdpWorker {
   readonly #task: WorkerTask;
-  readonly #batch = new DatagramBatch(BATCH, MAX_DATAGRAM_SIZE);
+  readonly #batch = new DatagramBatch(DATAGRAMS_PER_SYSCALL, MAX_DATAGRAM_SIZE);
   readonly #cache = new Map<string, CachedResponse & { rotation: number }>();
-  readonly #misses = new FairQueue<Question>();
+  readonly #misses = new FairQueue<CacheMiss>();
   #isMainReady = true;
   #generation = 0;
   #received = 0;
@@ -70,25 +70,25 @@ class UdpWorker {
     else {
       this.#clearCacheIfStaleOrFull();
       // If a query missed the cache twice, its response arrives twice. Keep the first entry, so that round-robin does not restart.
-      if (message.generation === this.#generation && !this.#cache.has(message.question))
-        this.#cache.set(message.question, { ...message, rotation: 1 });
+      if (message.generation === this.#generation && !this.#cache.has(message.cacheKey))
+        this.#cache.set(message.cacheKey, { ...message, rotation: 1 });
     }
   }
 
   async run(): Promise<void> {
-    const { socket, wake, posted } = this.#task;
-    const poll = new Poll([socket, wake]);
+    const { socket, wakeFd, postedMessageCount } = this.#task;
+    const poll = new Poll([socket, wakeFd]);
     while (!this.#ended) {
       poll.wait();
       if (poll.hasEvent(0)) this.#answer();
       if (poll.hasEvent(1)) {
-        readSync(wake, new Uint8Array(8));
+        readSync(wakeFd, new Uint8Array(8));
         // Messages are delivered only while this loop yields.
-        while (this.#received < Atomics.load(posted, 0)) await new Promise((resolve) => setImmediate(resolve));
+        while (this.#received < Atomics.load(postedMessageCount, 0)) await new Promise((resolve) => setImmediate(resolve));
       }
       if (!this.#isMainReady || this.#misses.size === 0) continue;
       this.#isMainReady = false;
-      postMessage(this.#misses.take(BATCH_SIZE));
+      postMessage(this.#misses.dequeue(BATCH_SIZE));
     }
   }
 
@@ -111,8 +111,8 @@ class UdpWorker {
         const answer = batch.reply(i, cached.answers[cached.rotation++ % cached.answers.length]!);
         answer[0] = data[0]!;
         answer[1] = data[1]!;
-        countAnswer(counts, cached.count, data.length, answer.length, batch.isFromIPv6(i));
-      } else if (data.length >= HEADER) {
+        countAnswer(counts, cached.seriesIndex, data.length, answer.length, batch.isFromIPv6(i));
+      } else if (data.length >= HEADER_SIZE) {
         const from = Uint8Array.from(batch.sender(i));
         this.#misses.push(sourceOf(from), { data: Uint8Array.from(data), from });
       }

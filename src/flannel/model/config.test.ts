@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import { formatAddress, formatNetwork } from "../../api/rules/ip.ts";
-import { parseNetworkConfig, type SubnetsFrom } from "./config.ts";
+import { parseNetworkConfig, type SubnetSource } from "./config.ts";
 import type { SubnetRange } from "./types.ts";
 
 const range = ({ network, subnetLen, subnetMin, subnetMax }: SubnetRange) =>
   [formatNetwork(network), subnetLen, ...[subnetMin, subnetMax].map((value) => formatAddress({ family: network.family, value }))].join(" ");
 
-const ipv4 = (text: string, from: SubnetsFrom = "etcd") => range(parseNetworkConfig(text, from).ipv4!);
+const ipv4 = (text: string, from: SubnetSource = "etcd") => range(parseNetworkConfig(text, from).ipv4!);
 const ipv6 = (fields: string) =>
   range(parseNetworkConfig(`{"EnableIPv4": false, "EnableIPv6": true, "Backend": {"Type": "vxlan"}, ${fields}}`, "etcd").ipv6!);
 
-const errorOf = (text: string, from: SubnetsFrom = "etcd"): string => {
+const errorOf = (text: string, from: SubnetSource = "etcd"): string => {
   try {
     parseNetworkConfig(text, from);
   } catch (error) {

@@ -13,7 +13,7 @@ import {
   parseAddress,
   parseNetwork,
 } from "../../api/rules/ip.ts";
-import { KEY } from "../../network/wireguard/keys.ts";
+import { WIREGUARD_KEY_PATTERN } from "../../network/wireguard/keys.ts";
 import type { BackendConfig, NetworkConfig, SubnetRange } from "./types.ts";
 
 /** An invalid network configuration. */
@@ -22,7 +22,7 @@ export class NetworkConfigError extends Error {
 }
 
 /** Who allocates subnets: flannel in etcd, or Kubernetes as each node's podCIDR. */
-export type SubnetsFrom = "etcd" | "nodes";
+export type SubnetSource = "etcd" | "nodes";
 
 /**
  * Reads a configuration and fills in defaults.
@@ -30,13 +30,13 @@ export type SubnetsFrom = "etcd" | "nodes";
  * @param from Where subnets are allocated. With "nodes", SubnetLen, SubnetMin and SubnetMax are ignored, as in upstream flannel.
  * @throws NetworkConfigError
  */
-export function parseNetworkConfig(text: string, from: SubnetsFrom): NetworkConfig {
+export function parseNetworkConfig(text: string, from: SubnetSource): NetworkConfig {
   const fields = new Fields(parseJson(text), "");
   const config: NetworkConfig = {
     enableIPv4: fields.flag("EnableIPv4", true),
     enableIPv6: fields.flag("EnableIPv6", false),
     enableNFTables: fields.flag("EnableNFTables", false),
-    backend: backend(fields),
+    backend: parseBackend(fields),
   };
   if (config.enableIPv4) config.ipv4 = subnetRange(fields, ipv4, from);
   if (config.enableIPv6) config.ipv6 = subnetRange(fields, ipv6, from);
@@ -107,9 +107,13 @@ class Fields {
   }
 
   /** @param shape A pattern that the value must match, and its description for the error message. */
-  text(name: string, fallback: string, shape: { like: RegExp; words: string } = { like: /^/, words: "a string" }): string {
+  text(
+    name: string,
+    fallback: string,
+    shape: { pattern: RegExp; description: string } = { pattern: /^/, description: "a string" },
+  ): string {
     const value = this.get(name) ?? fallback;
-    return typeof value === "string" && shape.like.test(value) ? value : this.#invalid(name, shape.words);
+    return typeof value === "string" && shape.pattern.test(value) ? value : this.#invalid(name, shape.description);
   }
 
   network(name: string, family: Family): Network | undefined {
@@ -147,7 +151,7 @@ interface FamilyRules {
 const ipv4: FamilyRules = { family: "IPv4", prefix: "", defaultLen: 24 };
 const ipv6: FamilyRules = { family: "IPv6", prefix: "IPv6", defaultLen: 64 };
 
-function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules, from: SubnetsFrom): SubnetRange {
+function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules, from: SubnetSource): SubnetRange {
   const name = (field: string) => `${prefix}${field}`;
   const width = addressBits(family);
   const network = fields.network(name("Network"), family);
@@ -178,18 +182,18 @@ function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules
   }
 
   const size = 1n << BigInt(width - subnetLen);
-  const bound = (field: string, fallback: bigint) => {
+  const parseBound = (field: string, fallback: bigint) => {
     const value = fields.address(name(field), family) || fallback;
-    const shown = formatAddress({ family, value });
+    const formatted = formatAddress({ family, value });
     if (!contains(network, { family, value }))
-      fail(`${name(field)} is not in the range of the ${name("Network")}: ${shown} lies outside ${formatNetwork(network)}`);
+      fail(`${name(field)} is not in the range of the ${name("Network")}: ${formatted} lies outside ${formatNetwork(network)}`);
     if (value % size !== 0n)
-      fail(`${name(field)} is not on a SubnetLen boundary: ${shown} is within a /${subnetLen}, and not its first address`);
+      fail(`${name(field)} is not on a SubnetLen boundary: ${formatted} is within a /${subnetLen}, and not its first address`);
     return value;
   };
   // Skip the first subnet, whose device would get the network's own address.
-  const subnetMin = bound("SubnetMin", network.base + size);
-  const subnetMax = bound("SubnetMax", lastSubnet(subnetLen));
+  const subnetMin = parseBound("SubnetMin", network.base + size);
+  const subnetMax = parseBound("SubnetMax", lastSubnet(subnetLen));
   if (subnetMin > subnetMax)
     fail(
       `no subnet is left: ${name("SubnetMin")} ${formatAddress({ family, value: subnetMin })} comes after ${name("SubnetMax")} ${formatAddress({ family, value: subnetMax })}`,
@@ -200,9 +204,12 @@ function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules
 const MAX_PORT = 65_535;
 
 /** An odd first byte would give multicast addresses. */
-const macPrefix = { like: /^[\da-f][02468ace]-[\da-f]{2}$/i, words: 'the first two bytes of a host\'s MAC address, such as "0E-2A"' };
+const macPrefix = {
+  pattern: /^[\da-f][02468ace]-[\da-f]{2}$/i,
+  description: 'the first two bytes of a host\'s MAC address, such as "0E-2A"',
+};
 
-const modes = { like: /^(separate|auto|ipv4|ipv6)$/, words: '"separate", "auto", "ipv4" or "ipv6"' };
+const modes = { pattern: /^(separate|auto|ipv4|ipv6)$/, description: '"separate", "auto", "ipv4" or "ipv6"' };
 
 const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig> = {
   udp: (fields) => ({ type: "udp", port: fields.integer("Port", 8285, MAX_PORT) }),
@@ -219,7 +226,7 @@ const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig>
   wireguard(fields) {
     const psk = fields.get("PSK") ?? "";
     // The PSK is a secret, so the error message must not include it.
-    if (typeof psk !== "string" || (psk !== "" && !KEY.test(psk)))
+    if (typeof psk !== "string" || (psk !== "" && !WIREGUARD_KEY_PATTERN.test(psk)))
       fail("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
     return {
       type: "wireguard",
@@ -236,7 +243,7 @@ const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig>
 
 export const isBackendType = (type: string): type is BackendConfig["type"] => Object.hasOwn(backends, type);
 
-function backend(config: Fields): BackendConfig {
+function parseBackend(config: Fields): BackendConfig {
   const value = config.get("Backend");
   if (value === undefined) return backends.udp(new Fields({}, "Backend"));
   const fields = new Fields(value, "Backend");

@@ -1,6 +1,6 @@
 // Extracts one IP family's peers from other hosts' leases.
 import { type Family, formatNetwork, type Network } from "../../api/rules/ip.ts";
-import { canonical } from "../../network/kernel/routes.ts";
+import { canonicalAddress } from "../../network/kernel/routes.ts";
 import type { Lease, LeaseAttributes } from "./types.ts";
 
 export interface Peer {
@@ -13,19 +13,19 @@ export interface Peer {
 
 export const subnetOf = (lease: Lease, family: Family): Network | undefined => (family === "IPv4" ? lease.ipv4 : lease.ipv6);
 
-export const dataOf = (attributes: Partial<LeaseAttributes>, family: Family): unknown =>
+export const backendDataOf = (attributes: Partial<LeaseAttributes>, family: Family): unknown =>
   family === "IPv4" ? attributes.backendData : attributes.backendV6Data;
 
 /**
  * Returns the peers that this backend can reach, and adds a message to `errors` for each lease that it cannot reach.
- * @param outer The family of the underlay, if it differs from the subnets'.
+ * @param underlayFamily The family of the underlay, if it differs from the subnets'.
  */
 export function peersOf(
   leases: readonly Lease[],
   family: Family,
   type: LeaseAttributes["backendType"],
   errors: string[],
-  outer = family,
+  underlayFamily = family,
 ): Peer[] {
   const peers = new Map<string, Peer>();
   for (const lease of leases) {
@@ -33,11 +33,11 @@ export function peersOf(
     if (!subnet) continue;
     const key = formatNetwork(subnet);
     const { backendType, publicIP, publicIPv6 } = lease.attributes;
-    const host = outer === "IPv4" ? publicIP : publicIPv6;
+    const host = underlayFamily === "IPv4" ? publicIP : publicIPv6;
     if (backendType !== type) errors.push(`no route to ${key}: its host uses the backend ${backendType}, and this host uses ${type}`);
-    else if (host === undefined) errors.push(`no route to ${key}: its lease has no public ${outer} address`);
+    else if (host === undefined) errors.push(`no route to ${key}: its lease has no public ${underlayFamily} address`);
     else if (peers.has(key)) errors.push(`no route to ${key} at ${host}: ${peers.get(key)!.host} has the same subnet`);
-    else peers.set(key, { subnet, host: canonical(host), data: dataOf(lease.attributes, family) });
+    else peers.set(key, { subnet, host: canonicalAddress(host), data: backendDataOf(lease.attributes, family) });
   }
   return [...peers.values()];
 }

@@ -1,2 +1,2 @@
 /** The rtm_protocol of flannel's routes. It is unassigned in iproute2's rt_protos. */
-export const PROTOCOL = "107";
+export const FLANNEL_ROUTE_PROTOCOL = "107";

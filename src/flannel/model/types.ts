@@ -79,11 +79,11 @@ export interface SubnetManager {
   /** Acquires this host's lease, reusing its previous subnet if that is still valid. */
   acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease>;
   /**
-   * Calls `changed` with all other hosts' leases, initially and after each change, and renews the host's own lease
-   * until `signal` aborts. An outage of the store does not trigger `changed`.
+   * Calls `onChange` with all other hosts' leases, initially and after each change, and renews the host's own lease
+   * until `signal` aborts. An outage of the store does not trigger `onChange`.
    * Rejects if the lease is lost to another host.
    */
-  watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
+  watchLeases(ownLease: Lease, onChange: (peerLeases: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
   /** Returns why the manager is not ready, or undefined. */
   notReady(): string | undefined;
 }
@@ -107,12 +107,12 @@ export interface Backend {
   readonly mtu: number;
   readonly attributes: LeaseAttributes;
   /** Configures the backend for the host's own subnet. Idempotent. */
-  join(ownLease: Lease): Promise<void>;
+  configure(ownLease: Lease): Promise<void>;
   /**
    * Syncs the kernel with other hosts' leases, and describes the changes. Called after every change, and periodically
    * to repair drift.
    */
-  apply(others: readonly Lease[]): Promise<string[]>;
+  syncPeers(peerLeases: readonly Lease[]): Promise<string[]>;
   /** Returns the backend's own metrics in the Prometheus text format. */
   metrics?(): string;
   /** Stops the backend. Kernel routes and devices stay, so that pods remain connected across a restart. */

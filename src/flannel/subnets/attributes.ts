@@ -11,7 +11,7 @@ export const decodeBackendType = (text: string): LeaseAttributes["backendType"] 
   text === "" ? "udp" : isBackendType(text) ? text : undefined;
 
 /** Returns the canonical address, or undefined if it is invalid, of another family or unspecified. */
-export function publicAddress(text: unknown, family: Family): string | undefined {
+export function parsePublicAddress(text: unknown, family: Family): string | undefined {
   const address = typeof text === "string" ? parseAddress(text) : undefined;
   return address?.family === family && address.value !== 0n ? formatAddress(address) : undefined;
 }
@@ -27,9 +27,9 @@ export function encodeAttributes(a: LeaseAttributes): string {
 }
 
 /** `publicIP` identifies the owner even if the backend is unsupported. */
-export type Decoded = { publicIP?: string } & ({ attributes: LeaseAttributes } | { attributes?: undefined; problem: string });
+export type DecodedAttributes = { publicIP?: string } & ({ attributes: LeaseAttributes } | { attributes?: undefined; problem: string });
 
-export function decodeAttributes(text: string): Decoded {
+export function decodeAttributes(text: string): DecodedAttributes {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -38,8 +38,8 @@ export function decodeAttributes(text: string): Decoded {
   }
   if (typeof value !== "object" || value === null) return { problem: "its value is not a JSON object" };
   const fields = Object.fromEntries(Object.entries(value).map(([name, v]) => [name.toLowerCase(), v as unknown]));
-  const publicIP = publicAddress(fields.publicip, "IPv4");
-  const publicIPv6 = publicAddress(fields.publicipv6, "IPv6");
+  const publicIP = parsePublicAddress(fields.publicip, "IPv4");
+  const publicIPv6 = parsePublicAddress(fields.publicipv6, "IPv6");
   if (!publicIP && !publicIPv6) return { problem: "it has no public IP address" };
   const host = publicIP ? { publicIP } : {};
   const storedType = fields.backendtype ?? "";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { addressCount, formatAddress, formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { parseNetworkConfig } from "../model/config.ts";
-import { type Choice, chooseSubnet, freeSubnets, type StoredLease } from "./choose.ts";
+import { chooseSubnet, freeSubnets, type StoredLease, type SubnetDecision } from "./choose.ts";
 
 const config = parseNetworkConfig('{"Network": "10.5.0.0/16", "SubnetMin": "10.5.1.0", "SubnetMax": "10.5.4.0"}', "etcd");
 const dual = parseNetworkConfig(
@@ -16,9 +16,9 @@ const held = (subnet: string, publicIP?: string, createRevision = 1): StoredLeas
 });
 const first = () => 0;
 
-const shown = (choice: Choice<StoredLease>) => {
-  const { ipv4, ipv6 } = choice.take === "new" ? choice.subnets : choice.held;
-  return [choice.take, formatNetwork(ipv4), ...(ipv6 ? [formatNetwork(ipv6)] : [])].join(" ");
+const shown = (choice: SubnetDecision<StoredLease>) => {
+  const { ipv4, ipv6 } = choice.action === "new" ? choice.subnets : choice.lease;
+  return [choice.action, formatNetwork(ipv4), ...(ipv6 ? [formatNetwork(ipv6)] : [])].join(" ");
 };
 
 test("a host keeps the subnet that is leased to its address", () => {

@@ -11,12 +11,12 @@ export interface StoredLease extends SubnetPair {
   createRevision: number;
 }
 
-export type Choice<T extends StoredLease> =
+export type SubnetDecision<T extends StoredLease> =
   /** The host's existing lease is still valid. */
-  | { take: "own"; held: T }
+  | { action: "own"; lease: T }
   /** The host's lease no longer fits the configuration, or overlaps an older one. Delete it and choose again. */
-  | { take: "away"; held: T }
-  | { take: "new"; subnets: SubnetPair };
+  | { action: "away"; lease: T }
+  | { action: "new"; subnets: SubnetPair };
 
 /** As upstream, a new subnet is picked at random from the first CANDIDATES free subnets. */
 const CANDIDATES = 100;
@@ -34,15 +34,19 @@ export function chooseSubnet<T extends StoredLease>(
   publicIP: string,
   previous: Partial<SubnetPair> | undefined,
   random: () => number,
-): Choice<T> {
+): SubnetDecision<T> {
   // A crash during an earlier acquisition may have left a second lease.
   const ownLeases = table.filter((lease) => lease.publicIP === publicIP);
   const own = ownLeases.find((lease) => previous?.ipv4 && sameNetwork(lease.ipv4, previous.ipv4)) ?? ownLeases[0];
-  if (own) return { take: isSubnetConfigCompat(config, own) && !table.some((lease) => precedes(lease, own)) ? "own" : "away", held: own };
+  if (own)
+    return {
+      action: isSubnetConfigCompat(config, own) && !table.some((lease) => isOlderOverlappingLease(lease, own)) ? "own" : "away",
+      lease: own,
+    };
   if (previous?.ipv4) {
     const previousSubnets = { ...previous, ipv4: previous.ipv4 };
-    if (isSubnetConfigCompat(config, previousSubnets) && !table.some((lease) => collide(lease, previousSubnets)))
-      return { take: "new", subnets: previousSubnets };
+    if (isSubnetConfigCompat(config, previousSubnets) && !table.some((lease) => subnetsOverlap(lease, previousSubnets)))
+      return { action: "new", subnets: previousSubnets };
   }
   const pick = (range: SubnetRange, taken: (Network | undefined)[]): Network => {
     const free = freeSubnets(range, taken, CANDIDATES);
@@ -52,12 +56,12 @@ export function chooseSubnet<T extends StoredLease>(
   // Subnets must not contain the hosts' public IPs.
   const hosts = [publicIP, ...table.map((lease) => lease.publicIP)].map((ip) => (ip ? parseNetwork(`${ip}/32`) : undefined));
   const ipv4 = pick(config.ipv4!, [...table.map((lease) => lease.ipv4), ...hosts]);
-  if (!config.ipv6) return { take: "new", subnets: { ipv4 } };
+  if (!config.ipv6) return { action: "new", subnets: { ipv4 } };
   const ipv6 = pick(
     config.ipv6,
     table.map((lease) => lease.ipv6),
   );
-  return { take: "new", subnets: { ipv4, ipv6 } };
+  return { action: "new", subnets: { ipv4, ipv6 } };
 }
 
 export const sameNetwork = (a: Network, b: Network) => a.base === b.base && a.prefix === b.prefix;
@@ -66,11 +70,11 @@ export const sameNetwork = (a: Network, b: Network) => a.base === b.base && a.pr
  * Whether `lease` overlaps `other` and is older. etcd's keys prevent identical leases, but not overlaps in only one
  * family or between different lengths.
  */
-export const precedes = (lease: StoredLease, other: StoredLease): boolean =>
-  lease.createRevision < other.createRevision && collide(lease, other);
+export const isOlderOverlappingLease = (lease: StoredLease, other: StoredLease): boolean =>
+  lease.createRevision < other.createRevision && subnetsOverlap(lease, other);
 
 /** Whether two leases share an address, of either family. */
-export const collide = (a: SubnetPair, b: SubnetPair): boolean =>
+export const subnetsOverlap = (a: SubnetPair, b: SubnetPair): boolean =>
   overlaps(a.ipv4, b.ipv4) || (a.ipv6 !== undefined && b.ipv6 !== undefined && overlaps(a.ipv6, b.ipv6));
 
 /** Whether the subnets have the configured SubnetLen and lie between SubnetMin and SubnetMax. */

@@ -7,7 +7,7 @@ import { setLogWriter } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import type { Lease } from "../model/types.ts";
-import { EtcdSubnetManager, type EtcdSubnetManagerOptions, renewIn } from "./etcd.ts";
+import { EtcdSubnetManager, type EtcdSubnetManagerOptions, secondsUntilRenewal } from "./etcd.ts";
 import { host, leaseOfHost, neverAborted, PREFIX, put, remove, subnets } from "./testing.ts";
 
 const HOUR = 3_600_000;
@@ -123,7 +123,9 @@ test("a lease is renewed soon after the machine has slept", async () => {
 });
 
 test("a lease that is shorter than the margin is renewed halfway through", () => {
-  expect([renewIn(86_400, 3600), renewIn(86_400, 1439 * 60), renewIn(60, 3600)]).toEqual([82_800, 60, 30]);
+  expect([secondsUntilRenewal(86_400, 3600), secondsUntilRenewal(86_400, 1439 * 60), secondsUntilRenewal(60, 3600)]).toEqual([
+    82_800, 60, 30,
+  ]);
 });
 
 test("a host regains its subnet after a restart, by its address or its subnet.env", async () => {

@@ -57,7 +57,7 @@ export class EtcdSubnetManager implements SubnetManager {
   }
 
   networkConfig(signal: AbortSignal): Promise<NetworkConfig> {
-    return this.#retrier.until("the store", signal, async () => {
+    return this.#retrier.retry("the store", signal, async () => {
       const config = await this.#registry.config();
       if (config) return config;
       const command = `etcdctl put ${this.#registry.configKey} '{"Network": "10.5.0.0/16"}'`;
@@ -73,7 +73,7 @@ export class EtcdSubnetManager implements SubnetManager {
     const { publicIP } = attributes;
     if (!publicIP)
       throw new Error("leases in etcd identify hosts by IPv4 address, and this host has none: set --public-ip or a different --iface");
-    return this.#retrier.until("the store", signal, async () => {
+    return this.#retrier.retry("the store", signal, async () => {
       for (;;) {
         signal.throwIfAborted();
         const { rows } = await this.#registry.list();
@@ -83,14 +83,14 @@ export class EtcdSubnetManager implements SubnetManager {
         );
         const address = (hasPreviousLease && this.#leasedTo) || publicIP;
         const choice = chooseSubnet(config, rows, address, this.#previous, this.#random);
-        if (choice.take === "away") {
-          log.info("Existing subnet lease is not compatible with the network config; deleting it", { subnet: choice.held.name });
-          await this.#registry.remove(choice.held, choice.held.modRevision);
+        if (choice.action === "away") {
+          log.info("Existing subnet lease is not compatible with the network config; deleting it", { subnet: choice.lease.name });
+          await this.#registry.remove(choice.lease, choice.lease.modRevision);
           continue;
         }
-        const { ipv4, ipv6 } = choice.take === "own" ? choice.held : choice.subnets;
+        const { ipv4, ipv6 } = choice.action === "own" ? choice.lease : choice.subnets;
         const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
-        const acquired = await this.#registry.putSubnet(subnets, attributes, choice.take === "own" ? choice.held : undefined);
+        const acquired = await this.#registry.putSubnet(subnets, attributes, choice.action === "own" ? choice.lease : undefined);
         // Another host won the race. The next list includes its lease.
         if (!acquired) continue;
         this.#previous = subnets;
@@ -100,23 +100,23 @@ export class EtcdSubnetManager implements SubnetManager {
     });
   }
 
-  async watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(ownLease: Lease, onChange: (peerLeases: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
     const { ipv4, ipv6, attributes } = ownLease;
     if (!ipv4) throw new Error("a lease in etcd must have an IPv4 subnet");
     const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
     const table = new LeaseTable(subnets, attributes);
-    const renewal: Renewal = { lease: 0n, due: 0, by: 0 };
+    const renewal: Renewal = { lease: 0n, monotonicDeadline: 0, wallClockDeadline: 0 };
     const publish = () => {
       for (const warning of table.takeWarnings()) log.warn("Ignoring invalid subnet lease", { lease: warning });
-      const others = table.takeChanges();
-      if (others) changed(others);
+      const peerLeases = table.takeChanges();
+      if (peerLeases) onChange(peerLeases);
     };
     // After the first list, an etcd outage does not affect readiness, because the routes keep working.
     const background = new Retrier(this.#clock, log, (error) => !(error instanceof LeaseLostError || error instanceof NetworkConfigError));
     let retrier = this.#retrier;
     try {
       while (!signal.aborted) {
-        const revision = await retrier.until("the store", signal, async () => {
+        const revision = await retrier.retry("the store", signal, async () => {
           for (;;) {
             signal.throwIfAborted();
             const listed = await this.#registry.list();
@@ -127,7 +127,7 @@ export class EtcdSubnetManager implements SubnetManager {
           }
         });
         retrier = background;
-        await this.#watch(table, publish, revision, Math.min(RELIST_PERIOD, renewal.due - this.#clock.elapsed()), signal);
+        await this.#watch(table, publish, revision, Math.min(RELIST_PERIOD, renewal.monotonicDeadline - this.#clock.elapsed()), signal);
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -137,8 +137,8 @@ export class EtcdSubnetManager implements SubnetManager {
   /** Renews the host's lease when it is due, and reacquires it if it is gone. Returns false if the leases must be relisted. */
   async #maintainLease(table: LeaseTable, subnets: SubnetPair, attributes: LeaseAttributes, renewal: Renewal): Promise<boolean> {
     const state = table.ownLeaseState();
-    if (state.is === "lost") throw new LeaseLostError(state.why);
-    if (state.is === "gone") {
+    if (state.status === "lost") throw new LeaseLostError(state.reason);
+    if (state.status === "gone") {
       const config = await this.#registry.config();
       if (config && !isSubnetConfigCompat(config, subnets))
         throw new LeaseLostError(
@@ -149,13 +149,17 @@ export class EtcdSubnetManager implements SubnetManager {
       return false;
     }
     const { lease } = state.row;
-    if (lease === 0n) renewal.due = Number.POSITIVE_INFINITY;
-    else if (lease !== renewal.lease || this.#clock.elapsed() >= renewal.due || this.#clock.now() >= renewal.by) {
+    if (lease === 0n) renewal.monotonicDeadline = Number.POSITIVE_INFINITY;
+    else if (
+      lease !== renewal.lease ||
+      this.#clock.elapsed() >= renewal.monotonicDeadline ||
+      this.#clock.now() >= renewal.wallClockDeadline
+    ) {
       const ttl = await this.#registry.renew(lease);
       if (ttl <= 0) return false;
-      const ms = renewIn(ttl, this.#renewMargin) * 1000;
-      renewal.due = this.#clock.elapsed() + ms;
-      renewal.by = this.#clock.now() + ms;
+      const ms = secondsUntilRenewal(ttl, this.#renewMargin) * 1000;
+      renewal.monotonicDeadline = this.#clock.elapsed() + ms;
+      renewal.wallClockDeadline = this.#clock.now() + ms;
     }
     renewal.lease = lease;
     return true;
@@ -187,13 +191,13 @@ export class EtcdSubnetManager implements SubnetManager {
 }
 
 interface Renewal {
-  /** The etcd lease that `due` refers to. */
+  /** The etcd lease that `monotonicDeadline` refers to. */
   lease: bigint;
   /** When to renew, in monotonic time, which setting the clock does not affect. */
-  due: number;
+  monotonicDeadline: number;
   /** The same deadline in wall-clock time, which also advances during a suspend. */
-  by: number;
+  wallClockDeadline: number;
 }
 
 /** Returns the seconds until a lease is renewed. A lease shorter than the margin is renewed halfway through. */
-export const renewIn = (ttl: number, margin: number): number => (ttl > margin ? ttl - margin : ttl / 2);
+export const secondsUntilRenewal = (ttl: number, margin: number): number => (ttl > margin ? ttl - margin : ttl / 2);

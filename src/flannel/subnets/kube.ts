@@ -17,9 +17,9 @@ import {
   type AnnotationNames,
   annotationNames,
   leaseOf,
+  localNodeSubnets,
   missingAnnotations,
   type NodeSubnets,
-  ownSubnets,
   storedAttributesOf,
 } from "./nodes.ts";
 import { Retrier, RetryableError } from "./retry.ts";
@@ -73,7 +73,7 @@ export class NodeSubnetManager implements SubnetManager {
 
   async storedAttributes(signal: AbortSignal): Promise<Partial<LeaseAttributes>> {
     const { transport, nodeName } = this.#options;
-    return this.#retrier.until("the API server", signal, async () => {
+    return this.#retrier.retry("the API server", signal, async () => {
       try {
         return storedAttributesOf(await resource(transport, nodes).get(nodeName), this.#names);
       } catch (error) {
@@ -113,7 +113,7 @@ export class NodeSubnetManager implements SubnetManager {
     const abort = () => found.reject(signal.reason);
     const check = (node: coreV1.Node) => {
       try {
-        const subnets = ownSubnets(node, config);
+        const subnets = localNodeSubnets(node, config);
         if (typeof subnets === "string") reportMissing(subnets);
         else found.resolve({ node, subnets });
       } catch (error) {
@@ -143,7 +143,7 @@ export class NodeSubnetManager implements SubnetManager {
     condition?: coreV1.NodeCondition,
   ): Promise<void> {
     const { transport, nodeName } = this.#options;
-    await this.#retrier.until(`annotating node ${nodeName}`, signal, async () => {
+    await this.#retrier.retry(`annotating node ${nodeName}`, signal, async () => {
       const current = node();
       if (!current) return;
       const annotations = missingAnnotations(current, this.#names, attributes);
@@ -154,7 +154,7 @@ export class NodeSubnetManager implements SubnetManager {
     });
   }
 
-  async watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(ownLease: Lease, onChange: (peerLeases: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
     const { transport, nodeName, setNodeNetworkUnavailable = true } = this.#options;
     const config = this.#config ?? (await this.networkConfig());
     if (signal.aborted) return;
@@ -170,7 +170,7 @@ export class NodeSubnetManager implements SubnetManager {
       // Batch the many changes of a relist into one callback.
       queueMicrotask(() => {
         isPublishScheduled = false;
-        if (!signal.aborted) changed(table.leases());
+        if (!signal.aborted) onChange(table.leases());
       });
     };
 
@@ -178,7 +178,7 @@ export class NodeSubnetManager implements SubnetManager {
     let patching = Promise.resolve();
     const syncOwnNode = (node: coreV1.Node) => {
       try {
-        const subnets = ownSubnets(node, config);
+        const subnets = localNodeSubnets(node, config);
         if (typeof subnets !== "string" && !deepEqual(formatSubnets(subnets), formatSubnets(ownLease)))
           throw new Error(
             `the podCIDRs of node ${JSON.stringify(nodeName)} changed to ${formatSubnets(subnets)} from ${formatSubnets(ownLease)}`,

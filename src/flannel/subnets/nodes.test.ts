@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatNetwork } from "../../api/rules/ip.ts";
 import { parseNetworkConfig } from "../model/config.ts";
 import type { LeaseAttributes } from "../model/types.ts";
-import { annotationNames, leaseOf, missingAnnotations, type NodeSubnets, ownSubnets, storedAttributesOf } from "./nodes.ts";
+import { annotationNames, leaseOf, localNodeSubnets, missingAnnotations, type NodeSubnets, storedAttributesOf } from "./nodes.ts";
 
 const names = annotationNames();
 const P = "flannel.alpha.coreos.com/";
@@ -36,25 +36,27 @@ test("annotations have a prefix that can be chosen", () => {
 });
 
 test("a node's podCIDRs are its subnets", () => {
-  expect(shown(ownSubnets(node(["10.244.3.0/24"]), config) as NodeSubnets)).toEqual(["10.244.3.0/24", undefined]);
-  expect(shown(ownSubnets(node(["fd00:244:0:3::/64", "10.244.3.0/24"]), dual) as NodeSubnets)).toEqual([
+  expect(shown(localNodeSubnets(node(["10.244.3.0/24"]), config) as NodeSubnets)).toEqual(["10.244.3.0/24", undefined]);
+  expect(shown(localNodeSubnets(node(["fd00:244:0:3::/64", "10.244.3.0/24"]), dual) as NodeSubnets)).toEqual([
     "10.244.3.0/24",
     "fd00:244:0:3::/64",
   ]);
   const old: coreV1.Node = { metadata: { name: "n" }, spec: { podCIDR: "10.244.3.0/24" } };
-  expect(shown(ownSubnets(old, config) as NodeSubnets)).toEqual(["10.244.3.0/24", undefined]);
+  expect(shown(localNodeSubnets(old, config) as NodeSubnets)).toEqual(["10.244.3.0/24", undefined]);
 });
 
 test("a node without a podCIDR is waited for, and one with a wrong podCIDR refused", () => {
-  expect(ownSubnets(node([]), config)).toBe(
+  expect(localNodeSubnets(node([]), config)).toBe(
     'node "n" pod cidr not assigned: run the controller manager with --allocate-node-cidrs and --cluster-cidr',
   );
-  expect(() => ownSubnets(node(["10.0.3.0/24"]), config)).toThrow(
+  expect(() => localNodeSubnets(node(["10.0.3.0/24"]), config)).toThrow(
     `subnet "10.244.0.0/16" specified in the flannel net config doesn't contain "10.0.3.0/24" PodCIDR of the "n" node`,
   );
-  expect(() => ownSubnets(node(["10.244.0.0/15"]), config)).toThrow("doesn't contain");
-  expect(() => ownSubnets(node(["10.244.3.0/24"]), dual)).toThrow('node "n" has no IPv6 podCIDR');
-  expect(() => ownSubnets(node(["10.244.3.0/24", "fd00::/64", "10.244.4.0/24"]), dual)).toThrow("should be IPv4/IPv6 only or dualstack");
+  expect(() => localNodeSubnets(node(["10.244.0.0/15"]), config)).toThrow("doesn't contain");
+  expect(() => localNodeSubnets(node(["10.244.3.0/24"]), dual)).toThrow('node "n" has no IPv6 podCIDR');
+  expect(() => localNodeSubnets(node(["10.244.3.0/24", "fd00::/64", "10.244.4.0/24"]), dual)).toThrow(
+    "should be IPv4/IPv6 only or dualstack",
+  );
 });
 
 test("one node reads the lease that another has written", () => {

@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { contains, type Family, formatNetwork, type Network, parseNetwork } from "../../api/rules/ip.ts";
 import type { Lease, LeaseAttributes, NetworkConfig } from "../model/types.ts";
-import { decodeBackendType, encodeBackendType, publicAddress } from "./attributes.ts";
+import { decodeBackendType, encodeBackendType, parsePublicAddress } from "./attributes.ts";
 import { nodeLeaseOptions } from "./settings.ts";
 
 export interface AnnotationNames {
@@ -66,7 +66,7 @@ const subnetIfEnabled = (name: "ipv4" | "ipv6", isEnabled: boolean, network: Net
   isEnabled && network ? { [name]: network } : {};
 
 /** Returns the node's subnets, or a message if they are not assigned yet. Throws if they do not fit the configuration. */
-export function ownSubnets(node: coreV1.Node, config: NetworkConfig): NodeSubnets | string {
+export function localNodeSubnets(node: coreV1.Node, config: NetworkConfig): NodeSubnets | string {
   if (!node.spec?.podCIDR && !node.spec?.podCIDRs?.length)
     return `node ${nameOf(node)} pod cidr not assigned: run the controller manager with --allocate-node-cidrs and --cluster-cidr`;
   const subnets = podNetworks(node, config);
@@ -91,8 +91,8 @@ export function leaseOf(node: coreV1.Node, names: AnnotationNames, config: Netwo
   const backendType = decodeBackendType(annotations[names.backendType] ?? "");
   if (!backendType) throw new Error(`its backend is ${JSON.stringify(annotations[names.backendType])}, which is not supported`);
   const subnets = podNetworks(node, config);
-  const publicIP = publicAddress(annotations[names.publicIP], "IPv4");
-  const publicIPv6 = publicAddress(annotations[names.publicIPv6], "IPv6");
+  const publicIP = parsePublicAddress(annotations[names.publicIP], "IPv4");
+  const publicIPv6 = parsePublicAddress(annotations[names.publicIPv6], "IPv6");
   // The udp backend sends both families to one address. Other backends need an address per family.
   const ipv4 = (publicIP ?? (backendType === "udp" && publicIPv6)) && subnets.ipv4;
   const ipv6 = (publicIPv6 ?? (backendType === "udp" && publicIP)) && subnets.ipv6;
@@ -145,8 +145,8 @@ export function missingAnnotations(node: coreV1.Node, names: AnnotationNames, at
 /** The node's previous backend data, and the public IPs that an administrator set. Invalid values are ignored. */
 export function storedAttributesOf(node: coreV1.Node, names: AnnotationNames): Partial<LeaseAttributes> {
   const annotations = node.metadata.annotations ?? {};
-  const publicIP = publicAddress(annotations[names.nodePublicIP], "IPv4");
-  const publicIPv6 = publicAddress(annotations[names.nodePublicIPv6], "IPv6");
+  const publicIP = parsePublicAddress(annotations[names.nodePublicIP], "IPv4");
+  const publicIPv6 = parsePublicAddress(annotations[names.nodePublicIPv6], "IPv6");
   const previousData = (name: "backendData" | "backendV6Data") => {
     try {
       return parseBackendData(name, annotations[names[name]]);

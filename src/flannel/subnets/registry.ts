@@ -5,9 +5,9 @@ import type { KeyValue, Op, StoreClient, Watch, WatchEvent, WatchHandler } from 
 import { NetworkConfigError, parseNetworkConfig } from "../model/config.ts";
 import type { LeaseAttributes, NetworkConfig } from "../model/types.ts";
 import { encodeAttributes } from "./attributes.ts";
-import { precedes, type StoredLease } from "./choose.ts";
+import { isOlderOverlappingLease, type StoredLease } from "./choose.ts";
 import { type SubnetPair, subnetKey } from "./keys.ts";
-import { type Row, readRow } from "./table.ts";
+import { decodeLeaseRecord, type LeaseRecord } from "./table.ts";
 
 /** The TTL of a subnet lease, in seconds. */
 const SUBNET_TTL = 24 * 60 * 60;
@@ -43,13 +43,13 @@ export class SubnetRegistry {
     }
   }
 
-  async list(): Promise<{ rows: Row[]; revision: number }> {
+  async list(): Promise<{ rows: LeaseRecord[]; revision: number }> {
     const { kvs, revision } = await this.#store.range(this.#subnetRange.key, { end: this.#subnetRange.end });
     return { rows: this.#rows(kvs), revision };
   }
 
-  #rows(kvs: readonly KeyValue[]): Row[] {
-    return kvs.flatMap((kv) => readRow(this.#nameOf(kv), kv) ?? []);
+  #rows(kvs: readonly KeyValue[]): LeaseRecord[] {
+    return kvs.flatMap((kv) => decodeLeaseRecord(this.#nameOf(kv), kv) ?? []);
   }
 
   #nameOf(kv: KeyValue): string {
@@ -64,7 +64,7 @@ export class SubnetRegistry {
    * Writes the lease if its key is unchanged since `before`, or still absent. Returns undefined if it changed, or if
    * the subnet overlaps another lease.
    */
-  async putSubnet(subnets: SubnetPair, attributes: LeaseAttributes, before?: Row): Promise<{ ttl?: number } | undefined> {
+  async putSubnet(subnets: SubnetPair, attributes: LeaseAttributes, before?: LeaseRecord): Promise<{ ttl?: number } | undefined> {
     const key = this.#key(subnets);
     // A key without an etcd lease is a permanent subnet reservation, so do not attach an etcd lease when updating it.
     const lease = before?.lease === 0n ? undefined : await this.#store.leaseGrant(SUBNET_TTL);
@@ -76,7 +76,8 @@ export class SubnetRegistry {
     const [, rangeResult] = results;
     // The range ran in the same transaction, so all other leases in it are older.
     const created: StoredLease = { ...subnets, createRevision: revision };
-    const collides = !before && rangeResult?.type === "range" && this.#rows(rangeResult.kvs).some((row) => precedes(row, created));
+    const collides =
+      !before && rangeResult?.type === "range" && this.#rows(rangeResult.kvs).some((row) => isOlderOverlappingLease(row, created));
     if (collides) await this.remove(subnets, revision);
     if (succeeded && !collides) return lease ? { ttl: lease.ttl } : {};
     if (lease) await this.#store.leaseRevoke(lease.id);

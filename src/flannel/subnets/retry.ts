@@ -34,7 +34,7 @@ export class Retrier {
   }
 
   /** Returns the result of the first successful attempt. Throws the signal's reason when it aborts. */
-  async until<T>(what: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
+  async retry<T>(what: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
     const backoff = new Backoff({ initial: 200, max: 5000, factor: 2, jitter: 0.2 });
     for (;;) {
       signal.throwIfAborted();

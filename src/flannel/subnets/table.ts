@@ -4,10 +4,10 @@ import { formatNetwork } from "../../api/rules/ip.ts";
 import type { KeyValue, WatchEvent } from "../../client/etcd.ts";
 import type { Lease, LeaseAttributes } from "../model/types.ts";
 import { decodeAttributes, encodeAttributes } from "./attributes.ts";
-import { collide, type StoredLease } from "./choose.ts";
+import { type StoredLease, subnetsOverlap } from "./choose.ts";
 import { parseSubnetKey, type SubnetPair, subnetKey } from "./keys.ts";
 
-export interface Row extends StoredLease {
+export interface LeaseRecord extends StoredLease {
   /** The key without its prefix. */
   name: string;
   /** Undefined if the value is invalid. */
@@ -19,7 +19,7 @@ export interface Row extends StoredLease {
 }
 
 /** Returns undefined if the key is not a subnet key. */
-export function readRow(name: string, kv: KeyValue): Row | undefined {
+export function decodeLeaseRecord(name: string, kv: KeyValue): LeaseRecord | undefined {
   const subnets = parseSubnetKey(name);
   if (!subnets) return undefined;
   const row = { ...subnets, name, lease: kv.lease, createRevision: kv.createRevision, modRevision: kv.modRevision };
@@ -29,14 +29,14 @@ export function readRow(name: string, kv: KeyValue): Row | undefined {
 }
 
 export type OwnLeaseState =
-  | { is: "held"; row: Row }
+  | { status: "held"; row: LeaseRecord }
   /** The lease has expired or was deleted, and can be reacquired. */
-  | { is: "gone" }
-  | { is: "lost"; why: string };
+  | { status: "gone" }
+  | { status: "lost"; reason: string };
 
 /** A row with its usable lease, or the reason why it is invalid. The host's own row has neither. */
 interface Entry {
-  row: Row;
+  row: LeaseRecord;
   lease?: Lease;
   problem?: string;
 }
@@ -57,7 +57,7 @@ export class LeaseTable {
     this.#attributes = decodeAttributes(encodeAttributes(attributes)).attributes;
   }
 
-  replace(rows: readonly Row[]): void {
+  replace(rows: readonly LeaseRecord[]): void {
     const present = new Set(rows.map((row) => row.name));
     for (const name of [...this.#entries.keys()]) if (!present.has(name)) this.#delete(name);
     for (const row of rows) this.#set(row);
@@ -65,14 +65,14 @@ export class LeaseTable {
 
   /** Returns whether the event concerns the host's own lease. */
   apply(name: string, event: WatchEvent): boolean {
-    const row = readRow(name, event.kv);
+    const row = decodeLeaseRecord(name, event.kv);
     if (!row) return false;
     if (event.type === "delete") this.#delete(name);
     else this.#set(row);
     return name === this.#name;
   }
 
-  #set(row: Row): void {
+  #set(row: LeaseRecord): void {
     const entry = { row, ...this.#validate(row) };
     const before = this.#entries.get(row.name);
     this.#entries.set(row.name, entry);
@@ -85,25 +85,27 @@ export class LeaseTable {
     this.#entries.delete(name);
   }
 
-  #validate({ name, ipv4, ipv6, attributes, problem, publicIP }: Row): Omit<Entry, "row"> {
+  #validate({ name, ipv4, ipv6, attributes, problem, publicIP }: LeaseRecord): Omit<Entry, "row"> {
     // The host's own current or previous lease must not become a route.
     if (name === this.#name || publicIP === this.#attributes?.publicIP) return {};
     if (!attributes) return { problem };
-    if (collide({ ipv4, ipv6 }, this.#ownSubnets)) return { problem: `it overlaps this host's ${this.#name}` };
+    if (subnetsOverlap({ ipv4, ipv6 }, this.#ownSubnets)) return { problem: `it overlaps this host's ${this.#name}` };
     return { lease: { ipv4, ...(ipv6 ? { ipv6 } : {}), attributes } };
   }
 
   ownLeaseState(): OwnLeaseState {
     const row = this.#entries.get(this.#name)?.row;
-    if (row?.attributes && deepEqual(row.attributes, this.#attributes)) return { is: "held", row };
+    if (row?.attributes && deepEqual(row.attributes, this.#attributes)) return { status: "held", row };
     const subnet = formatNetwork(this.#ownSubnets.ipv4);
     if (row && row.publicIP === this.#attributes?.publicIP)
       return {
-        is: "lost",
-        why: `another flannel with public IP ${row.publicIP} has taken over the lease of ${subnet}: run one flannel per host, each with its own address`,
+        status: "lost",
+        reason: `another flannel with public IP ${row.publicIP} has taken over the lease of ${subnet}: run one flannel per host, each with its own address`,
       };
-    const newOwner = row ?? [...this.#entries.values()].find((other) => collide(other.row, this.#ownSubnets))?.row;
-    return newOwner ? { is: "lost", why: `the lease of ${subnet} was lost to ${newOwner.publicIP ?? "another host"}` } : { is: "gone" };
+    const newOwner = row ?? [...this.#entries.values()].find((other) => subnetsOverlap(other.row, this.#ownSubnets))?.row;
+    return newOwner
+      ? { status: "lost", reason: `the lease of ${subnet} was lost to ${newOwner.publicIP ?? "another host"}` }
+      : { status: "gone" };
   }
 
   /** Returns all other hosts' leases if they have changed since the last call. */

@@ -11,16 +11,16 @@ const log = logger("flannel");
 export class DataPath {
   readonly #memory: OverlayMemory;
   readonly #wake = new Waker();
-  readonly #ended: Promise<void>;
+  readonly #workerExited: Promise<void>;
   #running = true;
 
   /** Starts forwarding between the TUN device and the socket. The caller closes both descriptors. */
   constructor(memory: OverlayMemory, tun: number, socket: number) {
     this.#memory = memory;
-    memory.stop = false;
+    memory.stopRequested = false;
     const worker = new Worker(threadFile("flannel/udp/worker.ts"), { name: "flannel-udp" });
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#ended = promise;
+    this.#workerExited = promise;
     const end = () => {
       this.#running = false;
       worker.terminate();
@@ -41,9 +41,9 @@ export class DataPath {
 
   /** Resolves when nothing uses the descriptors any more. */
   async stop(): Promise<void> {
-    this.#memory.stop = true;
+    this.#memory.stopRequested = true;
     this.#wake.wake();
-    await this.#ended;
+    await this.#workerExited;
     this.#wake[Symbol.dispose]();
   }
 }

@@ -4,19 +4,19 @@ import { icmpTypes, maxQuotedBytes, maySendIcmp } from "./icmp-twin.ts";
 import type { PacketMemory } from "./packet-twin.ts";
 
 /** The offset of the virtio-net header in a write record. */
-export const VIRTIO = 48;
+export const VIRTIO_HEADER_OFFSET = 48;
 
 export interface Flow {
-  at: number;
-  transport: number;
+  offset: number;
+  transportOffset: number;
   headerLength: number;
   protocol: number;
-  size: number;
+  segmentSize: number;
   /** Bytes of payload, and how many packets they came in. */
-  payload: number;
-  parts: number;
-  open: boolean;
-  checked: boolean;
+  payloadBytes: number;
+  segmentCount: number;
+  isCoalescable: boolean;
+  checksumVerified: boolean;
 }
 
 export interface Write {
@@ -26,7 +26,7 @@ export interface Write {
 
 export type DeviceTwin = ReturnType<typeof deviceTwin>;
 
-export function deviceTwin({ v, u8, u32, has, pointTo, setLong, isV6, words, checksum, pseudo }: PacketMemory) {
+export function deviceTwin({ v, u8, u32, hasOffload, setPointer, setU64, isV6, sumWords, checksum, pseudoHeaderSum }: PacketMemory) {
   let writes: Write[] = [];
   let icmpErrorCount = 0;
   const begin = () => {
@@ -38,12 +38,12 @@ export function deviceTwin({ v, u8, u32, has, pointTo, setLong, isV6, words, che
     let iovec = area + L.WRITE_IOVECS;
     for (const [i, { iovecs }] of writes.entries()) {
       const record = area + L.WRITES + i * L.WRITE_BYTES;
-      const all = has(L.OFFLOAD_HEADER) ? [[record + VIRTIO, L.HEADER_BYTES] as const, ...iovecs] : iovecs;
+      const all = hasOffload(L.OFFLOAD_HEADER) ? [[record + VIRTIO_HEADER_OFFSET, L.HEADER_BYTES] as const, ...iovecs] : iovecs;
       v.setUint32(record, iovec, true);
       v.setUint32(record + 4, all.length, true);
       for (const [at, length] of all) {
-        pointTo(iovec, at);
-        setLong(iovec + 8, length);
+        setPointer(iovec, at);
+        setU64(iovec + 8, length);
         iovec += L.IOVEC_BYTES;
       }
     }
@@ -69,15 +69,15 @@ export function deviceTwin({ v, u8, u32, has, pointTo, setLong, isV6, words, che
     } else {
       u8.set([0x45, 0, (28 + quoted) >> 8, (28 + quoted) & 255, 0, 0, 0, 0, 64, 1, 0, 0, ...device], to);
       u8.copyWithin(to + 16, at + 12, at + 16);
-      v.setUint16(to + 10, checksum(words(to, 20)));
+      v.setUint16(to + 10, checksum(sumWords(to, 20)));
     }
-    v.setUint16(to + ip + 2, checksum(words(to + ip, 8 + quoted), v6 ? pseudo(to, 58, 8 + quoted) : 0));
+    v.setUint16(to + ip + 2, checksum(sumWords(to + ip, 8 + quoted), v6 ? pseudoHeaderSum(to, 58, 8 + quoted) : 0));
     icmpErrorCount++;
     clearVirtio(area, writes.length);
     writes.push({ iovecs: [[to, ip + 8 + quoted]] });
   }
   const clearVirtio = (area: number, write: number) => {
-    const virtio = area + L.WRITES + write * L.WRITE_BYTES + VIRTIO;
+    const virtio = area + L.WRITES + write * L.WRITE_BYTES + VIRTIO_HEADER_OFFSET;
     u8.fill(0, virtio, virtio + L.HEADER_BYTES);
   };
 

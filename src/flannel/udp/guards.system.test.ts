@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hosts, lacks } from "../../testing/needs.ts";
 import { connect, dualStack, type TestHost, TestNetwork } from "../testing.ts";
-import { build, type Packet, udp as udpContent } from "./testing/packets.ts";
+import { buildPacket, type Packet, udp as udpContent } from "./testing/packets.ts";
 import { startBackend } from "./testing/process.ts";
 import { Udp } from "./udp.ts";
 
@@ -43,7 +43,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
 
   test("drops and counts malformed packets, spoofed sources and foreign destinations", async () => {
     const inner = (changes: Partial<Packet>) =>
-      build({
+      buildPacket({
         v6: false,
         source: Uint8Array.of(10, 244, 2, 10),
         destination: Uint8Array.of(10, 244, 1, 10),
@@ -78,11 +78,11 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
       expect([i, reason, await until(() => dropped(0, "received", reason) === before + 1)]).toEqual([i, reason, true]);
     }
     expect(metric(0, 'packets_total{direction="received"}')).toBe(passed);
-    expect(await hosts[1]!.reaches(hosts[0]!)).toBe(true);
+    expect(await hosts[1]!.canPing(hosts[0]!)).toBe(true);
   });
 
   test("decrements the TTL on both hosts, and sends Time Exceeded", async () => {
-    const trace = await hosts[0]!.pod("busybox", "traceroute", "-n", "-q", "1", "-w", "2", "10.244.2.10");
+    const trace = await hosts[0]!.runInPod("busybox", "traceroute", "-n", "-q", "1", "-w", "2", "10.244.2.10");
     const hops = trace
       .split("\n")
       .slice(0, -1)
@@ -93,7 +93,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
   test("sends Destination Unreachable for an unleased subnet", async () => {
     const before = dropped(0, "sent", "no_route");
     // Use traceroute, because Linux ignores an ICMP error that arrives while connect(2) still locks the socket.
-    const trace = await hosts[0]!.pod("busybox", "traceroute", "-n", "-q", "1", "-w", "20", "10.244.200.2");
+    const trace = await hosts[0]!.runInPod("busybox", "traceroute", "-n", "-q", "1", "-w", "20", "10.244.200.2");
     expect(trace.trim().split("\n").at(-1)).toMatch(/^ 2 +10\.244\.1\.0 .* !N$/);
     expect(await until(() => dropped(0, "sent", "no_route") > before)).toBe(true);
     const { stderr } = Bun.spawnSync(["nsenter", `--net=${hosts[0]!.podNetns}`, "bash", "-c", "exec 3<>/dev/tcp/10.244.200.2/80"]);
@@ -106,7 +106,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     try {
       await hosts[0]!.run("ip", "link", "set", "flannel0", "mtu", "9000");
       const load = "until busybox wget -qO- http://10.244.1.10/file; do :; done | busybox wc -c";
-      expect((await hosts[1]!.pod("sh", "-c", load)).trim()).toBe(String(1 << 20));
+      expect((await hosts[1]!.runInPod("sh", "-c", load)).trim()).toBe(String(1 << 20));
       expect(dropped(0, "sent", "too_big")).toBeGreaterThan(0);
     } finally {
       server.kill();
@@ -122,7 +122,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     try {
       await a.run("ip", "route", "add", b.address, "dev", "eth0", "mtu", "1300");
       const load = "until busybox wget -qO- http://10.244.1.10/file; do :; done | busybox wc -c";
-      expect((await b.pod("sh", "-c", load)).trim()).toBe(String(1 << 20));
+      expect((await b.runInPod("sh", "-c", load)).trim()).toBe(String(1 << 20));
       expect(dropped(0, "sent", "send_failed")).toBe(failed);
     } finally {
       server.kill();
@@ -134,7 +134,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     const { external, ip, netns, subnets } = hosts[0]!;
     const join = (device: string) =>
       new Udp({ config: dualStack({ type: "udp" as const, port: 8285 }), external, ip, namespace: netns, device })
-        .join({ ...subnets, attributes: backends[0]!.attributes })
+        .configure({ ...subnets, attributes: backends[0]!.attributes })
         .catch((error: Error) => error.message);
     expect(await join("flannel9")).toBe("UDP port 8285 is in use by another program");
     expect(await join("flannel0")).toBe("device flannel0 already exists and is in use by another process");
@@ -145,7 +145,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     const [host] = hosts as [TestHost];
     await backends[0]!.stop();
     const other = await startBackend(host, "all");
-    expect(await host.reaches(hosts[1]!)).toBe(true);
+    expect(await host.canPing(hosts[1]!)).toBe(true);
     other.kill("SIGKILL");
     await other.exited;
     expect(await host.run("sh", "-c", "ip -br link; ip route show 10.244.2.10; ip route get 10.244.2.10 2>&1 || true")).not.toContain(
@@ -153,7 +153,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     );
     expect(await host.run("ip", "route", "show", "root", "10.244.0.0/16")).toContain("blackhole");
     const again = await startBackend(host, "all");
-    expect(await host.reaches(hosts[1]!)).toBe(true);
+    expect(await host.canPing(hosts[1]!)).toBe(true);
     await again.stdin.end();
     await again.exited;
   });

@@ -2,26 +2,26 @@
 // writes and counters to memory.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { deviceTwin } from "./device-twin.ts";
-import { inTwin } from "./in-twin.ts";
+import { receivePathTwin } from "./in-twin.ts";
 import type { Kernel } from "./kernel.ts";
-import { outTwin } from "./out-twin.ts";
+import { sendPathTwin } from "./out-twin.ts";
 import { packetMemory } from "./packet-twin.ts";
 
 /** The subset of the kernel's functions that the twin implements. */
 export type KernelTwin = Omit<Kernel, "beginIn" | "splitMessage">;
 
-export function twin(memory: WebAssembly.Memory): KernelTwin {
+export function createKernelTwin(memory: WebAssembly.Memory): KernelTwin {
   const packets = packetMemory(memory);
   const device = deviceTwin(packets);
   return {
-    ...outTwin(packets, device),
-    ...inTwin(packets, device),
+    ...sendPathTwin(packets, device),
+    ...receivePathTwin(packets, device),
     lookup4: packets.lookup4,
     lookup6: packets.lookup6,
-    drop: (area, reason, count) => packets.count(area, L.DROPPED + reason, count),
+    drop: (area, reason, count) => packets.addToCounter(area, L.DROPPED + reason, count),
     // The kernel sums words in memory order, so swap the bytes.
     sum(at, length) {
-      const total = packets.words(at, length);
+      const total = packets.sumWords(at, length);
       return ((total & 255) << 8) | (total >> 8);
     },
   };

@@ -7,9 +7,9 @@ import { compileFirstSupported } from "../../platform/wasm-kernel.ts";
 import { rounds } from "../../testing/seed.ts";
 import builds from "./gen/kernel.ts";
 import { loadKernel } from "./kernel.ts";
-import { type KernelTwin, twin } from "./kernel-twin.ts";
+import { createKernelTwin, type KernelTwin } from "./kernel-twin.ts";
 import { OverlayMemory } from "./memory.ts";
-import { readPacket, received, sentBy, writtenBy } from "./testing/packets.ts";
+import { arbitraryReceiveBatch, arbitraryTunRead, runReceivePath, runSendPath } from "./testing/packets.ts";
 
 const EVERYTHING = L.OFFLOAD_HEADER | L.OFFLOAD_SEGMENT | L.OFFLOAD_DATAGRAMS;
 const runs = { numRuns: rounds(300) };
@@ -32,11 +32,11 @@ async function hostMemory(): Promise<OverlayMemory> {
 }
 
 const [ours, theirs] = [await hostMemory(), await hostMemory()];
-const reference = twin(theirs.memory);
+const reference = createKernelTwin(theirs.memory);
 
 /** Returns the nonzero counters. */
 const counted = (memory: OverlayMemory) =>
-  ([0, 1] as const).map((direction) => Array.from({ length: 16 }, (_, i) => memory.count(direction, i)));
+  ([0, 1] as const).map((direction) => Array.from({ length: 16 }, (_, i) => memory.readCounter(direction, i)));
 
 describe.each([
   ["fastest", builds],
@@ -47,12 +47,12 @@ describe.each([
   test("sends and answers the same as its twin in TypeScript, for any packets of the TUN device", () => {
     fc.assert(
       fc.property(
-        fc.array(readPacket, { minLength: 1, maxLength: 12 }),
+        fc.array(arbitraryTunRead, { minLength: 1, maxLength: 12 }),
         fc.constantFrom(0, L.OFFLOAD_SEGMENT, EVERYTHING),
         (packets, offload) => {
           const run = (memory: OverlayMemory, k: KernelTwin) => {
             memory.offload = offload;
-            return [sentBy(memory.memory, k, offload, packets), counted(memory)];
+            return [runSendPath(memory.memory, k, offload, packets), counted(memory)];
           };
           expect(run(ours, kernel)).toEqual(run(theirs, reference));
         },
@@ -63,10 +63,10 @@ describe.each([
 
   test("writes the same as its twin in TypeScript, for any datagrams of the socket", () => {
     fc.assert(
-      fc.property(received, fc.constantFrom(0, L.OFFLOAD_HEADER, EVERYTHING), (datagrams, offload) => {
+      fc.property(arbitraryReceiveBatch, fc.constantFrom(0, L.OFFLOAD_HEADER, EVERYTHING), (datagrams, offload) => {
         const run = (memory: OverlayMemory, k: KernelTwin) => {
           memory.offload = offload;
-          return [writtenBy(memory.memory, k, datagrams), counted(memory)];
+          return [runReceivePath(memory.memory, k, datagrams), counted(memory)];
         };
         expect(run(ours, kernel)).toEqual(run(theirs, reference));
       }),

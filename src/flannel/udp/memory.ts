@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, addressBits, type Family, type Network } from "../../api/rules/ip.ts";
 import { addressOf } from "../../platform/ffi.ts";
-import { type HopNetwork, toBuckets, toRanges } from "./routes.ts";
+import { type RoutedNetwork, toBuckets, toRanges } from "./routes.ts";
 
 const u64 = (n: bigint) => BigInt.asUintN(64, n);
 const maskOf = (family: Family, prefix: number) => {
@@ -57,7 +57,7 @@ export class OverlayMemory {
    * Activates a new routing table.
    * @param hops Each next hop's sockaddr_in or sockaddr_in6.
    */
-  async setRoutes(networks: readonly HopNetwork[], hops: readonly Uint8Array[]): Promise<void> {
+  async setRoutes(networks: readonly RoutedNetwork[], hops: readonly Uint8Array[]): Promise<void> {
     // The tables are double-buffered. The worker may still be reading the spare table for its current batch, so wait for it.
     while (Atomics.load(this.#words, L.USING / 4) === this.#spareTable) await delay(1);
     this.#load(networks, hops);
@@ -67,7 +67,7 @@ export class OverlayMemory {
     return L.TABLES + this.#spare * L.TABLE_BYTES;
   }
 
-  #load(networks: readonly HopNetwork[], hops: readonly Uint8Array[]): void {
+  #load(networks: readonly RoutedNetwork[], hops: readonly Uint8Array[]): void {
     const ranges4 = toRanges("IPv4", networks);
     const ranges6 = toRanges("IPv6", networks);
     let end = L.TABLE_HEADER;
@@ -112,23 +112,23 @@ export class OverlayMemory {
       v.setBigUint64(table + at.starts6 + i * 16 + 8, u64(r.start), true);
       v.setInt32(table + at.hops6 + i * 4, r.hop, true);
     }
-    for (const [i, name] of hops.entries()) {
+    for (const [i, sockaddr] of hops.entries()) {
       const hop = table + at.hops + i * L.HOP_BYTES;
       new Uint8Array(this.memory.buffer, hop, L.HOP_BYTES).fill(0);
-      new Uint8Array(this.memory.buffer, hop, name.length).set(name);
-      v.setUint32(hop + L.NAME_LENGTH, name.length, true);
+      new Uint8Array(this.memory.buffer, hop, sockaddr.length).set(sockaddr);
+      v.setUint32(hop + L.NAME_LENGTH, sockaddr.length, true);
     }
     Atomics.store(this.#words, L.TABLE / 4, table);
     this.#spare = 1 - this.#spare;
   }
 
   /** Asks the worker to stop. It checks after each batch, and when it is woken. */
-  set stop(yes: boolean) {
-    Atomics.store(this.#words, L.STOP / 4, yes ? 1 : 0);
+  set stopRequested(requested: boolean) {
+    Atomics.store(this.#words, L.STOP / 4, requested ? 1 : 0);
   }
 
   /** Reads a counter of the send (0) or the receive (1) direction. */
-  count(direction: 0 | 1, counter: number): bigint {
+  readCounter(direction: 0 | 1, counter: number): bigint {
     return this.#view.getBigUint64(L.COUNTERS + direction * L.COUNTERS_BYTES + counter * 8, true);
   }
 }

@@ -6,24 +6,45 @@ import { FIN_PSH, type PacketMemory, TCP, UDP } from "./packet-twin.ts";
 
 const CWR = 0x80;
 
-export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "takeOut" | "messagesOut" | "moreOut" | "icmpErrorsOut"> {
-  const { v, u8, u32, has, pointTo, setLong, isV6, count, words, checksum, pseudo, route, nameOf, packetLength, decrementTtl } = memory;
+export function sendPathTwin(
+  memory: PacketMemory,
+  device: DeviceTwin,
+): Pick<Kernel, "takeOut" | "messagesOut" | "moreOut" | "icmpErrorsOut"> {
+  const {
+    v,
+    u8,
+    u32,
+    hasOffload,
+    setPointer,
+    setU64,
+    isV6,
+    addToCounter,
+    sumWords,
+    checksum,
+    pseudoHeaderSum,
+    lookupNextHop,
+    sockaddrOffsetOf,
+    packetLength,
+    decrementTtl,
+  } = memory;
   let messages: { hop: number; bytes: number; datagrams: [at: number, length: number][] }[] = [];
   let datagrams = 0;
   /** Whether unsent packets occupy the memory into which the next GSO packet would be segmented. */
   let segmentAreaInUse = false;
   let started = false;
-  let pendingGso: { at: number; end: number; done: number; headers: Uint8Array; transport: number; size: number; hop: number } | undefined;
+  let pendingGso:
+    | { at: number; end: number; segmentedBytes: number; headers: Uint8Array; transport: number; size: number; hop: number }
+    | undefined;
   const segmentArea = L.AREA_OUT + L.ARENA;
 
   function datagram(hop: number, at: number, length: number): void {
-    count(L.AREA_OUT, L.PACKETS, 1);
-    count(L.AREA_OUT, L.BYTES, length);
+    addToCounter(L.AREA_OUT, L.PACKETS, 1);
+    addToCounter(L.AREA_OUT, L.BYTES, length);
     datagrams++;
     const last = messages.at(-1);
     const [, size = 0] = last?.datagrams[0] ?? [];
     const fits = last?.hop === hop && last.datagrams.at(-1)![1] === size && length <= size && last.datagrams.length < 64;
-    if (has(L.OFFLOAD_SEGMENT) && fits && last.bytes + length <= 65_507) {
+    if (hasOffload(L.OFFLOAD_SEGMENT) && fits && last.bytes + length <= 65_507) {
       last.datagrams.push([at, length]);
       last.bytes += length;
     } else messages.push({ hop, bytes: length, datagrams: [[at, length]] });
@@ -32,33 +53,33 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
   /** Whether the last message is left unsent, so that datagrams from the next read can be appended to it. */
   let isLastHeldBack = false;
 
-  function buildMessages(again: boolean): number {
+  function buildMessages(willReadMore: boolean): number {
     const last = messages.at(-1);
     const sizes = last?.datagrams.map(([, length]) => length) ?? [];
     const canGrow = sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
-    isLastHeldBack = (again || pendingGso !== undefined) && last !== undefined && has(L.OFFLOAD_SEGMENT) && canGrow;
+    isLastHeldBack = (willReadMore || pendingGso !== undefined) && last !== undefined && hasOffload(L.OFFLOAD_SEGMENT) && canGrow;
     const sent = isLastHeldBack ? messages.slice(0, -1) : messages;
     let iovec = L.AREA_OUT + L.SEND_IOVECS;
     for (const [i, { hop, datagrams: all }] of sent.entries()) {
       const message = L.AREA_OUT + L.MESSAGES + i * L.MESSAGE_BYTES;
       const control = L.AREA_OUT + L.CONTROLS + i * L.CONTROL_BYTES;
       u8.fill(0, message, message + L.MESSAGE_LENGTH);
-      pointTo(message + L.MESSAGE_NAME, nameOf(hop));
-      v.setUint32(message + L.MESSAGE_NAME_LENGTH, u32(nameOf(hop) + L.NAME_LENGTH), true);
-      pointTo(message + L.MESSAGE_IOVECS, iovec);
-      setLong(message + L.MESSAGE_IOVEC_COUNT, all.length);
+      setPointer(message + L.MESSAGE_NAME, sockaddrOffsetOf(hop));
+      v.setUint32(message + L.MESSAGE_NAME_LENGTH, u32(sockaddrOffsetOf(hop) + L.NAME_LENGTH), true);
+      setPointer(message + L.MESSAGE_IOVECS, iovec);
+      setU64(message + L.MESSAGE_IOVEC_COUNT, all.length);
       for (const [at, length] of all) {
-        pointTo(iovec, at);
-        setLong(iovec + 8, length);
+        setPointer(iovec, at);
+        setU64(iovec + 8, length);
         iovec += L.IOVEC_BYTES;
       }
       if (all.length === 1) continue;
-      setLong(control, 18);
+      setU64(control, 18);
       v.setUint32(control + 8, 17, true);
       v.setUint32(control + 12, 103, true);
-      setLong(control + 16, all[0]![1]);
-      pointTo(message + L.MESSAGE_CONTROL, control);
-      setLong(message + L.MESSAGE_CONTROL_LENGTH, 24);
+      setU64(control + 16, all[0]![1]);
+      setPointer(message + L.MESSAGE_CONTROL, control);
+      setU64(message + L.MESSAGE_CONTROL_LENGTH, 24);
     }
     return sent.length;
   }
@@ -94,25 +115,25 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
       if (isV6(at)) v.setUint16(at + 4, headerLength - 40 + length);
       else {
         v.setUint16(at + 2, headerLength + length);
-        v.setUint16(at + 4, v.getUint16(at + 4) + pendingGso.done / size);
+        v.setUint16(at + 4, v.getUint16(at + 4) + pendingGso.segmentedBytes / size);
         v.setUint16(at + 10, 0);
-        v.setUint16(at + 10, checksum(words(at, transport)));
+        v.setUint16(at + 10, checksum(sumWords(at, transport)));
       }
       if (udp) v.setUint16(transportAt + 4, 8 + length);
       else {
-        v.setUint32(transportAt + 4, v.getUint32(transportAt + 4) + pendingGso.done);
+        v.setUint32(transportAt + 4, v.getUint32(transportAt + 4) + pendingGso.segmentedBytes);
         const last = pendingGso.at + length === end;
-        v.setUint8(transportAt + 13, v.getUint8(transportAt + 13) & ~(last ? 0 : FIN_PSH) & ~(pendingGso.done > 0 ? CWR : 0));
+        v.setUint8(transportAt + 13, v.getUint8(transportAt + 13) & ~(last ? 0 : FIN_PSH) & ~(pendingGso.segmentedBytes > 0 ? CWR : 0));
       }
       v.setUint16(transportAt + (udp ? 6 : 16), 0);
       const check = checksum(
-        pseudo(at, udp ? UDP : TCP, headerLength - transport + length),
-        words(transportAt, headerLength - transport + length),
+        pseudoHeaderSum(at, udp ? UDP : TCP, headerLength - transport + length),
+        sumWords(transportAt, headerLength - transport + length),
       );
       v.setUint16(transportAt + (udp ? 6 : 16), udp && check === 0 ? 0xffff : check);
       datagram(hop, at, headerLength + length);
       pendingGso.at += length;
-      pendingGso.done += length;
+      pendingGso.segmentedBytes += length;
       at += headerLength + length;
     }
     if (pendingGso.at === end) pendingGso = undefined;
@@ -124,20 +145,20 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
       segmentAreaInUse = false;
       started = true;
     }
-    const virtio = has(L.OFFLOAD_HEADER);
+    const virtio = hasOffload(L.OFFLOAD_HEADER);
     const packet = virtio ? at + L.HEADER_BYTES : at;
     const total = packetLength(packet, virtio ? length - L.HEADER_BYTES : length);
     const after = Math.floor((at + length + 127) / 64) * 64 - L.HEADER_BYTES;
-    const again = after + L.PACKET_BYTES_MAX <= segmentArea + L.OUT_ARENA_BYTES ? after : 0;
+    const nextReadOffset = after + L.PACKET_BYTES_MAX <= segmentArea + L.OUT_ARENA_BYTES ? after : 0;
     const drop = (reason: number, sendsIcmp: boolean) => {
-      count(L.AREA_OUT, L.DROPPED + reason, 1);
+      addToCounter(L.AREA_OUT, L.DROPPED + reason, 1);
       if (sendsIcmp) device.queueIcmpError(L.AREA_OUT, packet, total, reason);
-      return again;
+      return nextReadOffset;
     };
     if (total < 0) return drop(-1 - total, false);
     const segment = virtio && v.getUint8(at + 1) !== 0 ? segmentOf(packet, total, at) : undefined;
     if (virtio && v.getUint8(at + 1) !== 0 && !segment) return drop(L.MALFORMED, false);
-    const hop = route(packet, 16, 24);
+    const hop = lookupNextHop(packet, 16, 24);
     const largest = segment ? segment.headerLength + segment.size : total;
     const mayFragment = !isV6(packet) && (v.getUint8(packet + 6) & 0x40) === 0;
     if (hop < 0) return drop(L.NO_ROUTE, true);
@@ -149,7 +170,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
       pendingGso = {
         at: packet + headerLength,
         end: packet + total,
-        done: 0,
+        segmentedBytes: 0,
         headers: u8.slice(packet, packet + headerLength),
         transport,
         size,
@@ -161,11 +182,11 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     if (virtio && (v.getUint8(at) & 1) !== 0) {
       const [start, offset] = [v.getUint16(at + 6, true), v.getUint16(at + 8, true)];
       if (start + offset + 2 > total) return drop(L.MALFORMED, false);
-      v.setUint16(packet + start + offset, checksum(words(packet + start, total - start)) || 0xffff);
+      v.setUint16(packet + start + offset, checksum(sumWords(packet + start, total - start)) || 0xffff);
     }
     datagram(hop, packet, total);
     segmentAreaInUse = true;
-    return datagrams < L.OUT_MAX ? again : 0;
+    return datagrams < L.OUT_MAX ? nextReadOffset : 0;
   }
 
   /** Moves the last message out of the read buffer. */
@@ -183,7 +204,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
 
   return {
     takeOut,
-    messagesOut: (again) => buildMessages(again !== 0),
+    messagesOut: (willReadMore) => buildMessages(willReadMore !== 0),
     moreOut() {
       if (isLastHeldBack) holdBackLast();
       else {

@@ -13,17 +13,17 @@ export function packetMemory(memory: WebAssembly.Memory) {
   const u8 = new Uint8Array(memory.buffer);
   const origin = v.getBigUint64(L.ORIGIN, true);
   const u32 = (at: number) => v.getUint32(at, true);
-  const has = (flag: number) => (u32(L.OFFLOAD) & flag) !== 0;
-  const pointTo = (at: number, target: number) => v.setBigUint64(at, origin + BigInt(target), true);
-  const setLong = (at: number, value: number) => v.setBigUint64(at, BigInt(value), true);
+  const hasOffload = (flag: number) => (u32(L.OFFLOAD) & flag) !== 0;
+  const setPointer = (at: number, target: number) => v.setBigUint64(at, origin + BigInt(target), true);
+  const setU64 = (at: number, value: number) => v.setBigUint64(at, BigInt(value), true);
   const isV6 = (at: number) => v.getUint8(at) >> 4 === 6;
-  const count = (area: number, counter: number, by: number) => {
+  const addToCounter = (area: number, counter: number, by: number) => {
     const at = L.COUNTERS + (area === L.AREA_OUT ? 0 : L.COUNTERS_BYTES) + counter * 8;
     v.setBigUint64(at, v.getBigUint64(at, true) + BigInt(by), true);
   };
 
   /** Sums 16-bit words in network byte order. The kernel sums them in memory order. */
-  function words(at: number, length: number): number {
+  function sumWords(at: number, length: number): number {
     let total = 0;
     for (let i = 0; i + 1 < length; i += 2) total += v.getUint16(at + i);
     if (length % 2 === 1) total += v.getUint8(at + length - 1) << 8;
@@ -35,7 +35,8 @@ export function packetMemory(memory: WebAssembly.Memory) {
     while (total > 0xffff) total = (total & 0xffff) + (total >>> 16);
     return total ^ 0xffff;
   };
-  const pseudo = (at: number, protocol: number, length: number) => (isV6(at) ? words(at + 8, 32) : words(at + 12, 8)) + protocol + length;
+  const pseudoHeaderSum = (at: number, protocol: number, length: number) =>
+    (isV6(at) ? sumWords(at + 8, 32) : sumWords(at + 12, 8)) + protocol + length;
 
   function lookup4(table: number, address: number): number {
     const offset = (address - u32(table + L.FIRST4)) >>> 0;
@@ -63,9 +64,9 @@ export function packetMemory(memory: WebAssembly.Memory) {
     }
     return v.getInt32(table + u32(table + L.HOPS6) + low * 4, true);
   }
-  const route = (at: number, v4: number, v6: number) =>
+  const lookupNextHop = (at: number, v4: number, v6: number) =>
     isV6(at) ? lookup6(u32(L.TABLE), v.getBigUint64(at + v6), v.getBigUint64(at + v6 + 8)) : lookup4(u32(L.TABLE), v.getUint32(at + v4));
-  const nameOf = (hop: number) => u32(L.TABLE) + u32(u32(L.TABLE) + L.NEXT_HOPS) + hop * L.HOP_BYTES;
+  const sockaddrOffsetOf = (hop: number) => u32(L.TABLE) + u32(u32(L.TABLE) + L.NEXT_HOPS) + hop * L.HOP_BYTES;
 
   function packetLength(at: number, length: number): number {
     const version = length < 20 ? 0 : v.getUint8(at) >> 4;
@@ -76,7 +77,7 @@ export function packetMemory(memory: WebAssembly.Memory) {
     const header = version === 4 ? (v.getUint8(at) & 15) * 4 : 0;
     const total = header < 20 ? 0 : v.getUint16(at + 2);
     if (header < 20 || total < header || total > length) return -1 - L.MALFORMED;
-    return words(at, header) === 0xffff ? total : -1 - L.CHECKSUM;
+    return sumWords(at, header) === 0xffff ? total : -1 - L.CHECKSUM;
   }
   function decrementTtl(at: number): void {
     const byte = isV6(at) ? at + 7 : at + 8;
@@ -90,18 +91,18 @@ export function packetMemory(memory: WebAssembly.Memory) {
     v,
     u8,
     u32,
-    has,
-    pointTo,
-    setLong,
+    hasOffload,
+    setPointer,
+    setU64,
     isV6,
-    count,
-    words,
+    addToCounter,
+    sumWords,
     checksum,
-    pseudo,
+    pseudoHeaderSum,
     lookup4,
     lookup6,
-    route,
-    nameOf,
+    lookupNextHop,
+    sockaddrOffsetOf,
     packetLength,
     decrementTtl,
   };

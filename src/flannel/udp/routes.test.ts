@@ -3,7 +3,7 @@ import fc from "fast-check";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { addressBits, contains, type Family, type Network, networkOf } from "../../api/rules/ip.ts";
 import { loadKernel } from "./kernel.ts";
-import { twin } from "./kernel-twin.ts";
+import { createKernelTwin } from "./kernel-twin.ts";
 import { OverlayMemory } from "./memory.ts";
 
 const HOPS = 300;
@@ -22,7 +22,7 @@ const networksOf = (family: Family): fc.Arbitrary<Network[]> => {
 for (const family of ["IPv4", "IPv6"] as const)
   test(`${family} lookups use the longest matching prefix`, async () => {
     const memory = new OverlayMemory();
-    const lookups = [loadKernel(memory.memory), twin(memory.memory)].map(
+    const lookups = [loadKernel(memory.memory), createKernelTwin(memory.memory)].map(
       (k) => (table: number, address: bigint) =>
         family === "IPv4" ? k.lookup4(table, Number(address)) : k.lookup6(table, address >> 64n, address & (2n ** 64n - 1n)),
     );

@@ -8,13 +8,13 @@ export interface Range {
   hop: number;
 }
 
-export interface HopNetwork {
+export interface RoutedNetwork {
   network: Network;
   hop: number;
 }
 
 /** Returns sorted ranges that cover an IP family's whole address space. If a network is listed twice, the last entry wins. */
-export function toRanges(family: Family, networks: readonly HopNetwork[]): Range[] {
+export function toRanges(family: Family, networks: readonly RoutedNetwork[]): Range[] {
   const sorted = networks
     .filter(({ network }) => network.family === family)
     .sort((a, b) => (a.network.base < b.network.base ? -1 : a.network.base > b.network.base ? 1 : a.network.prefix - b.network.prefix));

@@ -33,7 +33,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     return connected;
   };
   const pairs = () => hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
-  const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.reaches(b), a.reaches(b, 6)]));
+  const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.canPing(b), a.canPing(b, 6)]));
 
   test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
     const { apply } = await udp();
@@ -43,7 +43,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
 
   test("the workers use no CPU once a burst of packets has ended", async () => {
     await udp();
-    await hosts[0]!.pod("busybox", "ping", "-A", "-q", "-c", "200", "10.244.2.10");
+    await hosts[0]!.runInPod("busybox", "ping", "-A", "-q", "-c", "200", "10.244.2.10");
     const read = (thread: string, file: string) => readFileSync(`/proc/self/task/${thread}/${file}`, "utf8");
     await until("all three workers to stay asleep", async () => {
       const workers = readdirSync("/proc/self/task").filter((thread) => read(thread, "comm") === "flannel-udp\n");
@@ -76,7 +76,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     for (const [what, script] of Object.entries(faults)) {
       await host.run("sh", "-c", script);
       const [done, ...others] = await apply();
-      outcome[what] = [done!.length > 0, others, await apply(), await host.reaches(hosts[1]!), await host.reaches(hosts[2]!, 6)];
+      outcome[what] = [done!.length > 0, others, await apply(), await host.canPing(hosts[1]!), await host.canPing(hosts[2]!, 6)];
     }
     expect(outcome).toEqual(Object.fromEntries(Object.keys(faults).map((what) => [what, [true, [[], []], [[], [], []], true, true]])));
   }, 20_000);
@@ -102,7 +102,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
       ] as const) {
         await udp(...offload);
         const load = (host: TestHost, address: string) =>
-          host.pod("sh", "-c", `until busybox wget -qO- http://${address}/file; do :; done | busybox md5sum`);
+          host.runInPod("sh", "-c", `until busybox wget -qO- http://${address}/file; do :; done | busybox md5sum`);
         const loaded = [await load(hosts[0]!, "10.244.2.10"), await load(hosts[1]!, "[fd44:1::10]")];
         expect([offload, ...loaded.map((line) => line.split(" ")[0])]).toEqual([offload, sum, sum]);
       }

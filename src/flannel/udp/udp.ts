@@ -11,12 +11,12 @@ import { inNamespace } from "../../platform/linux/netns.ts";
 import { openTun, type Tun } from "../../platform/linux/tun.ts";
 import { logger } from "../../platform/log.ts";
 import { peersOf, subnetOf } from "../model/peers.ts";
-import { PROTOCOL } from "../model/protocol.ts";
+import { FLANNEL_ROUTE_PROTOCOL } from "../model/protocol.ts";
 import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "../model/types.ts";
 import { DataPath } from "./datapath.ts";
 import { OverlayMemory } from "./memory.ts";
 import { metricsText } from "./metrics.ts";
-import type { HopNetwork } from "./routes.ts";
+import type { RoutedNetwork } from "./routes.ts";
 
 /** The encapsulation overhead: the IP and UDP headers. */
 const overhead: Record<Family, number> = { IPv4: 28, IPv6: 48 };
@@ -46,7 +46,7 @@ const bytesOf = ({ family, value }: Address) => {
 interface Running {
   tun: Tun;
   socket: DatagramSocket;
-  path: DataPath;
+  dataPath: DataPath;
 }
 
 /** ICMP errors come from the device's own address, which Linux drops as martian without accept_local. */
@@ -94,7 +94,7 @@ export class Udp implements Backend {
     };
   }
 
-  async join(ownLease: Lease): Promise<void> {
+  async configure(ownLease: Lease): Promise<void> {
     this.#ownLease = ownLease;
     for (const family of this.#families) {
       const subnet = subnetOf(ownLease, family);
@@ -107,11 +107,11 @@ export class Udp implements Backend {
     if (errors.length > 0) throw new Error(errors.join("; "));
   }
 
-  async apply(others: readonly Lease[]): Promise<string[]> {
+  async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const errors: string[] = [];
     const hops = new Map<string, number>();
-    const networks: HopNetwork[] = this.#families.flatMap((family) =>
-      peersOf(others, family, "udp", errors, this.#local.family).map(({ subnet, host }) => {
+    const networks: RoutedNetwork[] = this.#families.flatMap((family) =>
+      peersOf(peerLeases, family, "udp", errors, this.#local.family).map(({ subnet, host }) => {
         if (!hops.has(host)) hops.set(host, hops.size);
         return { network: subnet, hop: hops.get(host)! };
       }),
@@ -127,14 +127,14 @@ export class Udp implements Backend {
   }
 
   metrics(): string {
-    return metricsText((direction, counter) => this.#memory.count(direction, counter));
+    return metricsText((direction, counter) => this.#memory.readCounter(direction, counter));
   }
 
   async stop(): Promise<void> {
     const running = this.#running;
     if (!running) return;
     this.#running = undefined;
-    await running.path.stop();
+    await running.dataPath.stop();
     closeSync(running.tun.fd);
     closeSync(running.socket.fd);
   }
@@ -146,7 +146,7 @@ export class Udp implements Backend {
     const listState = () => ip.list("ip", [`address show dev ${device}`, "route show table all"]);
     let [links, routes] = await listState();
     const changes: string[] = [];
-    if (!this.#running?.path.running || links!.rows.length === 0) {
+    if (!this.#running?.dataPath.running || links!.rows.length === 0) {
       await this.stop();
       this.#running = this.#start();
       changes.push(`created device ${device}`);
@@ -162,10 +162,10 @@ export class Udp implements Backend {
       ...routeChanges(
         networks.map((subnet) => ({ subnet, dev: device, onlink: false })),
         listedRoutes,
-        { protocol: PROTOCOL, networks, devices: [device] },
+        { protocol: FLANNEL_ROUTE_PROTOCOL, networks, devices: [device] },
       ),
       // Without the device, pod traffic must not follow the default route.
-      ...blackholeChanges(networks, listedRoutes).map((command) => `${command} protocol ${PROTOCOL}`),
+      ...blackholeChanges(networks, listedRoutes).map((command) => `${command} protocol ${FLANNEL_ROUTE_PROTOCOL}`),
     ];
     changes.push(...(await runCommands(ip, "ip", commands, errors)));
     return changes;
@@ -187,6 +187,6 @@ export class Udp implements Backend {
     const { tun, socket } = namespace === undefined ? open() : inNamespace("net", namespace, open);
     this.#memory.offload =
       (tun.tcpOffload ? L.OFFLOAD_HEADER : 0) | (tun.udpOffload ? L.OFFLOAD_DATAGRAMS : 0) | (socket.supportsGso ? L.OFFLOAD_SEGMENT : 0);
-    return { tun, socket, path: new DataPath(this.#memory, tun.fd, socket.fd) };
+    return { tun, socket, dataPath: new DataPath(this.#memory, tun.fd, socket.fd) };
   }
 }

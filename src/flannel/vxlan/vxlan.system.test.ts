@@ -20,7 +20,7 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
 
   const vxlan = (options = config()) => connect(hosts, (h) => Vxlan.make({ config: options, external: h.external, ip: h.ip }));
   const pairs = () => hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
-  const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.reaches(b), a.reaches(b, 6)]));
+  const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.canPing(b), a.canPing(b, 6)]));
   const allReachable = Array(12).fill(true);
 
   test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
@@ -52,7 +52,7 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     for (const [what, commands] of Object.entries(faults)) {
       for (const command of commands) await host.run("sh", "-c", command);
       const [done, ...others] = await apply();
-      outcome[what] = [done!.length > 0, others, await apply(), await host.reaches(hosts[1]!), await host.reaches(hosts[2]!, 6)];
+      outcome[what] = [done!.length > 0, others, await apply(), await host.canPing(hosts[1]!), await host.canPing(hosts[2]!, 6)];
     }
     expect(outcome).toEqual(Object.fromEntries(Object.keys(faults).map((what) => [what, [true, [[], []], [[], [], []], true, true]])));
   }, 20_000);
@@ -62,7 +62,7 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     for (const backend of settings) {
       const { apply } = await vxlan(config(backend));
       await apply();
-      expect([backend, await hosts[0]!.reaches(hosts[1]!), await apply()]).toEqual([backend, true, [[], [], []]]);
+      expect([backend, await hosts[0]!.canPing(hosts[1]!), await apply()]).toEqual([backend, true, [[], [], []]]);
     }
     const [host] = hosts as [TestHost];
     expect(await host.run("ip", "-d", "link", "show", "flannel.5")).toMatch(
@@ -105,20 +105,20 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     const [own, second, third] = leases.map((l) => l.attributes.backendData);
     const { ip, external } = hosts[0]!;
     const backend = await Vxlan.make({ config: config(), external, ip });
-    await backend.join(leases[0]!);
+    await backend.configure(leases[0]!);
     const attempt = (backendData: unknown) =>
-      backend.apply([{ ...leases[1]!, attributes: { ...leases[1]!.attributes, backendData } }, leases[2]!]).then(
+      backend.syncPeers([{ ...leases[1]!, attributes: { ...leases[1]!.attributes, backendData } }, leases[2]!]).then(
         () => "",
         (error: Error) => error.message,
       );
     expect(await attempt({ VNI: 1, VtepMAC: "nonsense" })).toBe("no route to 10.244.2.0/24 at 10.9.0.2: its lease has no VtepMAC");
     expect(await attempt(undefined)).toBe("no route to 10.244.2.0/24 at 10.9.0.2: its lease has no VtepMAC");
     expect(await attempt(own)).toContain("is also that of 10.9.0.1");
-    expect(await hosts[0]!.reaches(hosts[1]!)).toBe(false);
-    expect(await hosts[0]!.reaches(hosts[2]!)).toBe(true);
+    expect(await hosts[0]!.canPing(hosts[1]!)).toBe(false);
+    expect(await hosts[0]!.canPing(hosts[2]!)).toBe(true);
     expect(third).not.toEqual(second);
     expect(await attempt(second)).toBe("");
-    expect(await hosts[0]!.reaches(hosts[1]!)).toBe(true);
+    expect(await hosts[0]!.canPing(hosts[1]!)).toBe(true);
   });
 
   test("the routes to a host that left are removed", async () => {
@@ -126,11 +126,11 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     await apply();
     const { ip, external } = hosts[0]!;
     const backend = await Vxlan.make({ config: config(), external, ip });
-    await backend.join(leases[0]!);
-    expect((await backend.apply([leases[2]!])).length).toBe(6);
+    await backend.configure(leases[0]!);
+    expect((await backend.syncPeers([leases[2]!])).length).toBe(6);
     expect(
       await hosts[0]!.run("sh", "-c", "ip route; ip -6 route; ip neighbour show dev flannel.1; bridge fdb show dev flannel.1"),
     ).not.toMatch(/10\.244\.2\.|fd44:2::|10\.9\.0\.2\b/);
-    expect(await hosts[0]!.reaches(hosts[2]!)).toBe(true);
+    expect(await hosts[0]!.canPing(hosts[2]!)).toBe(true);
   });
 });

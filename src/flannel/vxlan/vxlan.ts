@@ -5,7 +5,7 @@ import { linksTo, runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
 import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
 import {
-  canonical,
+  canonicalAddress,
   forwardingChanges,
   type ListedForwarding,
   type ListedNeighbor,
@@ -16,8 +16,8 @@ import {
   type Vtep,
 } from "../../network/kernel/mod.ts";
 import { type Device, deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
-import { dataOf, type Peer, peersOf, subnetOf } from "../model/peers.ts";
-import { PROTOCOL } from "../model/protocol.ts";
+import { backendDataOf, type Peer, peersOf, subnetOf } from "../model/peers.ts";
+import { FLANNEL_ROUTE_PROTOCOL } from "../model/protocol.ts";
 import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig, SubnetRange } from "../model/types.ts";
 
 /** Linux's default, which predates IANA's 4789. */
@@ -32,7 +32,7 @@ export interface VxlanOptions {
   external: ExternalInterface;
   ip: IpRoute;
   /** This host's lease attributes from its previous run. */
-  stored?: Partial<LeaseAttributes>;
+  storedAttributes?: Partial<LeaseAttributes>;
   /** Names of the devices, instead of flannel.VNI and flannel-v6.VNI. */
   devices?: Partial<Record<Family, string>>;
 }
@@ -78,7 +78,7 @@ export class Vxlan implements Backend {
 
   /** Reuses the devices' current or previous MAC addresses, because other hosts know them. */
   static async make(options: VxlanOptions): Promise<Vxlan> {
-    const { config, external, ip, devices, stored = {} } = options;
+    const { config, external, ip, devices, storedAttributes = {} } = options;
     const { backend } = config;
     const families = [
       { family: "IPv4" as const, range: config.ipv4, local: external.address, name: devices?.IPv4 ?? `flannel.${backend.vni}` },
@@ -97,7 +97,7 @@ export class Vxlan implements Backend {
         name,
         mac:
           (existingDevice?.linkinfo?.info_kind === "vxlan" ? existingDevice.address : undefined) ??
-          macOf(dataOf(stored, family)) ??
+          macOf(backendDataOf(storedAttributes, family)) ??
           vtepMac(backend.macPrefix, `${link?.rows[0]?.address} ${local} ${name}`),
         mtu: (backend.mtu || external.mtu) - overhead[family],
         vni: backend.vni,
@@ -105,25 +105,25 @@ export class Vxlan implements Backend {
         gbp: backend.gbp,
         learning: backend.learning,
         link: external.name,
-        local: canonical(local),
+        local: canonicalAddress(local),
       };
       return [{ family, range, device }];
     });
     return new Vxlan(options, familyDevices);
   }
 
-  async join(ownLease: Lease): Promise<void> {
+  async configure(ownLease: Lease): Promise<void> {
     this.#ownLease = ownLease;
     const errors: string[] = [];
     await this.#syncDevices(errors);
     if (errors.length > 0) throw new Error(errors.join("; "));
   }
 
-  async apply(others: readonly Lease[]): Promise<string[]> {
+  async syncPeers(peerLeases: readonly Lease[]): Promise<string[]> {
     const { ip, config } = this.#options;
     const errors: string[] = [];
     const changes = await this.#syncDevices(errors);
-    const peers = this.#familyDevices.map((entry) => peersOf(others, entry.family, "vxlan", errors));
+    const peers = this.#familyDevices.map((entry) => peersOf(peerLeases, entry.family, "vxlan", errors));
     const direct = config.backend.directRouting
       ? await linksTo(
           ip,
@@ -137,7 +137,7 @@ export class Vxlan implements Backend {
       "bridge",
       names.map((name) => `fdb show dev ${name}`),
     );
-    const scope = { protocol: PROTOCOL, networks: this.#familyDevices.map((s) => s.range.network), devices: names };
+    const scope = { protocol: FLANNEL_ROUTE_PROTOCOL, networks: this.#familyDevices.map((s) => s.range.network), devices: names };
     // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     const steps = [
       ["bridge", desired.flatMap(({ vteps }, i) => forwardingChanges(names[i]!, vteps, forwarding[i]!.rows))],
@@ -168,10 +168,10 @@ export class Vxlan implements Backend {
     for (const [i, { family, device }] of this.#familyDevices.entries()) {
       const subnet = this.#ownLease && subnetOf(this.#ownLease, family);
       if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
-      const { commands, replaced } = deviceChanges(device, subnet, listed[i]!.rows[0]);
-      if (replaced !== undefined) changes.push(`recreated ${device.name} because its settings differed (${replaced})`);
+      const { commands, recreateReason } = deviceChanges(device, subnet, listed[i]!.rows[0]);
+      if (recreateReason !== undefined) changes.push(`recreated ${device.name} because its settings differed (${recreateReason})`);
       try {
-        await ip.must("ip", commands);
+        await ip.applyOrThrow("ip", commands);
         changes.push(...commands);
       } catch (error) {
         const { message } = error as Error;

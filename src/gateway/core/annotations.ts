@@ -45,11 +45,11 @@ const RESTRICTING_SYNTAX = /(^|[\s{;])internal\s*;|\$remote_user\b|\b(ClientIP|S
 /** Header directives are removed before the keyword search, because "X-Frame-Options: DENY" would look like a restriction. */
 const HEADER_DIRECTIVE = /\b(add_header|more_set_headers|proxy_(set|pass|hide)_header|(set|add)-header)\s[^;\n]*/g;
 
-export const OFF = /^(|false|off|no|none|disabled?)$/i;
+export const DISABLED_VALUE = /^(|false|off|no|none|disabled?)$/i;
 
 function restricts(key: string, value: string): boolean {
   const words = wordsOf(key);
-  if (OFF.test(value.trim()) || harmless.test(words)) return false;
+  if (DISABLED_VALUE.test(value.trim()) || harmless.test(words)) return false;
   if (REFERENCE.test(key) || (CONTROLLER_REFERENCE.test(key) && KNOWN_CONTROLLER.test(key))) return true;
   const matched = restrictions.filter((restriction) => restriction.test(words));
   // An allow list with 0.0.0.0/0 is not a restriction. cert-manager sets such a list on its ACME challenge Ingresses.

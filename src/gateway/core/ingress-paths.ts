@@ -1,10 +1,10 @@
 // How the path of an Ingress matches, and its precedence.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { PathMatch } from "../model/table.ts";
-import { asBytes, exactPath, pathPrefix } from "./matches.ts";
-import { literalPrefix, pattern } from "./pattern.ts";
+import { exactPath, pathPrefix, toByteString } from "./matches.ts";
+import { compilePattern, literalPrefix } from "./pattern.ts";
 
-/** `invalidPath` compiles a literal prefix as a regex. Truncating the prefix to this length keeps it within the regex size limit. */
+/** `invalidRegexFallbackPath` compiles a literal prefix as a regex. Truncating the prefix to this length keeps it within the regex size limit. */
 const MAX_LITERAL_PREFIX_LENGTH = 256;
 
 export interface RankedPath {
@@ -17,7 +17,7 @@ export interface RankedPath {
  * Compiles a path that is not a regex. An Exact path ranks highest, followed by the longest prefix.
  * For an ingress-nginx class, ImplementationSpecific is a string prefix: /foo also matches /foobar.
  */
-export function plainPath({ path = "", pathType }: networking.HTTPIngressPath, useNginxDefaults: boolean): RankedPath {
+export function literalPath({ path = "", pathType }: networking.HTTPIngressPath, useNginxDefaults: boolean): RankedPath {
   const exact = exactPath(path);
   if (pathType === "Exact") return { match: exact, rank: Number.MAX_SAFE_INTEGER };
   const match =
@@ -30,12 +30,12 @@ export function plainPath({ path = "", pathType }: networking.HTTPIngressPath, u
  * @throws {UnsupportedValue}
  */
 export const regexPath = (path: string): RankedPath => ({
-  match: { type: "canonicalRegex", value: pattern(asBytes(path), "location") },
+  match: { type: "canonicalRegex", value: compilePattern(toByteString(path), "location") },
   rank: path === "/" ? 0 : path.length,
 });
 
 /** Matches the literal prefix of an invalid expression, so that no wider rule serves those requests without its restrictions. */
-export function invalidPath(path: string): RankedPath {
+export function invalidRegexFallbackPath(path: string): RankedPath {
   const prefix = literalPrefix(path).slice(0, MAX_LITERAL_PREFIX_LENGTH);
   return { match: regexPath(prefix).match, rank: prefix.length };
 }

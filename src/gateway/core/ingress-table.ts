@@ -3,14 +3,14 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import { keyOf } from "../../client/resources.ts";
 import { UnsupportedValue } from "../model/errors.ts";
 import { ingresses } from "../model/ownership.ts";
-import { escaped } from "../model/paths.ts";
-import type { Action, Backend, Certificate, Listener, Rule, Source, Step, Target } from "../model/table.ts";
+import { percentEncode } from "../model/paths.ts";
+import type { Action, Backend, Certificate, FilterStep, Listener, Rule, RuleSource, Target } from "../model/table.ts";
 import { foreignAnnotations, isCanary } from "./annotations.ts";
-import { invalidPath, plainPath, type RankedPath, regexPath } from "./ingress-paths.ts";
-import { asBytes } from "./matches.ts";
+import { invalidRegexFallbackPath, literalPath, type RankedPath, regexPath } from "./ingress-paths.ts";
+import { toByteString } from "./matches.ts";
 import type { Plan, Snapshot } from "./model.ts";
 import { type Affinity, backendsOf } from "./nginx-balancing.ts";
-import { type IngressOptions, readOptions } from "./nginx-options.ts";
+import { type IngressOptions, readIngressOptions } from "./nginx-options.ts";
 import { literalPrefix } from "./pattern.ts";
 import { isProblem, resolveBackend, resolveSecret } from "./references.ts";
 
@@ -31,7 +31,7 @@ const hostsOf = ({ spec }: networking.Ingress): string[] => (spec?.rules?.length
 const tlsHostsOf = (ingress: networking.Ingress, { hosts }: networking.IngressTLS): string[] => (hosts?.length ? hosts : hostsOf(ingress));
 const pathsOf = ({ spec }: networking.Ingress) =>
   (spec?.rules ?? []).flatMap(({ host = "", http }) => (http?.paths ?? []).map((path) => ({ host, path })));
-const sourceOf = ({ metadata: { namespace = "", name = "" } }: networking.Ingress): Source => ({ kind: "Ingress", namespace, name });
+const sourceOf = ({ metadata: { namespace = "", name = "" } }: networking.Ingress): RuleSource => ({ kind: "Ingress", namespace, name });
 
 /** Whether the set contains the host itself or a matching wildcard, such as *.example.com for app.example.com. */
 const hasHost = (hostnames: ReadonlySet<string>, host: string): boolean =>
@@ -55,7 +55,7 @@ export class IngressTable {
     const hosts = new Set(served.flatMap(hostsOf));
     const canaries: IngressOptions[] = [];
     for (const ingress of served) {
-      const options = readOptions(snapshot, plan, ingress, (host) => hasHost(hosts, host));
+      const options = readIngressOptions(snapshot, plan, ingress, (host) => hasHost(hosts, host));
       if (options.canary) canaries.push(options);
       else if (!isCanary(ingress)) this.#add(options);
       else this.warn(ingress, "UnsupportedAnnotation", "Sending no requests to this canary Ingress: use an HTTPRoute with weights");
@@ -64,7 +64,7 @@ export class IngressTable {
   }
 
   warn(object: networking.Ingress, reason: string, message: string): void {
-    this.#plan.warnings.push({ of: ingresses, object, reason, message });
+    this.#plan.warnings.push({ collection: ingresses, object, reason, message });
   }
 
   listener(): Listener {
@@ -92,10 +92,10 @@ export class IngressTable {
     for (const entry of tls) this.#addCertificate(ingress, entry);
   }
 
-  #addAppRoot(ingress: networking.Ingress, hostname: string, redirect: Step): void {
+  #addAppRoot(ingress: networking.Ingress, hostname: string, redirect: FilterStep): void {
     const action: Action = { source: sourceOf(ingress), targets: [{ weight: 1, filters: [redirect], backend: 500 }], policy: {} };
     if (!this.#appRoots.has(hostname))
-      this.#appRoots.set(hostname, { hostname, match: { path: { type: "exact", value: "/" }, oneLabel: true }, action });
+      this.#appRoots.set(hostname, { hostname, match: { path: { type: "exact", value: "/" }, singleLabelWildcard: true }, action });
   }
 
   #addCertificate(ingress: networking.Ingress, entry: networking.IngressTLS): void {
@@ -128,14 +128,14 @@ export class IngressTable {
         "the default backend",
         backend,
       );
-    const ignored = foreignAnnotations({ metadata: { annotations: options.unread } });
+    const ignored = foreignAnnotations({ metadata: { annotations: options.unhandledAnnotations } });
     if (ignored.length > 0) this.warn(ingress, "UnsupportedAnnotation", `Ignoring annotations of a canary: ${ignored.join(", ")}`);
   }
 
   #rankedRule(entry: Entry, hostname: string, ingressPath: networking.HTTPIngressPath): { rule: Rule; rank: number } {
     const { options, path } = entry;
     const ranked = ({ match, rank }: RankedPath, action: Action) => ({
-      rule: { hostname, match: { path: match, oneLabel: true }, action },
+      rule: { hostname, match: { path: match, singleLabelWildcard: true }, action },
       rank,
     });
     if (!options.isForNginx || !this.#regexHosts.has(hostname)) {
@@ -143,43 +143,43 @@ export class IngressTable {
         const remedy = `For a prefix, write ${literalPrefix(path.replace(/\*$/, "")) || "/"}; for an expression, set nginx.ingress.kubernetes.io/use-regex`;
         this.warn(options.ingress, "LiteralPath", `The path ${path} has no wildcards, and matches only those characters. ${remedy}`);
       }
-      return ranked(plainPath(ingressPath, options.useNginxDefaults), this.#action(entry, hostname));
+      return ranked(literalPath(ingressPath, options.useNginxDefaults), this.#action(entry, hostname));
     }
     try {
       return ranked(regexPath(path), this.#action(entry, hostname));
     } catch (error) {
       if (!(error instanceof UnsupportedValue)) throw error;
       this.warn(options.ingress, "InvalidPath", `Responding with 503 below ${literalPrefix(path) || "/"}. ${error.message}`);
-      const refusal = "the Ingress has a path that is not a valid RE2 expression";
-      return ranked(invalidPath(path), {
+      const unavailableReason = "the Ingress has a path that is not a valid RE2 expression";
+      return ranked(invalidRegexFallbackPath(path), {
         source: sourceOf(options.ingress),
         targets: [{ weight: 1, filters: [], backend: 503 }],
         policy: {},
-        refusal,
+        unavailableReason,
       });
     }
   }
 
   #defaultRule(entry: Entry, hostname: string): Rule {
-    return { hostname, match: { path: { type: "prefix", value: "" }, oneLabel: true }, action: this.#action(entry, hostname) };
+    return { hostname, match: { path: { type: "prefix", value: "" }, singleLabelWildcard: true }, action: this.#action(entry, hostname) };
   }
 
   /** @throws {UnsupportedValue} */
   #action(entry: Entry, host: string): Action {
     const { options, path, canary } = entry;
-    const { access, affinity, connection, refusal } = options;
+    const { access, affinity, connection, unavailableReason } = options;
     const isAcme = path.startsWith(ACME_PATH);
-    const filters = options.filters.stepsFor(asBytes(path), isAcme ? "exempt" : hasHost(this.#tlsHosts, host));
-    const target = (of: Entry, { hashBy, cookie }: Affinity): Target => {
-      const found = this.#backend(of);
-      const cookiePath = options.filters.isRegex(path) ? "/" : escaped(asBytes(path), /[^!-:<-~]/g);
+    const filters = options.filters.stepsFor(toByteString(path), isAcme ? "exempt" : hasHost(this.#tlsHosts, host));
+    const target = (targetEntry: Entry, { hashBy, cookie }: Affinity): Target => {
+      const found = this.#backend(targetEntry);
+      const cookiePath = options.filters.isRegex(path) ? "/" : percentEncode(toByteString(path), /[^!-:<-~]/g);
       return { weight: 1, filters, ...backendsOf(found, connection), hashBy, cookie: cookie?.(found, cookiePath) };
     };
     const action: Action = {
       source: sourceOf(options.ingress),
       targets: [target(entry, affinity)],
       policy: connection.policy,
-      refusal,
+      unavailableReason,
       access: access && isAcme ? { ...access, basic: undefined, external: undefined } : access,
     };
     if (!canary) return action;
@@ -206,6 +206,6 @@ export class IngressTable {
 
 /** Returns a key made of the host, match type and path. Two Ingress paths conflict if they have the same key. */
 function pathId(host: string, path: networking.HTTPIngressPath, { useNginxDefaults }: IngressOptions): string {
-  const { match } = plainPath(path, useNginxDefaults);
+  const { match } = literalPath(path, useNginxDefaults);
   return `${host} ${match.type} ${match.value}`;
 }

@@ -1,7 +1,7 @@
 // Turns the Ingresses into two frontends, for HTTP and HTTPS, with the same rules.
 import { keyOf } from "../../client/resources.ts";
-import { ingresses, ingressFilter, manages } from "../model/ownership.ts";
-import { addressesOf, ingressExposure } from "./exposure.ts";
+import { ingresses, ingressFilter, isManagedByGateway } from "../model/ownership.ts";
+import { addressesOf, ingressFrontendService } from "./exposure.ts";
 import { IngressTable } from "./ingress-table.ts";
 import { byAge, type Plan, type Snapshot } from "./model.ts";
 
@@ -9,20 +9,21 @@ export function planIngresses(snapshot: Snapshot, plan: Plan): void {
   const isOurs = ingressFilter(snapshot.ingressClasses, snapshot.adoptedClasses);
   const served = snapshot.ingresses.filter(isOurs).sort(byAge);
   for (const object of snapshot.ingresses)
-    if (!isOurs(object) && manages(object, "status") && object.status?.loadBalancer?.ingress?.length)
-      plan.statuses.push({ of: ingresses, object, status: { loadBalancer: {} } });
+    if (!isOurs(object) && isManagedByGateway(object, "status") && object.status?.loadBalancer?.ingress?.length)
+      plan.statuses.push({ collection: ingresses, object, status: { loadBalancer: {} } });
   if (served.length === 0) return;
 
   const table = new IngressTable(snapshot, plan, served);
-  const addresses = addressesOf(snapshot, ingressExposure);
-  const service = keyOf(ingressExposure);
-  const failure = snapshot.failures.get(service);
+  const addresses = addressesOf(snapshot, ingressFrontendService);
+  const service = keyOf(ingressFrontendService);
+  const failure = snapshot.serviceErrors.get(service);
   for (const object of served) {
-    if (typeof addresses !== "string") plan.statuses.push({ of: ingresses, object, status: { loadBalancer: { ingress: addresses } } });
+    if (typeof addresses !== "string")
+      plan.statuses.push({ collection: ingresses, object, status: { loadBalancer: { ingress: addresses } } });
     if (failure) table.warn(object, "AddressNotAssigned", failure);
   }
   const listeners = [table.listener()];
-  plan.exposures.push(ingressExposure);
+  plan.frontendServices.push(ingressFrontendService);
   plan.frontends.push(
     { service, port: 80, tls: false, listeners, certificates: new Map() },
     { service, port: 443, tls: true, listeners, certificates: table.certificates },

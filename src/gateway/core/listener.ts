@@ -3,10 +3,10 @@ import { labelSelectorAsSelector, SelectorError } from "../../api/rules/selector
 import { type Gateway, GROUP, type ListenerSpec, type ObjectRef, type RouteKind } from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
 import { intersects } from "../model/hostnames.ts";
-import type { Certificate, Listener, Source } from "../model/table.ts";
+import type { Certificate, Listener, RuleSource } from "../model/table.ts";
 import { byRank } from "./matches.ts";
 import type { Snapshot } from "./model.ts";
-import { isProblem, permittedKey, resolveSecret } from "./references.ts";
+import { checkReferenceGrant, isProblem, resolveSecret } from "./references.ts";
 import type { CompiledRoute } from "./route.ts";
 
 const routeKinds: readonly RouteKind[] = ["HTTPRoute", "GRPCRoute"].map((kind) => ({ group: GROUP, kind }));
@@ -15,16 +15,16 @@ const isHttp = ({ protocol }: ListenerSpec) => protocol === "HTTP" || protocol =
 
 export class GatewayListener {
   readonly spec: ListenerSpec;
-  readonly kinds: RouteKind[];
+  readonly supportedKinds: RouteKind[];
   readonly certificates: Certificate[] = [];
   /** The attached routes. Routes of the same kind are ordered oldest first. */
   readonly routes = new Set<CompiledRoute>();
   readonly conflict: Problem | undefined;
   /** Why the listener is not accepted. */
-  readonly rejected: Problem | undefined;
-  readonly unresolved: Problem | undefined;
+  readonly notAccepted: Problem | undefined;
+  readonly unresolvedRefs: Problem | undefined;
   /** Why the listener cannot be served. */
-  readonly invalid: Problem | undefined;
+  readonly notProgrammed: Problem | undefined;
   readonly #snapshot: Snapshot;
   readonly #namespace: string;
 
@@ -33,19 +33,19 @@ export class GatewayListener {
     this.#snapshot = snapshot;
     this.#namespace = gateway.metadata.namespace!;
     const requested = spec.allowedRoutes?.kinds?.length ? spec.allowedRoutes.kinds : routeKinds;
-    this.kinds = isHttp(spec) ? requested.filter(isSupported) : [];
+    this.supportedKinds = isHttp(spec) ? requested.filter(isSupported) : [];
     if (
       isHttp(spec) &&
       gateway.spec.listeners.some((other) => isHttp(other) && other.port === spec.port && other.protocol !== spec.protocol)
     )
       this.conflict = { reason: "ProtocolConflict", message: `Port ${spec.port} is used for both HTTP and HTTPS` };
-    this.rejected = this.conflict ?? rejection(gateway, spec);
+    this.notAccepted = this.conflict ?? validateListener(gateway, spec);
     const badCertificate = spec.protocol === "HTTPS" ? this.#loadCertificates(gateway.metadata.name!) : undefined;
     const badKind = requested.find((kind) => !isSupported(kind));
-    this.unresolved =
+    this.unresolvedRefs =
       badCertificate ?? (badKind && { reason: "InvalidRouteKinds", message: `Routes of kind ${badKind.kind} are not supported` });
-    const cause = this.rejected ?? badCertificate ?? (this.kinds.length === 0 ? this.unresolved : undefined);
-    this.invalid = cause && { reason: "Invalid", message: cause.message };
+    const cause = this.notAccepted ?? badCertificate ?? (this.supportedKinds.length === 0 ? this.unresolvedRefs : undefined);
+    this.notProgrammed = cause && { reason: "Invalid", message: cause.message };
   }
 
   #loadCertificates(name: string): Problem | undefined {
@@ -59,15 +59,15 @@ export class GatewayListener {
     return undefined;
   }
 
-  #certificate(source: Source, ref: ObjectRef): Certificate | Problem {
+  #certificate(source: RuleSource, ref: ObjectRef): Certificate | Problem {
     if (ref.group !== "" || ref.kind !== "Secret") return { reason: "InvalidCertificateRef", message: `${ref.name} is not a core Secret` };
-    const key = permittedKey(this.#snapshot, source, ref);
+    const key = checkReferenceGrant(this.#snapshot, source, ref);
     return typeof key === "string" ? resolveSecret(this.#snapshot, key) : key;
   }
 
   /** Whether `allowedRoutes` admits a route. */
-  allows({ kind, namespace }: Source): boolean {
-    if (!this.kinds.some((allowed) => allowed.kind === kind)) return false;
+  allows({ kind, namespace }: RuleSource): boolean {
+    if (!this.supportedKinds.some((allowed) => allowed.kind === kind)) return false;
     const { from = "Same", selector } = this.spec.allowedRoutes?.namespaces ?? {};
     if (from !== "Selector") return from === "All" || namespace === this.#namespace;
     try {
@@ -84,7 +84,7 @@ export class GatewayListener {
     return (spec.hostnames?.length ? spec.hostnames : [""]).filter((hostname) => intersects(hostname, this.spec.hostname ?? ""));
   }
 
-  table(): Listener {
+  toRoutingTable(): Listener {
     const rules = [...this.routes].flatMap((route) =>
       this.hostnamesOf(route).flatMap((hostname) => route.rules.map((rule) => ({ ...rule, hostname }))),
     );
@@ -92,7 +92,7 @@ export class GatewayListener {
   }
 }
 
-function rejection(gateway: Gateway, spec: ListenerSpec): Problem | undefined {
+function validateListener(gateway: Gateway, spec: ListenerSpec): Problem | undefined {
   if (!isHttp(spec)) return { reason: "UnsupportedProtocol", message: `Protocol ${spec.protocol} is not supported: use HTTP or HTTPS` };
   // Serving the listener anyway would admit clients that the user meant to reject.
   if (spec.protocol === "HTTPS" && gateway.spec.tls?.frontend)

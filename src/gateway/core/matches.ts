@@ -2,7 +2,7 @@
 import type { GrpcMatch, HttpMatch, NameMatch } from "../model/api.ts";
 import { canonicalPath } from "../model/paths.ts";
 import type { Match, PathMatch, ValueMatch } from "../model/table.ts";
-import { pattern } from "./pattern.ts";
+import { compilePattern } from "./pattern.ts";
 
 export interface RankedMatch {
   readonly match: Match;
@@ -16,22 +16,23 @@ export function byRank(a: RankedMatch, b: RankedMatch): number {
 }
 
 /** Encodes text as UTF-8 with one character per byte (Latin-1), which is how the data path represents paths and header values. */
-export const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
+export const toByteString = (text: string): string => Buffer.from(text).toString("latin1");
 
-export const exactPath = (path: string): PathMatch & { type: "exact" } => ({ type: "exact", value: canonicalPath(asBytes(path)) });
+export const exactPath = (path: string): PathMatch & { type: "exact" } => ({ type: "exact", value: canonicalPath(toByteString(path)) });
 
 export const pathPrefix = (path: string): PathMatch & { type: "prefix" } => ({
   type: "prefix",
-  value: canonicalPath(asBytes(path)).replace(/\/$/, ""),
+  value: canonicalPath(toByteString(path)).replace(/\/$/, ""),
 });
 
 /** Compiles header or query parameter matches. If several entries have the same name, only the first is used. */
-function valueMatches(entries: readonly NameMatch[] | undefined, of: "headers" | "query"): ValueMatch[] | undefined {
+function valueMatches(entries: readonly NameMatch[] | undefined, source: "headers" | "query"): ValueMatch[] | undefined {
   if (!entries?.length) return undefined;
   const found = new Map<string, ValueMatch>();
   for (const { type, name: given, value } of entries) {
-    const name = of === "headers" ? given.toLowerCase() : given;
-    if (!found.has(name)) found.set(name, { name, value: type !== "Exact" ? pattern(value) : of === "headers" ? asBytes(value) : value });
+    const name = source === "headers" ? given.toLowerCase() : given;
+    if (!found.has(name))
+      found.set(name, { name, value: type !== "Exact" ? compilePattern(value) : source === "headers" ? toByteString(value) : value });
   }
   return [...found.values()];
 }
@@ -46,14 +47,14 @@ export function httpMatch({ path = { type: "PathPrefix", value: "/" }, method, .
     rank: [0, kind, length, method ? 1 : 0, headers?.length ?? 0, query?.length ?? 0],
   });
   if (path.type === "Exact") return ranked(exactPath(path.value), EXACT, 0);
-  if (path.type !== "PathPrefix") return ranked({ type: "regex", value: pattern(path.value) }, REGEX, path.value.length);
+  if (path.type !== "PathPrefix") return ranked({ type: "regex", value: compilePattern(path.value) }, REGEX, path.value.length);
   const prefix = pathPrefix(path.value);
   return ranked(prefix, PREFIX, prefix.value.length);
 }
 
 function grpcPath({ type, service, method }: NonNullable<GrpcMatch["method"]>): PathMatch {
   const part = (text: string | undefined) => (text ? `(?:${text})` : "[^/]+");
-  if (type !== "Exact" || !service) return { type: "regex", value: pattern(`/${part(service)}/${part(method)}`) };
+  if (type !== "Exact" || !service) return { type: "regex", value: compilePattern(`/${part(service)}/${part(method)}`) };
   return method ? { type: "exact", value: `/${service}/${method}` } : { type: "prefix", value: `/${service}` };
 }
 

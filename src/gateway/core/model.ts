@@ -27,7 +27,7 @@ export interface Snapshot {
   readonly endpointSlices: Lookup<discovery.EndpointSlice>;
   readonly secrets: Lookup<core.Secret>;
   /** Why one of the controller's own Services could not be set up. */
-  readonly failures: Lookup<string>;
+  readonly serviceErrors: Lookup<string>;
   /** Serve routes although their annotations restrict access. */
   readonly ignoreRestrictions?: boolean;
   /** Other controllers' class names, such as "nginx". kubun serves their Ingresses as long as no IngressClass has the name. */
@@ -35,7 +35,7 @@ export interface Snapshot {
 }
 
 /** A selectorless Service whose endpoint is the controller. It gives frontends an address. */
-export interface Exposure {
+export interface FrontendService {
   readonly metadata: KubeObject["metadata"];
   readonly ports: readonly number[];
   /** Whether the Service needs only a cluster IP. */
@@ -43,7 +43,7 @@ export interface Exposure {
 }
 
 export interface Warning {
-  readonly of: Collection;
+  readonly collection: Collection;
   readonly object: KubeObject;
   readonly reason: string;
   readonly message: string;
@@ -51,9 +51,9 @@ export interface Warning {
 
 export interface Plan {
   readonly frontends: Frontend[];
-  readonly exposures: Exposure[];
+  readonly frontendServices: FrontendService[];
   /** The desired status of each object, including unchanged ones. */
-  readonly statuses: { readonly of: Collection; readonly object: KubeObject & { status?: object }; readonly status: object }[];
+  readonly statuses: { readonly collection: Collection; readonly object: KubeObject & { status?: object }; readonly status: object }[];
   /** Warning events, for Ingresses (which have no conditions) and for annotations. */
   readonly warnings: Warning[];
 }

@@ -5,9 +5,20 @@ import { UnsupportedValue } from "../model/errors.ts";
 import { isLocalhost, isLocalName } from "../model/local-addresses.ts";
 import { passwordCheck, SUPPORTED_HASHES } from "../model/passwords.ts";
 import type { Access, Backend, ExternalAuth } from "../model/table.ts";
-import { OFF } from "./annotations.ts";
+import { DISABLED_VALUE } from "./annotations.ts";
 import type { Snapshot } from "./model.ts";
-import { type AnnotationReader, bool, listOf, matching, oneOf, type Parser, PREFIX, printable, template, token } from "./nginx-reader.ts";
+import {
+  type AnnotationReader,
+  bool,
+  listOf,
+  NGINX_PREFIX,
+  oneOf,
+  type Parser,
+  printable,
+  regexValidator,
+  template,
+  token,
+} from "./nginx-reader.ts";
 import { externalBackend, isProblem, resolveBackend, serviceKeyOf } from "./references.ts";
 
 export interface AccessContext {
@@ -33,7 +44,7 @@ const network: Parser<Network> = (text) => {
 const unlessOff =
   <T>(parse: Parser<T>): Parser<T | undefined> =>
   (value) =>
-    OFF.test(value) ? undefined : parse(value);
+    DISABLED_VALUE.test(value) ? undefined : parse(value);
 
 /** Caches each Secret's parsed users. The Map must be reused, because the data path caches verified passwords per Map object. */
 const parsedUsers = {
@@ -61,9 +72,9 @@ function usersOf(secret: core.Secret, format: keyof typeof parsedUsers): Readonl
 }
 
 function basicAuth(reader: AnnotationReader, { snapshot, namespace }: AccessContext): Access["basic"] {
-  if (!reader.strict("auth-type", unlessOff(oneOf("basic")))) return undefined;
-  const format = reader.strict("auth-secret-type", oneOf("auth-file", "auth-map")) ?? "auth-file";
-  const users = reader.strict("auth-secret", (name) => {
+  if (!reader.getOrThrow("auth-type", unlessOff(oneOf("basic")))) return undefined;
+  const format = reader.getOrThrow("auth-secret-type", oneOf("auth-file", "auth-map")) ?? "auth-file";
+  const users = reader.getOrThrow("auth-secret", (name) => {
     const key = name.includes("/") ? name : `${namespace}/${name}`;
     if (!key.startsWith(`${namespace}/`)) throw new UnsupportedValue("the Secret must be in the namespace of the Ingress");
     const secret = snapshot.secrets.get(key);
@@ -74,7 +85,7 @@ function basicAuth(reader: AnnotationReader, { snapshot, namespace }: AccessCont
       `Secret ${key} has no user${format === "auth-file" ? ' in the key "auth"' : ""} whose hash is ${SUPPORTED_HASHES}`,
     );
   });
-  if (!users) throw new UnsupportedValue(`${PREFIX}auth-secret is missing`);
+  if (!users) throw new UnsupportedValue(`${NGINX_PREFIX}auth-secret is missing`);
   return { users, realm: reader.get("auth-realm", printable) ?? "" };
 }
 
@@ -103,10 +114,10 @@ function signInUrl(url: string, parameter: string): string {
 }
 
 function externalAuth(reader: AnnotationReader, context: AccessContext): ExternalAuth | undefined {
-  const server = reader.strict(
+  const server = reader.getOrThrow(
     "auth-url",
     unlessOff((url) => {
-      const [, given, authority = "", path = "/"] = URL_PARTS.exec(matching(URL_PARTS, "an http or https URL")(url))!;
+      const [, given, authority = "", path = "/"] = URL_PARTS.exec(regexValidator(URL_PARTS, "an http or https URL")(url))!;
       const scheme = given as "http" | "https";
       const backend = authBackend(scheme, authority, context);
       return { scheme, backend, authority: template(authority), path: template(path.startsWith("?") ? `/${path}` : path) };
@@ -114,27 +125,30 @@ function externalAuth(reader: AnnotationReader, context: AccessContext): Externa
   );
   if (!server) return undefined;
   // Ignore the cache and keepalive annotations: auth responses are never cached, and connections are always pooled.
-  reader.skip("auth-cache-key", "auth-cache-duration");
-  reader.skip(...["", "-requests", "-timeout", "-share-vars"].map((suffix) => `auth-keepalive${suffix}`));
-  if (REDUNDANT_SNIPPET.test(reader.peek("auth-snippet") ?? "")) reader.skip("auth-snippet");
+  reader.markHandled("auth-cache-key", "auth-cache-duration");
+  reader.markHandled(...["", "-requests", "-timeout", "-share-vars"].map((suffix) => `auth-keepalive${suffix}`));
+  if (REDUNDANT_SNIPPET.test(reader.peek("auth-snippet") ?? "")) reader.markHandled("auth-snippet");
   const parameter = reader.get("auth-signin-redirect-param", token) ?? "rd";
   return {
     ...server,
-    method: reader.strict("auth-method", oneOf("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE")) ?? "GET",
+    method: reader.getOrThrow("auth-method", oneOf("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE")) ?? "GET",
     redirect: reader.get("auth-request-redirect", template) ?? template("$request_uri"),
     signIn: reader.get("auth-signin", (url) => template(signInUrl(url, parameter))),
-    responseHeaders: reader.strict("auth-response-headers", listOf(responseHeader)) ?? [],
+    responseHeaders: reader.getOrThrow("auth-response-headers", listOf(responseHeader)) ?? [],
     alwaysSetCookie: reader.get("auth-always-set-cookie", bool) ?? false,
   };
 }
 
 /** An authentication server must not change how the request is framed. */
 const responseHeader: Parser<string> = (name) =>
-  matching(/^(?!(host|connection|content-length|transfer-encoding|upgrade|te)$)/, "a header that can be copied")(token(name).toLowerCase());
+  regexValidator(
+    /^(?!(host|connection|content-length|transfer-encoding|upgrade|te)$)/,
+    "a header that can be copied",
+  )(token(name).toLowerCase());
 
 /** @throws {UnsupportedValue} */
 export function readAccess(reader: AnnotationReader, context: AccessContext): Access | undefined {
-  const networks = (name: string) => reader.strict(name, unlessOff(listOf(network)));
+  const networks = (name: string) => reader.getOrThrow(name, unlessOff(listOf(network)));
   const [allow, legacyAllow] = [networks("allowlist-source-range"), networks("whitelist-source-range")];
   const checks = {
     deny: networks("denylist-source-range"),

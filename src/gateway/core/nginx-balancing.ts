@@ -4,25 +4,25 @@ import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { AffinityCookie, Backend, Canary, Target } from "../model/table.ts";
 import type { Template } from "../model/template.ts";
-import { type AnnotationReader, bool, integer, matching, oneOf, type Parser, printable, template, token } from "./nginx-reader.ts";
-import { pattern } from "./pattern.ts";
+import { type AnnotationReader, bool, integer, oneOf, type Parser, printable, regexValidator, template, token } from "./nginx-reader.ts";
+import { compilePattern } from "./pattern.ts";
 
 const protocols = { HTTP: "http", AUTO_HTTP: "http", HTTPS: "https", GRPC: "h2c", GRPCS: "h2", FCGI: undefined } as const;
 const sizeUnits: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
 const size: Parser<number> = (value) =>
-  Number.parseInt(matching(/^\d{1,15}[kmg]?$/i, "a size such as 8m")(value), 10) * (sizeUnits[value.at(-1)!.toLowerCase()] ?? 1);
+  Number.parseInt(regexValidator(/^\d{1,15}[kmg]?$/i, "a size such as 8m")(value), 10) * (sizeUnits[value.at(-1)!.toLowerCase()] ?? 1);
 const milliseconds: Parser<number> = (value) => Math.min(MAX_TIMER_DELAY, integer(value) * 1000);
-const attribute = matching(/^[\x21-\x3a\x3c-\x7e]+$/, "a cookie attribute");
+const attribute = regexValidator(/^[\x21-\x3a\x3c-\x7e]+$/, "a cookie attribute");
 
 /** How to reach the backends of an Ingress. A canary shares this with its primary. */
-export interface Connection {
+export interface BackendConnectionOptions {
   readonly protocol: keyof typeof protocols | undefined;
   readonly connectTimeout: number | undefined;
   readonly policy: ForwardPolicy;
 }
 
-export function readConnection(reader: AnnotationReader): Connection {
+export function readConnection(reader: AnnotationReader): BackendConnectionOptions {
   const [read, send] = ["read", "send"].map((phase) => reader.get(`proxy-${phase}-timeout`, milliseconds));
   const protocol = reader.get("backend-protocol", oneOf(...(Object.keys(protocols) as (keyof typeof protocols)[])));
   // The gateway always terminates the client's TLS, so it re-encrypts for an ssl-passthrough backend.
@@ -36,7 +36,7 @@ export function readConnection(reader: AnnotationReader): Connection {
 
 export function backendsOf(
   found: Backend | 503,
-  { protocol: name, connectTimeout }: Connection,
+  { protocol: name, connectTimeout }: BackendConnectionOptions,
 ): Pick<Target, "backend" | "secureBackend"> {
   if (found === 503 || name === "FCGI") return { backend: 503 };
   const backend = { ...found, protocol: name ? protocols[name] : found.protocol, connectTimeout };
@@ -89,11 +89,11 @@ export function readCanary(reader: AnnotationReader): CanaryOptions | undefined 
   if (!reader.get("canary", bool)) return undefined;
   const name = reader.get("canary-by-header", token)?.toLowerCase();
   const exact = reader.get("canary-by-header-value", printable);
-  const expression = reader.get("canary-by-header-pattern", (source) => pattern(printable(source), "search"));
+  const expression = reader.get("canary-by-header-pattern", (source) => compilePattern(printable(source), "search"));
   return {
     header: name === undefined ? undefined : { name, value: exact ?? expression },
     cookie: reader.get("canary-by-cookie", token),
-    share: (reader.get("canary-weight", integer) ?? 0) / Math.max(100, reader.get("canary-weight-total", integer) ?? 0),
+    fraction: (reader.get("canary-weight", integer) ?? 0) / Math.max(100, reader.get("canary-weight-total", integer) ?? 0),
     isSticky: reader.get("affinity-canary-behavior", oneOf("sticky", "legacy")) !== "legacy",
   };
 }

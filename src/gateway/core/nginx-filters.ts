@@ -1,7 +1,7 @@
 // The annotations of ingress-nginx that redirect or change requests and responses.
 import type { AnnotationStep, StaticCors } from "../model/table.ts";
-import { type AnnotationReader, bool, integer, listOf, matching, type Parser, printable, template } from "./nginx-reader.ts";
-import { pattern } from "./pattern.ts";
+import { type AnnotationReader, bool, integer, listOf, type Parser, printable, regexValidator, template } from "./nginx-reader.ts";
+import { compilePattern } from "./pattern.ts";
 
 const DEFAULT_METHODS = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
 const DEFAULT_HEADERS = "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization";
@@ -36,8 +36,9 @@ function readCors(reader: AnnotationReader): StaticCors | undefined {
 }
 
 function readRedirect(reader: AnnotationReader, name: string, defaultStatus: number): AnnotationStep | undefined {
-  const status = reader.get(`${name}-code`, (value) => Number(matching(/^30[0-8]$/, "a status from 300 to 308")(value))) ?? defaultStatus;
-  const location = reader.get(name, (url) => template(matching(ABSOLUTE_URL, "an http or https URL")(url)));
+  const status =
+    reader.get(`${name}-code`, (value) => Number(regexValidator(/^30[0-8]$/, "a status from 300 to 308")(value))) ?? defaultStatus;
+  const location = reader.get(name, (url) => template(regexValidator(ABSOLUTE_URL, "an http or https URL")(url)));
   return location && { type: "redirectTo", status, location };
 }
 
@@ -47,18 +48,19 @@ function readRedirect(reader: AnnotationReader, name: string, defaultStatus: num
  */
 const rewriteTarget: Parser<(path: string) => AnnotationStep> = (target) => {
   const keepsQuery = !target.endsWith("?");
-  const text = matching(/^\S*$/, "a path or URL")(keepsQuery ? target : target.slice(0, -1));
+  const text = regexValidator(/^\S*$/, "a path or URL")(keepsQuery ? target : target.slice(0, -1));
   if (ABSOLUTE_URL.test(text)) {
     const location = template(text);
     const withQuery: typeof location = (variables, groups) => {
       const url = location(variables, groups);
       return keepsQuery && variables.query.length > 1 ? url + (url.includes("?") ? "&" : "?") + variables.query.slice(1) : url;
     };
-    return (path) => ({ type: "redirectTo", status: 302, location: withQuery, groups: pattern(path, "location") });
+    return (path) => ({ type: "redirectTo", status: 302, location: withQuery, groups: compilePattern(path, "location") });
   }
-  const mark = text.indexOf("?");
-  const parts = mark < 0 ? { path: template(text) } : { path: template(text.slice(0, mark)), query: template(text.slice(mark + 1)) };
-  return (path) => ({ type: "setPath", groups: pattern(path, "location"), ...parts, keepsQuery });
+  const queryStart = text.indexOf("?");
+  const parts =
+    queryStart < 0 ? { path: template(text) } : { path: template(text.slice(0, queryStart)), query: template(text.slice(queryStart + 1)) };
+  return (path) => ({ type: "setPath", groups: compilePattern(path, "location"), ...parts, keepsQuery });
 };
 
 /** The filters of one Ingress. */
@@ -75,7 +77,7 @@ export class Filters {
 
   /** @param useNginxDefaults whether to apply ingress-nginx's defaults: the HTTPS redirect and the extra request headers */
   constructor(reader: AnnotationReader, useNginxDefaults: boolean) {
-    const root = reader.get("app-root", (path) => template(`$scheme://$http_host${matching(/^\/\S+$/, "a path below /")(path)}`));
+    const root = reader.get("app-root", (path) => template(`$scheme://$http_host${regexValidator(/^\/\S+$/, "a path below /")(path)}`));
     this.appRoot = root && { type: "redirectTo", status: 302, location: root };
     this.#useRegex = reader.get("use-regex", bool) ?? false;
     this.#rewrite = reader.get("rewrite-target", rewriteTarget);

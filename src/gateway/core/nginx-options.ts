@@ -6,9 +6,16 @@ import type { Access } from "../model/table.ts";
 import { isCanary } from "./annotations.ts";
 import type { Plan, Snapshot } from "./model.ts";
 import { type AccessContext, readAccess } from "./nginx-access.ts";
-import { type Affinity, type CanaryOptions, type Connection, readAffinity, readCanary, readConnection } from "./nginx-balancing.ts";
+import {
+  type Affinity,
+  type BackendConnectionOptions,
+  type CanaryOptions,
+  readAffinity,
+  readCanary,
+  readConnection,
+} from "./nginx-balancing.ts";
 import { Filters } from "./nginx-filters.ts";
-import { AnnotationReader, PREFIX } from "./nginx-reader.ts";
+import { AnnotationReader, NGINX_PREFIX } from "./nginx-reader.ts";
 import { checkAnnotations } from "./refusal.ts";
 
 /** Buffer tuning annotations, which have no effect: kubun streams bodies, and accepts large headers. */
@@ -29,49 +36,54 @@ export interface IngressOptions {
   /** Whether the Ingress has an ingress-nginx class or annotation. Only then do regex paths of other Ingresses affect it. */
   readonly isForNginx: boolean;
   readonly filters: Filters;
-  readonly connection: Connection;
+  readonly connection: BackendConnectionOptions;
   readonly affinity: Affinity;
   readonly canary: CanaryOptions | undefined;
   readonly access: Access | undefined;
-  readonly refusal: string | undefined;
+  readonly unavailableReason: string | undefined;
   /** The annotations that are not implemented. */
-  readonly unread: Record<string, string>;
+  readonly unhandledAnnotations: Record<string, string>;
 }
 
 /** Parses an Ingress's annotations into options, and adds warnings about invalid or unsupported annotations to the plan. */
-export function readOptions(
+export function readIngressOptions(
   snapshot: Snapshot,
   plan: Plan,
   ingress: networking.Ingress,
   servesHost: AccessContext["servesHost"],
 ): IngressOptions {
-  const warn = (message: string): void => void plan.warnings.push({ of: ingresses, object: ingress, reason: "InvalidAnnotation", message });
+  const warn = (message: string): void =>
+    void plan.warnings.push({ collection: ingresses, object: ingress, reason: "InvalidAnnotation", message });
   const reader = new AnnotationReader(ingress, warn);
   const className = classNameOf(ingress) ?? "";
   const useNginxDefaults = className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
   const options = {
     ingress,
     useNginxDefaults,
-    isForNginx: useNginxDefaults || reader.hasAny,
+    isForNginx: useNginxDefaults || reader.hasNginxAnnotations,
     filters: new Filters(reader, useNginxDefaults),
     connection: readConnection(reader),
     affinity: readAffinity(reader),
     canary: readCanary(reader),
-    unread: reader.unread,
+    unhandledAnnotations: reader.unhandledAnnotations,
   };
-  reader.skip(...noOpAnnotations);
-  if (options.connection.protocol === "FCGI") warn(`Responding with 503, because ${PREFIX}backend-protocol FCGI is not supported`);
+  reader.markHandled(...noOpAnnotations);
+  if (options.connection.protocol === "FCGI") warn(`Responding with 503, because ${NGINX_PREFIX}backend-protocol FCGI is not supported`);
   // A canary Ingress inherits the access restrictions of its primary Ingress, so its own are not read.
-  if (isCanary(ingress)) return { ...options, access: undefined, refusal: undefined };
+  if (isCanary(ingress)) return { ...options, access: undefined, unavailableReason: undefined };
   try {
     const access = snapshot.ignoreRestrictions
       ? undefined
       : readAccess(reader, { snapshot, namespace: ingress.metadata.namespace!, servesHost });
-    return { ...options, access, refusal: checkAnnotations(snapshot, plan, ingresses, ingress, reader.unread) };
+    return { ...options, access, unavailableReason: checkAnnotations(snapshot, plan, ingresses, ingress, reader.unhandledAnnotations) };
   } catch (error) {
     if (!(error instanceof UnsupportedValue)) throw error;
     warn(`Responding with 503, because of ${error.message}`);
     // Clients get only the annotation's name, because the full error may name Secrets and Services.
-    return { ...options, access: undefined, refusal: `the Ingress has an invalid access restriction: ${/^[^\s:]+/.exec(error.message)}` };
+    return {
+      ...options,
+      access: undefined,
+      unavailableReason: `the Ingress has an invalid access restriction: ${/^[^\s:]+/.exec(error.message)}`,
+    };
   }
 }

@@ -52,7 +52,7 @@ function newPattern(source: string, mode: Mode): Pattern {
 }
 
 /** @throws {UnsupportedValue} */
-export function pattern(source: string, mode: Mode = "whole"): Pattern {
+export function compilePattern(source: string, mode: Mode = "whole"): Pattern {
   const key = `${mode} ${source}`;
   const known = compiled.get(key);
   if (known instanceof UnsupportedValue) throw known;

@@ -3,9 +3,10 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import { attributesOf } from "../data/request.ts";
 import { Router } from "../data/router.ts";
 import { type Condition, type Gateway, GROUP, type HttpMatch, type ParentStatus, type Route } from "../model/api.ts";
-import { CONTROLLER, FIELD_MANAGER, ingressFilter, whyUnserved } from "../model/ownership.ts";
+import { CONTROLLER, FIELD_MANAGER, ingressFilter, unservedReason } from "../model/ownership.ts";
 import {
   backend,
+  backendRef,
   certificateFor,
   gateway,
   ingress,
@@ -17,14 +18,13 @@ import {
   slice,
   snapshot,
   tlsSecret,
-  to,
 } from "../testing.ts";
 import { withLocalhostService } from "./localhost.ts";
-import { plan } from "./plan.ts";
+import { buildPlan } from "./plan.ts";
 import { resolveBackend } from "./references.ts";
 
 const services = ["a", "b", "c", "d", "other/a"].map((name) => service(name));
-const planOf = (objects: Objects) => plan(snapshot({ services, ...objects }));
+const planOf = (objects: Objects) => buildPlan(snapshot({ services, ...objects }));
 
 /** Returns the Service or the status for "[METHOD ]HOST/PATH" on port 80. */
 function routerOf(objects: Objects): (request: string, ...headers: string[]) => string | number {
@@ -114,13 +114,13 @@ describe("Ingress", () => {
     const named = ingress("i", [], { ingressClassName: "nginx" });
     const served = [ingressFilter([ours]), ingressFilter([ours], ["nginx"]), ingressFilter([ours, theirs], ["nginx"])];
     expect(served.map((isServed) => isServed(named))).toEqual([false, true, false]);
-    expect(whyUnserved(named, [ours]).message).toEndWith("or run kubun up --ingress-class nginx");
-    expect(whyUnserved(named, [ours, theirs])).toMatchObject({
+    expect(unservedReason(named, [ours]).message).toEndWith("or run kubun up --ingress-class nginx");
+    expect(unservedReason(named, [ours, theirs])).toMatchObject({
       message: expect.stringContaining("k8s.io/ingress-nginx has published no address"),
       isCertain: false,
     });
-    expect(whyUnserved(ingress("i", []), [ours, theirs]).message).toContain("leaves it to the controller of nginx");
-    expect(whyUnserved(ingress("i", []), []).message).toContain("kubun was deleted");
+    expect(unservedReason(ingress("i", []), [ours, theirs]).message).toContain("leaves it to the controller of nginx");
+    expect(unservedReason(ingress("i", []), []).message).toContain("kubun was deleted");
   });
 
   test("a path that looks like a pattern gets a warning", () => {
@@ -146,10 +146,10 @@ describe("Ingress", () => {
 
   test("pods reach everything on localhost through one Service, also on the machine's fallback port", () => {
     const planned = planOf({ ingresses: [ingress("i", ["x Prefix / a"])], gateways: [gateway("gw", [{}, { port: 81 }])] });
-    const { exposures, frontends } = withLocalhostService(planned, new Map([[80, 8880]]));
-    expect(exposures.at(-1)).toMatchObject({ metadata: { name: "kubun-localhost" }, ports: [80, 8880, 443] });
+    const { frontendServices, frontends } = withLocalhostService(planned, new Map([[80, 8880]]));
+    expect(frontendServices.at(-1)).toMatchObject({ metadata: { name: "kubun-localhost" }, ports: [80, 8880, 443] });
     expect(frontends.filter(({ port }) => port === 8880)).toHaveLength(2);
-    expect(withLocalhostService(planOf({}), new Map()).exposures).toEqual([]);
+    expect(withLocalhostService(planOf({}), new Map()).frontendServices).toEqual([]);
   });
 
   test("an Ingress without a class is served only while no other controller may want it", () => {
@@ -183,9 +183,9 @@ describe("Ingress", () => {
       status: { loadBalancer: { ingress: [{ ip: "192.0.2.1" }] } },
     };
     const moved = { ...theirs, metadata: { name: "moved", managedFields: managedFields("status") } };
-    const { statuses, exposures } = planOf({ ingresses: [theirs, moved] });
+    const { statuses, frontendServices } = planOf({ ingresses: [theirs, moved] });
     expect(statuses.map(({ object, status }) => [object.metadata.name, status])).toEqual([["moved", { loadBalancer: {} }]]);
-    expect(exposures).toEqual([]);
+    expect(frontendServices).toEqual([]);
   });
 });
 
@@ -195,15 +195,15 @@ describe("Gateway API", () => {
 
   test("matches take precedence by path, method, headers, query and age", () => {
     const older = route<HttpMatch>("z", [
-      { matches: [prefix("/")], backendRefs: [to("a")] },
+      { matches: [prefix("/")], backendRefs: [backendRef("a")] },
       {
         matches: [{ ...prefix("/"), queryParams: exact("q", "é") }, { path: { type: "RegularExpression", value: "/v[0-9]+" } }],
-        backendRefs: [to("b")],
+        backendRefs: [backendRef("b")],
       },
-      { matches: [{ ...prefix("/"), headers: exact("X-Env", "beta") }], backendRefs: [to("c")] },
-      { matches: [{ ...prefix("/"), method: "PUT" }, prefix("/long")], backendRefs: [to("d")] },
+      { matches: [{ ...prefix("/"), headers: exact("X-Env", "beta") }], backendRefs: [backendRef("c")] },
+      { matches: [{ ...prefix("/"), method: "PUT" }, prefix("/long")], backendRefs: [backendRef("d")] },
     ]);
-    const lookUp = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("newer", [{ backendRefs: [to("d")] }]), older] });
+    const lookUp = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("newer", [{ backendRefs: [backendRef("d")] }]), older] });
     const beta = ["x-env", "beta"];
     expect([
       lookUp("x/"),
@@ -218,7 +218,7 @@ describe("Gateway API", () => {
 
   test("a request goes only to the routes of the most specific listener", () => {
     const on = (sectionName: string, name: string, path: string) =>
-      route(name, [{ matches: [prefix(path)], backendRefs: [to(name)] }], { parentRefs: [parent("gw", { sectionName })] });
+      route(name, [{ matches: [prefix(path)], backendRefs: [backendRef(name)] }], { parentRefs: [parent("gw", { sectionName })] });
     const lookUp = routerOf({
       gateways: [gateway("gw", [{}, { hostname: "*.x.org" }])],
       httpRoutes: [on("l0", "a", "/"), on("l1", "b", "/b")],
@@ -228,16 +228,20 @@ describe("Gateway API", () => {
 
   test("a GRPCRoute takes only gRPC requests", () => {
     const calls = route("g", [
-      { matches: [{ method: { type: "Exact", method: "Get" } }], backendRefs: [to("b")] },
-      { matches: [{ method: { type: "Exact", service: "p.S" } }], backendRefs: [to("c")] },
+      { matches: [{ method: { type: "Exact", method: "Get" } }], backendRefs: [backendRef("b")] },
+      { matches: [{ method: { type: "Exact", service: "p.S" } }], backendRefs: [backendRef("c")] },
     ]);
-    const lookUp = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("h", [{ backendRefs: [to("a")] }])], grpcRoutes: [calls] });
+    const lookUp = routerOf({
+      gateways: [gateway("gw")],
+      httpRoutes: [route("h", [{ backendRefs: [backendRef("a")] }])],
+      grpcRoutes: [calls],
+    });
     const grpc = ["content-type", "application/grpc+proto"];
     expect([lookUp("POST x/p.S/Get"), lookUp("POST x/p.T/Get", ...grpc), lookUp("POST x/p.S/Get", ...grpc)]).toEqual(["a", "b", "c"]);
   });
 
   test("on the machine's port, the object that names the host most specifically wins", () => {
-    const named = route("r", [{ backendRefs: [to("b")] }], { hostnames: ["b.localhost"] });
+    const named = route("r", [{ backendRefs: [backendRef("b")] }], { hostnames: ["b.localhost"] });
     const lookUp = routerOf({ ingresses: [ingress("i", ["- Prefix / a"])], gateways: [gateway("gw")], httpRoutes: [named] });
     expect([lookUp("a.localhost/"), lookUp("b.localhost/")]).toEqual(["a", "b"]);
   });
@@ -257,13 +261,13 @@ describe("Gateway API", () => {
       route("r", [{ filters: [{ type: "URLRewrite", urlRewrite: { path: { replaceFullPath: "/a b" } } }] }]),
     ],
     ["Accepted=False:UnsupportedValue", route("r", [{ filters: [{ type: "ExternalAuth" }] }])],
-    ["ResolvedRefs=False:BackendNotFound", route("r", [{ backendRefs: [to("a", { port: 81 })] }])],
-    ["ResolvedRefs=False:InvalidKind", route("r", [{ backendRefs: [to("a", { kind: "Bucket" })] }])],
+    ["ResolvedRefs=False:BackendNotFound", route("r", [{ backendRefs: [backendRef("a", { port: 81 })] }])],
+    ["ResolvedRefs=False:InvalidKind", route("r", [{ backendRefs: [backendRef("a", { kind: "Bucket" })] }])],
     [
       "ResolvedRefs=False:InvalidKind",
-      route("r", [{ filters: [{ type: "ExtensionRef", extensionRef: to("auth") }], backendRefs: [to("a")] }]),
+      route("r", [{ filters: [{ type: "ExtensionRef", extensionRef: backendRef("auth") }], backendRefs: [backendRef("a")] }]),
     ],
-    ["ResolvedRefs=False:RefNotPermitted", route("r", [{ backendRefs: [to("a", { namespace: "other" })] }])],
+    ["ResolvedRefs=False:RefNotPermitted", route("r", [{ backendRefs: [backendRef("a", { namespace: "other" })] }])],
   ])("a route with %s reaches no backend", (condition, invalid) => {
     const objects = { gateways: [gateway("gw", [{ hostname: "*.x.org" }])], httpRoutes: [invalid] };
     expect(routeConditions(objects)).toContain(condition);
@@ -275,7 +279,7 @@ describe("Gateway API", () => {
       metadata: metadata("other/g"),
       spec: { from: [{ group: GROUP, kind, namespace: "default" }], to: [{ group: "", kind: "Service", name }] },
     });
-    const httpRoutes = [route("r", [{ backendRefs: [to("a", { namespace: "other" })] }])];
+    const httpRoutes = [route("r", [{ backendRefs: [backendRef("a", { namespace: "other" })] }])];
     const lookUp = (kind: string, name: string) =>
       routerOf({ gateways: [gateway("gw")], httpRoutes, referenceGrants: [grant(kind, name)] })("x/");
     expect([lookUp("HTTPRoute", "a"), lookUp("HTTPRoute", "b"), lookUp("GRPCRoute", "a")]).toEqual(["other/a", 500, 500]);
@@ -313,9 +317,9 @@ describe("Gateway API", () => {
   });
 
   test("every Gateway gets a valid and distinct Service name", () => {
-    const names = planOf({ gateways: ["a.b", "a-b", "1st", "x".repeat(253), "x".repeat(252)].map((name) => gateway(name)) }).exposures.map(
-      ({ metadata }) => metadata.name,
-    );
+    const names = planOf({
+      gateways: ["a.b", "a-b", "1st", "x".repeat(253), "x".repeat(252)].map((name) => gateway(name)),
+    }).frontendServices.map(({ metadata }) => metadata.name);
     expect(new Set(names).size).toBe(5);
     for (const name of names) expect(name).toMatch(/^[a-z][-a-z0-9]{0,61}[a-z0-9]$/);
   });

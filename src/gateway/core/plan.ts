@@ -3,8 +3,8 @@ import { planGateways } from "./gateways.ts";
 import { planIngresses } from "./ingress.ts";
 import type { Plan, Snapshot } from "./model.ts";
 
-export function plan(snapshot: Snapshot): Plan {
-  const result: Plan = { frontends: [], exposures: [], statuses: [], warnings: [] };
+export function buildPlan(snapshot: Snapshot): Plan {
+  const result: Plan = { frontends: [], frontendServices: [], statuses: [], warnings: [] };
   planIngresses(snapshot, result);
   planGateways(snapshot, result);
   return result;

@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { GROUP, type ObjectRef } from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
 import { isLocalName } from "../model/local-addresses.ts";
-import type { Backend, Certificate, Source } from "../model/table.ts";
+import type { Backend, Certificate, RuleSource } from "../model/table.ts";
 import type { Snapshot } from "./model.ts";
 
 export const isProblem = (value: object): value is Problem => "reason" in value;
@@ -80,7 +80,7 @@ function parseCertificate({ data }: core.Secret): Certificate | string {
   try {
     const leaf = new X509Certificate(cert);
     if (!leaf.checkPrivateKey(createPrivateKey(key))) return "the private key does not match the certificate";
-    return { cert, key, covers: (host) => leaf.checkHost(host) !== undefined };
+    return { cert, key, matchesHost: (host) => leaf.checkHost(host) !== undefined };
   } catch (error) {
     return (error as Error).message;
   }
@@ -97,7 +97,7 @@ export function resolveSecret(snapshot: Snapshot, key: string): Certificate | Pr
 }
 
 /** Returns the referenced object's "namespace/name", or a Problem for a cross-namespace reference that no ReferenceGrant allows. */
-export function permittedKey(snapshot: Snapshot, source: Source, ref: ObjectRef): string | Problem {
+export function checkReferenceGrant(snapshot: Snapshot, source: RuleSource, ref: ObjectRef): string | Problem {
   const namespace = ref.namespace ?? source.namespace;
   const key = `${namespace}/${ref.name}`;
   const isGranted =

@@ -5,24 +5,24 @@ import { foreignAnnotations, restrictingAnnotations } from "./annotations.ts";
 import type { Plan, Snapshot } from "./model.ts";
 
 /**
- * Adds the warnings about an object's annotations to the plan. Returns its `Action.refusal`.
+ * Adds the warnings about an object's annotations to the plan. Returns its `Action.unavailableReason`.
  * @param annotations the object's annotations that kubun does not implement
  */
 export function checkAnnotations(
   snapshot: Snapshot,
   plan: Plan,
-  of: Collection,
+  collection: Collection,
   object: KubeObject,
   annotations: Record<string, string> | undefined = object.metadata.annotations,
 ): string | undefined {
   const unimplemented = { metadata: { annotations } };
-  const warn = (reason: string, message: string): void => void plan.warnings.push({ of, object, reason, message });
+  const warn = (reason: string, message: string): void => void plan.warnings.push({ collection, object, reason, message });
   const unenforced = new Set(snapshot.ignoreRestrictions ? [] : restrictingAnnotations(unimplemented));
   const ignored = foreignAnnotations(unimplemented).filter((key) => !unenforced.has(key));
   if (ignored.length > 0) warn("UnsupportedAnnotation", `Ignoring annotations of other Ingress controllers: ${ignored.join(", ")}`);
   if (unenforced.size === 0) return undefined;
-  const refusal = `the ${of.kind} has access restrictions that kubun does not enforce: ${[...unenforced].join(", ")}`;
+  const unavailableReason = `the ${collection.kind} has access restrictions that kubun does not enforce: ${[...unenforced].join(", ")}`;
   const remedy = "To serve it to everyone, remove these annotations or start the cluster with --ingress-ignore-restrictions";
-  warn("UnenforcedRestriction", `Responding with 503, because ${refusal}. ${remedy}`);
-  return refusal;
+  warn("UnenforcedRestriction", `Responding with 503, because ${unavailableReason}. ${remedy}`);
+  return unavailableReason;
 }

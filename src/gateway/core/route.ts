@@ -4,10 +4,10 @@ import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { Filter, HeaderModifier, PathModifier, Route, RouteRule, ServiceRef } from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
 import { UnsupportedValue } from "../model/errors.ts";
-import type { Action, Backend, HeaderChange, Source, Step, Target } from "../model/table.ts";
-import { asBytes, type RankedMatch } from "./matches.ts";
+import type { Action, Backend, FilterStep, HeaderChange, RuleSource, Target } from "../model/table.ts";
+import { type RankedMatch, toByteString } from "./matches.ts";
 import type { Snapshot } from "./model.ts";
-import { isProblem, permittedKey, resolveService } from "./references.ts";
+import { checkReferenceGrant, isProblem, resolveService } from "./references.ts";
 
 export interface CompiledRule extends RankedMatch {
   readonly action: Action;
@@ -15,12 +15,12 @@ export interface CompiledRule extends RankedMatch {
 
 export interface CompiledRoute {
   readonly route: Route;
-  readonly source: Source;
+  readonly source: RuleSource;
   readonly rules: readonly CompiledRule[];
   /** Why the route is not accepted. */
-  readonly unsupported: Problem | undefined;
+  readonly notAccepted: Problem | undefined;
   /** The first invalid reference. */
-  readonly unresolved: Problem | undefined;
+  readonly unresolvedRefs: Problem | undefined;
 }
 
 /** These headers frame the message, so changing them would let a route smuggle requests. */
@@ -54,8 +54,8 @@ function headerName(rawName: string): string {
 
 function headerChange({ set = [], add = [], remove = [] }: HeaderModifier): HeaderChange {
   const field = ({ name, value }: { name: string; value: string }) => {
-    if (INVALID_VALUE.test(asBytes(value))) throw new UnsupportedValue(`The value for the header ${name} has a control character`);
-    return [headerName(name), asBytes(value.trim())];
+    if (INVALID_VALUE.test(toByteString(value))) throw new UnsupportedValue(`The value for the header ${name} has a control character`);
+    return [headerName(name), toByteString(value.trim())];
   };
   return { set: set.flatMap(field), add: add.flatMap(field), remove: remove.map(headerName) };
 }
@@ -66,11 +66,11 @@ function checkPath(modifier: PathModifier | undefined): void {
 }
 
 class RuleCompiler {
-  unresolved: Problem | undefined;
+  unresolvedRefs: Problem | undefined;
   readonly #snapshot: Snapshot;
-  readonly #source: Source;
+  readonly #source: RuleSource;
 
-  constructor(snapshot: Snapshot, source: Source) {
+  constructor(snapshot: Snapshot, source: RuleSource) {
     this.#snapshot = snapshot;
     this.#source = source;
   }
@@ -89,22 +89,22 @@ class RuleCompiler {
     const extension = filters.find(({ type }) => type === "ExtensionRef")?.extensionRef;
     if (!extension) return { weight, filters: steps, backend: backend ?? 500 };
     // The extension may authenticate requests, so it must not be skipped.
-    this.unresolved ??= { reason: "InvalidKind", message: `Filters of kind ${extension.kind} are not supported` };
+    this.unresolvedRefs ??= { reason: "InvalidKind", message: `Filters of kind ${extension.kind} are not supported` };
     return { weight, filters: [], backend: 500 };
   }
 
   #backend(ref: ServiceRef): Backend | undefined {
     const key =
       ref.group === "" && ref.kind === "Service"
-        ? permittedKey(this.#snapshot, this.#source, ref)
+        ? checkReferenceGrant(this.#snapshot, this.#source, ref)
         : { reason: "InvalidKind", message: `Backends of kind ${ref.kind} are not supported` };
     const found = typeof key === "string" ? resolveService(this.#snapshot, key, ref.port) : key;
     if (!isProblem(found)) return found;
-    this.unresolved ??= found;
+    this.unresolvedRefs ??= found;
     return undefined;
   }
 
-  #step(filter: Filter): Step | undefined {
+  #step(filter: Filter): FilterStep | undefined {
     switch (filter.type) {
       case "RequestHeaderModifier":
         return { type: "requestHeaders", change: headerChange(filter.requestHeaderModifier!) };
@@ -119,7 +119,7 @@ class RuleCompiler {
       case "RequestMirror": {
         const { backendRef, percent = 100, fraction } = filter.requestMirror!;
         const backend = this.#backend(backendRef);
-        return backend && { type: "mirror", backend, share: fraction ? fraction.numerator / fraction.denominator : percent / 100 };
+        return backend && { type: "mirror", backend, fraction: fraction ? fraction.numerator / fraction.denominator : percent / 100 };
       }
       case "CORS":
         return { type: "cors", cors: filter.cors! };
@@ -136,20 +136,20 @@ export function compileRoute<M extends object>(
   kind: string,
   route: Route<M>,
   rank: (match: M) => RankedMatch,
-  refusal: string | undefined,
+  unavailableReason: string | undefined,
 ): CompiledRoute {
   const source = { kind, namespace: route.metadata.namespace!, name: route.metadata.name! };
   const compiler = new RuleCompiler(snapshot, source);
   let rules: CompiledRule[] = [];
-  let unsupported: Problem | undefined;
+  let notAccepted: Problem | undefined;
   try {
     rules = (route.spec.rules ?? []).flatMap((rule) => {
-      const action = { ...compiler.action(rule), refusal };
+      const action = { ...compiler.action(rule), unavailableReason };
       return (rule.matches?.length ? rule.matches : [{} as M]).map((match) => ({ ...rank(match), action }));
     });
   } catch (error) {
     if (!(error instanceof UnsupportedValue)) throw error;
-    unsupported = { reason: "UnsupportedValue", message: error.message };
+    notAccepted = { reason: "UnsupportedValue", message: error.message };
   }
-  return { route, source, rules, unsupported, unresolved: compiler.unresolved };
+  return { route, source, rules, notAccepted, unresolvedRefs: compiler.unresolvedRefs };
 }

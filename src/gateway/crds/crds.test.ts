@@ -5,7 +5,7 @@ import { startApiServer } from "../../testing/api-server.ts";
 import { until, untilTrue } from "../../testing/until.ts";
 import { ClassController } from "../classes.ts";
 import { GROUP, gatewayClasses } from "../model/api.ts";
-import { definitions } from "../model/definitions.ts";
+import { customResourceDefinitions } from "../model/definitions.ts";
 import { gatewayApiCrds, installCrds } from "./mod.ts";
 
 const server = await startApiServer();
@@ -67,7 +67,7 @@ test("the class is accepted before anything runs, and the first Gateway of it is
 });
 
 test("nothing is installed or changed once a user has written one of the CRDs", async () => {
-  const crds = resource(transport, definitions);
+  const crds = resource(transport, customResourceDefinitions);
   const [first, second] = gatewayApiCrds().map(({ metadata }) => metadata.name!) as [string, string];
   const downgrade = (name: string, fieldManager: string) =>
     crds.patch(name, "merge", { metadata: { annotations: { [`${GROUP}/bundle-version`]: "v1.0.0" } } }, { fieldManager });

@@ -1,19 +1,19 @@
 // The schemas of the filters of routes.
 import {
   anyString,
-  type Check,
-  checked,
+  type CelRule,
   int32,
   keyedList,
   list,
-  maybeEmpty,
   object,
   oneOf,
-  onlyWithType,
   type Schema,
   set,
   string,
+  stringAllowingEmpty,
+  unionMemberRule,
   withDefault,
+  withValidations,
 } from "./schema.ts";
 import { domain, localRef, port, refTo } from "./shared.ts";
 
@@ -22,7 +22,7 @@ export const methods = ["GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTI
 
 /** A reference to a backend, with further fields. */
 export const backendRef = (more: Parameters<typeof object>[0] = {}): Schema =>
-  checked(object({ ...refTo("", "Service"), port: [port, "The port of the Service."], ...more }), [
+  withValidations(object({ ...refTo("", "Service"), port: [port, "The port of the Service."], ...more }), [
     "has(self.port) || self.group != '' || self.kind != 'Service'",
     "a reference to a Service needs a port",
   ]);
@@ -39,22 +39,22 @@ const headerModifier = object({
   remove: [set(anyString, 16), "Names of headers to remove."],
 });
 
-const pathModifier = checked(
+const pathModifier = withValidations(
   object({
     "type!": [oneOf("ReplaceFullPath", "ReplacePrefixMatch"), "Which part of the path is replaced."],
-    replaceFullPath: [maybeEmpty(1024), "Replaces the whole path."],
-    replacePrefixMatch: [maybeEmpty(1024), "Replaces the prefix that the rule matched."],
+    replaceFullPath: [stringAllowingEmpty(1024), "Replaces the whole path."],
+    replacePrefixMatch: [stringAllowingEmpty(1024), "Replaces the prefix that the rule matched."],
   }),
-  onlyWithType("replaceFullPath", "ReplaceFullPath"),
-  onlyWithType("replacePrefixMatch", "ReplacePrefixMatch"),
+  unionMemberRule("replaceFullPath", "ReplaceFullPath"),
+  unionMemberRule("replacePrefixMatch", "ReplacePrefixMatch"),
 );
 
-const mirror = checked(
+const mirror = withValidations(
   object({
     "backendRef!": [backendRef(), "Where the copies go."],
     percent: [int32(0, 100), "The percentage of requests to copy; by default all."],
     fraction: [
-      checked(
+      withValidations(
         object({
           "numerator!": [int32(0), "The numerator of the fraction of requests."],
           denominator: [withDefault(int32(1), 100), "The denominator of the fraction of requests."],
@@ -76,7 +76,7 @@ const redirect = object({
 });
 
 const orWildcard = (items: Schema, max: number) =>
-  checked(set(items, max), ["size(self) <= 1 || !('*' in self)", "'*' must be the only item"]);
+  withValidations(set(items, max), ["size(self) <= 1 || !('*' in self)", "'*' must be the only item"]);
 const origin = string(253, "(^\\*$)|(^(http(s)?):\\/\\/(((\\*\\.)?([a-zA-Z0-9\\-]+\\.)*[a-zA-Z0-9-]+|\\*)(:([0-9]{1,5}))?)$)");
 
 const cors = object({
@@ -104,16 +104,16 @@ const types = {
 
 type FilterType = keyof typeof types;
 
-function filters(names: readonly FilterType[], ...more: Check[]): Schema {
+function filters(names: readonly FilterType[], ...more: CelRule[]): Schema {
   const fields = Object.fromEntries(names.map((type) => [types[type][0], [types[type][1], types[type][2]] as const]));
-  const filter = checked(
+  const filter = withValidations(
     object({ "type!": [oneOf(...names), "Which of the other fields is set."], ...fields }),
-    ...names.map((type) => onlyWithType(types[type][0], type)),
+    ...names.map((type) => unionMemberRule(types[type][0], type)),
   );
   const single = names.filter((type) => type !== "RequestMirror" && type !== "ExtensionRef");
-  return checked(
+  return withValidations(
     list(filter, 16),
-    ...single.map((type): Check => [`size(self.filter(f, f.type == '${type}')) <= 1`, `there may be only one ${type} filter`]),
+    ...single.map((type): CelRule => [`size(self.filter(f, f.type == '${type}')) <= 1`, `there may be only one ${type} filter`]),
     ...more,
   );
 }

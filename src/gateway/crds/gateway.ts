@@ -2,18 +2,18 @@
 import { GROUP } from "../model/api.ts";
 import {
   anyString,
-  checked,
   int32,
   keyedList,
   list,
   map,
-  maybeEmpty,
   nonEmpty,
   object,
   oneOf,
   type Schema,
   string,
+  stringAllowingEmpty,
   withDefault,
+  withValidations,
 } from "./schema.ts";
 import {
   conditions,
@@ -29,7 +29,7 @@ import {
   name,
   namespace,
   namespaceField,
-  pending,
+  pendingConditions,
   port,
   refTo,
 } from "./shared.ts";
@@ -40,10 +40,10 @@ export const gatewayClass = {
   "spec!": [
     object({
       "controllerName!": [
-        checked(controllerName, ["self == oldSelf", "field is immutable"]),
+        withValidations(controllerName, ["self == oldSelf", "field is immutable"]),
         "The controller that serves Gateways of this class.",
       ],
-      description: [maybeEmpty(64), "A description for people."],
+      description: [stringAllowingEmpty(64), "A description for people."],
       parametersRef: [namespacedRef, "An object with settings for the controller."],
     }),
     "The desired state.",
@@ -51,13 +51,13 @@ export const gatewayClass = {
   status: [
     withDefault(
       object({
-        conditions: [withDefault(conditions, pending("Accepted")), "Whether the controller accepts the class."],
+        conditions: [withDefault(conditions, pendingConditions("Accepted")), "Whether the controller accepts the class."],
         supportedFeatures: [
           keyedList("name", object({ "name!": [anyString, "Name of the feature."] }), 64),
           "The features that the controller implements.",
         ],
       }),
-      { conditions: pending("Accepted") },
+      { conditions: pendingConditions("Accepted") },
     ),
     "The observed state.",
   ],
@@ -94,7 +94,7 @@ const routeKinds = list(
   8,
 );
 const secretRef = object(refTo("", "Secret"));
-const annotationValue = { ...maybeEmpty(4096), minLength: 0 };
+const annotationValue = { ...stringAllowingEmpty(4096), minLength: 0 };
 
 const listener = object({
   "name!": [domain, "Unique within the Gateway; routes select the listener by it."],
@@ -105,7 +105,7 @@ const listener = object({
     "HTTP, HTTPS, TLS, TCP, UDP, or one with a domain prefix.",
   ],
   tls: [
-    checked(
+    withValidations(
       object({
         mode: [withDefault(oneOf("Terminate", "Passthrough"), "Terminate"), "Whether the Gateway decrypts connections."],
         certificateRefs: [list(secretRef, 64), "TLS Secrets. One in another namespace needs a ReferenceGrant."],
@@ -127,7 +127,7 @@ const listener = object({
   ],
 });
 
-const listeners = checked(
+const listeners = withValidations(
   nonEmpty(keyedList("name", listener, 64)),
   ["!self.exists(l, has(l.tls) && l.protocol in ['HTTP', 'TCP', 'UDP'])", "tls must not be set for the protocols HTTP, TCP and UDP"],
   [
@@ -143,7 +143,7 @@ const listeners = checked(
 );
 
 const address = (value: Parameters<typeof object>[0]): Schema =>
-  checked(
+  withValidations(
     {
       ...object({
         type: [
@@ -161,7 +161,7 @@ const address = (value: Parameters<typeof object>[0]): Schema =>
   );
 
 const metadataMap = (values: Schema, max: number) =>
-  checked(
+  withValidations(
     map(values, max),
     [
       `self.all(key, key.matches(r'^(${DOMAIN}/)?([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9]$'))`,
@@ -200,7 +200,7 @@ const gatewayTls = object({
 const gatewayStatus = object({
   addresses: [list(address({ "value!": [string(253), "The address."] }), 16), "Where clients reach the Gateway."],
   attachedListenerSets: [int32(), "The number of attached ListenerSets."],
-  conditions: [withDefault(conditions, pending("Accepted", "Programmed")), "Whether the Gateway is valid and served."],
+  conditions: [withDefault(conditions, pendingConditions("Accepted", "Programmed")), "Whether the Gateway is valid and served."],
   listeners: [
     keyedList(
       "name",
@@ -222,7 +222,7 @@ export const gateway = {
       "gatewayClassName!": [name, "The GatewayClass, which selects the controller."],
       "listeners!": [listeners, "The ports and hosts to serve."],
       addresses: [
-        checked(list(address({ value: [maybeEmpty(253), "The address; by default one is assigned."] }), 16), [
+        withValidations(list(address({ value: [stringAllowingEmpty(253), "The address; by default one is assigned."] }), 16), [
           "self.all(a, !has(a.value) || !(a.type in ['IPAddress', 'Hostname']) || self.exists_one(b, b.type == a.type && has(b.value) && b.value == a.value))",
           "addresses must be unique",
         ]),
@@ -235,7 +235,7 @@ export const gateway = {
       infrastructure: [
         object({
           labels: [
-            metadataMap({ ...maybeEmpty(63, "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$"), minLength: 0 }, 8),
+            metadataMap({ ...stringAllowingEmpty(63, "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$"), minLength: 0 }, 8),
             "Labels for them.",
           ],
           annotations: [metadataMap(annotationValue, 16), "Annotations for them."],
@@ -247,7 +247,7 @@ export const gateway = {
     }),
     "The desired state.",
   ],
-  status: [withDefault(gatewayStatus, { conditions: pending("Accepted", "Programmed") }), "The observed state."],
+  status: [withDefault(gatewayStatus, { conditions: pendingConditions("Accepted", "Programmed") }), "The observed state."],
 } as const;
 
 const { "name!": _, ...groupAndKind } = localRef;

@@ -4,8 +4,8 @@ import { type Collection, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
 import { GROUP, gatewayClasses, gateways, grpcRoutes, httpRoutes, referenceGrants } from "../model/api.ts";
-import { definitions, isEstablished } from "../model/definitions.ts";
-import { FIELD_MANAGER, manages } from "../model/ownership.ts";
+import { customResourceDefinitions, isEstablished } from "../model/definitions.ts";
+import { FIELD_MANAGER, isManagedByGateway } from "../model/ownership.ts";
 import { gateway, gatewayClass, referenceGrant } from "./gateway.ts";
 import { grpcRoute, httpRoute } from "./routes.ts";
 import { anyString, object } from "./schema.ts";
@@ -24,9 +24,9 @@ const conditionColumn = (type: string) => column(type, `.status.conditions[?(@.t
 const age = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" };
 const routeColumns = [column("Hostnames", ".spec.hostnames"), age];
 
-interface Row {
+interface CrdTemplate {
   /** The collection, whose version is the storage version. */
-  of: Collection;
+  collection: Collection;
   description: string;
   fields: Parameters<typeof object>[0];
   columns: readonly object[];
@@ -34,9 +34,9 @@ interface Row {
   versions?: readonly string[];
 }
 
-const rows: readonly Row[] = [
+const templates: readonly CrdTemplate[] = [
   {
-    of: gatewayClasses,
+    collection: gatewayClasses,
     description: "A GatewayClass names the controller that serves the Gateways of the class.",
     fields: gatewayClass,
     columns: [
@@ -48,7 +48,7 @@ const rows: readonly Row[] = [
     shortName: "gc",
   },
   {
-    of: gateways,
+    collection: gateways,
     description: "A Gateway is an address with listeners, to which routes attach.",
     fields: gateway,
     columns: [
@@ -59,16 +59,21 @@ const rows: readonly Row[] = [
     ],
     shortName: "gtw",
   },
-  { of: httpRoutes, description: "An HTTPRoute sends HTTP requests from a Gateway to backends.", fields: httpRoute, columns: routeColumns },
   {
-    of: grpcRoutes,
+    collection: httpRoutes,
+    description: "An HTTPRoute sends HTTP requests from a Gateway to backends.",
+    fields: httpRoute,
+    columns: routeColumns,
+  },
+  {
+    collection: grpcRoutes,
     description: "A GRPCRoute sends gRPC calls from a Gateway to backends.",
     fields: grpcRoute,
     columns: routeColumns,
     versions: ["v1"],
   },
   {
-    of: referenceGrants,
+    collection: referenceGrants,
     description: "A ReferenceGrant lets objects in other namespaces refer to objects in its own.",
     fields: referenceGrant,
     columns: [age],
@@ -76,7 +81,14 @@ const rows: readonly Row[] = [
   },
 ];
 
-function definition({ of, description, fields, columns, shortName, versions = ["v1", "v1beta1"] }: Row): KubeObject & { spec: object } {
+function buildCrd({
+  collection,
+  description,
+  fields,
+  columns,
+  shortName,
+  versions = ["v1", "v1beta1"],
+}: CrdTemplate): KubeObject & { spec: object } {
   const { properties, ...root } = object({
     apiVersion: [anyString, "The API group and version."],
     kind: [anyString, "The kind."],
@@ -87,24 +99,24 @@ function definition({ of, description, fields, columns, shortName, versions = ["
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
     metadata: {
-      name: `${of.resource}.${GROUP}`,
+      name: `${collection.resource}.${GROUP}`,
       annotations: { "api-approved.kubernetes.io": APPROVAL, [`${GROUP}/bundle-version`]: VERSION, [`${GROUP}/channel`]: "standard" },
     },
     spec: {
       group: GROUP,
-      scope: of.namespaced ? "Namespaced" : "Cluster",
+      scope: collection.namespaced ? "Namespaced" : "Cluster",
       names: {
-        kind: of.kind,
-        listKind: `${of.kind}List`,
-        plural: of.resource,
-        singular: of.kind.toLowerCase(),
+        kind: collection.kind,
+        listKind: `${collection.kind}List`,
+        plural: collection.resource,
+        singular: collection.kind.toLowerCase(),
         categories: ["gateway-api"],
         ...(shortName && { shortNames: [shortName] }),
       },
       versions: versions.map((name) => ({
         name,
         served: true,
-        storage: name === of.version,
+        storage: name === collection.version,
         additionalPrinterColumns: columns,
         schema: { openAPIV3Schema },
         subresources: "status" in fields ? { status: {} } : {},
@@ -113,17 +125,18 @@ function definition({ of, description, fields, columns, shortName, versions = ["
   };
 }
 
-export const gatewayApiCrds = (): (KubeObject & { spec: object })[] => rows.map(definition);
+export const gatewayApiCrds = (): (KubeObject & { spec: object })[] => templates.map(buildCrd);
 
 /** Whether kubun is the CRD's only field manager. A user who applies the official CRDs takes them over. */
-const isOnlyOurs = (crd: KubeObject): boolean =>
-  manages(crd) && crd.metadata.managedFields!.every(({ manager, subresource }) => manager === FIELD_MANAGER || subresource === "status");
+const isManagedOnlyByKubun = (crd: KubeObject): boolean =>
+  isManagedByGateway(crd) &&
+  crd.metadata.managedFields!.every(({ manager, subresource }) => manager === FIELD_MANAGER || subresource === "status");
 
 /** Installs or upgrades the CRDs, and waits until they are served. Does nothing if someone else has installed any Gateway API CRD. */
 export async function installCrds(transport: ApiTransport): Promise<void> {
-  const crds = resource(transport, definitions);
+  const crds = resource(transport, customResourceDefinitions);
   const existing = (await crds.list()).items.filter(({ spec }) => spec.group === GROUP);
-  const foreign = existing.find((crd) => !isOnlyOurs(crd));
+  const foreign = existing.find((crd) => !isManagedOnlyByKubun(crd));
   // All or none: a mix of two releases is not supported by Gateway API.
   if (foreign)
     return log.info("Leaving the Gateway API CRDs alone, because they were installed by someone else", { crd: foreign.metadata.name });
@@ -135,7 +148,7 @@ export async function installCrds(transport: ApiTransport): Promise<void> {
 }
 
 async function install(transport: ApiTransport, crd: KubeObject): Promise<void> {
-  const crds = resource(transport, definitions);
+  const crds = resource(transport, customResourceDefinitions);
   const name = crd.metadata.name!;
   const applied = await crds.patch(name, "apply", crd, { fieldManager: FIELD_MANAGER });
   if (isEstablished(applied)) return;

@@ -1,19 +1,19 @@
 // The schemas of HTTPRoute and GRPCRoute.
 import { backendRef, grpcFilters, headerName, httpFilters, methods } from "./filters.ts";
 import {
-  type Check,
-  checked,
+  type CelRule,
   int32,
   keyedList,
   list,
-  maybeEmpty,
   nonEmpty,
   object,
   oneOf,
   type Schema,
   set,
   string,
+  stringAllowingEmpty,
   withDefault,
+  withValidations,
 } from "./schema.ts";
 import { conditions, controllerName, domain, hostname, parentRef } from "./shared.ts";
 
@@ -35,7 +35,7 @@ const headers = [valueMatches(4096), "Headers that must all match."] as const;
 
 const same = (field: string) => `has(a.${field}) == has(b.${field}) && (!has(a.${field}) || a.${field} == b.${field})`;
 const sameParent = `a.group == b.group && a.kind == b.kind && a.name == b.name && ${same("__namespace__")}`;
-const parentRefs = checked(
+const parentRefs = withValidations(
   list(parentRef, 32),
   [
     `self.all(a, self.all(b, !(${sameParent}) || has(a.sectionName) == has(b.sectionName)))`,
@@ -53,7 +53,7 @@ const matchCount = Array.from(
 ).join(" + ");
 
 const rules = (rule: Schema) =>
-  checked(
+  withValidations(
     list(rule, MAX_RULES),
     ["self.all(a, !has(a.name) || self.exists_one(b, has(b.name) && a.name == b.name))", "the names of rules must be unique"],
     [`${matchCount} <= 128`, "a route may have at most 128 matches in all its rules"],
@@ -95,12 +95,12 @@ const route = (ruleList: Schema) =>
     status: [object({ "parents!": [list(parentStatus, 32), "The route's state for each parent."] }), "The observed state."],
   }) as const;
 
-const literalPath = (rule: string, message: string): Check => [`self.type == 'RegularExpression' || ${rule}`, message];
+const literalPath = (rule: string, message: string): CelRule => [`self.type == 'RegularExpression' || ${rule}`, message];
 
-const pathMatch = checked(
+const pathMatch = withValidations(
   object({
     type: [withDefault(oneOf("Exact", "PathPrefix", "RegularExpression"), rootPath.type), "PathPrefix matches whole segments."],
-    value: [withDefault(maybeEmpty(1024), rootPath.value), "The path, or a regular expression for all of it."],
+    value: [withDefault(stringAllowingEmpty(1024), rootPath.value), "The path, or a regular expression for all of it."],
   }),
   literalPath(
     `self.value.matches(r"^/([-A-Za-z0-9/._~!$&'()*+,;=:@]|%[0-9a-fA-F]{2})*$")`,
@@ -118,7 +118,7 @@ const httpMatch = object({
 
 const duration: Schema = { type: "string", pattern: "^([0-9]{1,5}(h|m|s|ms)){1,4}$" };
 
-const timeouts = checked(
+const timeouts = withValidations(
   object({
     request: [duration, "For the whole request, such as 30s; 0s is no limit."],
     backendRequest: [duration, "For each attempt to a backend."],
@@ -138,13 +138,13 @@ const retry = object({
 const ONE_PREFIX = "size(self.matches) == 1 && self.matches[0].path.type == 'PathPrefix'";
 const replacesPrefix = (owner: string, field: string) =>
   `has(${owner}.filters) && ${owner}.filters.exists(f, has(f.${field}) && has(f.${field}.path) && has(f.${field}.path.replacePrefixMatch))`;
-const needsOnePrefix = (field: string): Check[] =>
+const needsOnePrefix = (field: string): CelRule[] =>
   [replacesPrefix("self", field), `has(self.backendRefs) && self.backendRefs.exists(b, ${replacesPrefix("b", field)})`].map((uses) => [
     `!(${uses}) || ${ONE_PREFIX}`,
     `${field}.path.replacePrefixMatch needs exactly one match, of type PathPrefix`,
   ]);
 
-const httpRule = checked(
+const httpRule = withValidations(
   object({
     ...ruleFields(httpFilters, withDefault(list(httpMatch, 64), [{ path: rootPath }])),
     timeouts: [timeouts, "Time limits; by default there are none."],
@@ -162,11 +162,11 @@ export const httpRoute = route(withDefault(nonEmpty(rules(httpRule)), [{ matches
 
 const IDENTIFIER = "[A-Za-z_][A-Za-z_0-9]*";
 
-const methodMatch = checked(
+const methodMatch = withValidations(
   object({
     type: [matchType, "How service and method are compared."],
-    service: [maybeEmpty(1024), "The service with its package; by default any."],
-    method: [maybeEmpty(1024), "The method; by default any."],
+    service: [stringAllowingEmpty(1024), "The service with its package; by default any."],
+    method: [stringAllowingEmpty(1024), "The method; by default any."],
   }),
   ["has(self.service) || has(self.method)", "service or method must be set"],
   [

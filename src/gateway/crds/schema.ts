@@ -8,7 +8,11 @@ export const string = (maxLength: number, pattern?: string): Schema => ({
   maxLength,
   ...(pattern && { pattern }),
 });
-export const maybeEmpty = (maxLength: number, pattern?: string): Schema => ({ type: "string", maxLength, ...(pattern && { pattern }) });
+export const stringAllowingEmpty = (maxLength: number, pattern?: string): Schema => ({
+  type: "string",
+  maxLength,
+  ...(pattern && { pattern }),
+});
 export const anyString: Schema = { type: "string" };
 export const oneOf = (...values: readonly string[]): Schema => ({ type: "string", enum: values });
 
@@ -48,15 +52,15 @@ export const nonEmpty = (schema: Schema): Schema => ({ ...schema, minItems: 1 })
 export const withDefault = (schema: Schema, value: unknown): Schema => ({ ...schema, default: value });
 
 /** A CEL rule, and the message for a value that breaks it. */
-export type Check = readonly [rule: string, message: string];
+export type CelRule = readonly [rule: string, message: string];
 
-export const checked = (schema: Schema, ...checks: readonly Check[]): Schema => ({
+export const withValidations = (schema: Schema, ...checks: readonly CelRule[]): Schema => ({
   ...schema,
   "x-kubernetes-validations": checks.map(([rule, message]) => ({ rule, message })),
 });
 
 /** The field is present if and only if the object's type has this value. */
-export const onlyWithType = (field: string, type: string): Check => [
+export const unionMemberRule = (field: string, type: string): CelRule => [
   `has(self.${field}) == (self.type == '${type}')`,
   `${field} must be set if and only if type is ${type}`,
 ];

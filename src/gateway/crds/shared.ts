@@ -1,13 +1,13 @@
 // Types that several kinds of Gateway API use.
 import { GROUP } from "../model/api.ts";
-import { int32, keyedList, maybeEmpty, object, oneOf, type Schema, string, withDefault } from "./schema.ts";
+import { int32, keyedList, object, oneOf, type Schema, string, stringAllowingEmpty, withDefault } from "./schema.ts";
 
 const LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 export const DOMAIN = `${LABEL}(\\.${LABEL})*`;
 export const DOMAIN_PATH = `${DOMAIN}\\/[A-Za-z0-9\\/\\-._~%!$&'()*+,;=:]+`;
 export const HOSTNAME = `^(\\*\\.)?${DOMAIN}$`;
 
-export const group = maybeEmpty(253, `^$|^${DOMAIN}$`);
+export const group = stringAllowingEmpty(253, `^$|^${DOMAIN}$`);
 export const kind = string(63, "^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$");
 export const name = string(253);
 export const namespace = string(63, `^${LABEL}$`);
@@ -44,10 +44,10 @@ export const parentRef = object({
 export const conditions: Schema = keyedList(
   "type",
   object({
-    "type!": [maybeEmpty(316, `^(${DOMAIN}/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$`), "What the condition is about."],
+    "type!": [stringAllowingEmpty(316, `^(${DOMAIN}/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$`), "What the condition is about."],
     "status!": [oneOf("True", "False", "Unknown"), "Whether it holds."],
     "reason!": [string(1024, "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"), "The cause, for programs."],
-    "message!": [maybeEmpty(32768), "The cause, for people."],
+    "message!": [stringAllowingEmpty(32768), "The cause, for people."],
     "lastTransitionTime!": [{ type: "string", format: "date-time" }, "When the status last changed."],
     observedGeneration: [{ type: "integer", format: "int64", minimum: 0 }, "The generation of the object that the condition describes."],
   }),
@@ -55,7 +55,7 @@ export const conditions: Schema = keyedList(
 );
 
 /** The conditions of an object that no controller has seen. */
-export const pending = (...types: readonly string[]) =>
+export const pendingConditions = (...types: readonly string[]) =>
   types.map((type) => ({
     type,
     status: "Unknown",

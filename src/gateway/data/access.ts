@@ -6,18 +6,20 @@ import type { StreamListener } from "../../rpc/model/stream.ts";
 import { forward } from "../../rpc/proxy/forward.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
 import type { Access, ExternalAuth } from "../model/table.ts";
-import { asTarget, redirectTo, type StepContext } from "./annotation-filters.ts";
+import { redirectTo, type StepContext, toRequestTarget } from "./annotation-filters.ts";
 import type { Balancer } from "./balancer.ts";
 import { verifyBasic } from "./basic-auth.ts";
-import { withHop } from "./external.ts";
+import { withCdnLoopHeader } from "./external.ts";
 import { setHeaders } from "./filters.ts";
-import { isWithin } from "./request.ts";
+import { isInNetworks } from "./request.ts";
 import { Subrequest } from "./subrequest.ts";
 
 export interface AccessContext extends StepContext {
   readonly balancer: Balancer;
   /** Sends a subrequest through the gateway's own routes. Undefined if this request is itself a subrequest. */
-  readonly route: ((exchange: Exchange, scheme: "http" | "https", request: ProxyRequest) => StreamListener | undefined) | undefined;
+  readonly routeSubrequest:
+    | ((exchange: Exchange, scheme: "http" | "https", request: ProxyRequest) => StreamListener | undefined)
+    | undefined;
   /** Set while a subrequest is in flight. */
   subrequest?: Subrequest;
   /** The values of Set-Cookie from the authentication server. */
@@ -35,7 +37,7 @@ const bodyHeaders = new Set(["content-length", "content-type", "upgrade", "te"])
 
 const valuesOf = (fields: readonly string[], name: string): string[] => fields.filter((_, i) => i % 2 === 1 && fields[i - 1] === name);
 
-function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, route }: AccessContext): Subrequest {
+function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, routeSubrequest }: AccessContext): Subrequest {
   const { scheme, authority, path, query, method, id, ip } = variables;
   const authHeaders = Object.entries({
     "x-original-url": `${scheme}://${authority}${path}${query}`,
@@ -48,13 +50,13 @@ function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, route }: 
     "x-real-ip": ip,
   });
   const received = withoutFields(variables.headers, (name) => bodyHeaders.has(name) || name.includes("_"));
-  const headers = withHop(setHeaders(received, authHeaders.flat()));
+  const headers = withCdnLoopHeader(setHeaders(received, authHeaders.flat()));
   if (!headers) throw new Error("the request is in a loop");
-  const request = { method: auth.method, path: asTarget(auth.path(variables)), authority: auth.authority(variables), headers };
+  const request = { method: auth.method, path: toRequestTarget(auth.path(variables)), authority: auth.authority(variables), headers };
   if (!HOST.test(request.authority)) throw new Error("the host is not valid");
   if (!auth.backend) {
-    if (!route) throw new Error("the route of an auth-url has an auth-url itself");
-    return new Subrequest((exchange) => route(exchange, auth.scheme, request));
+    if (!routeSubrequest) throw new Error("the route of an auth-url has an auth-url itself");
+    return new Subrequest((exchange) => routeSubrequest(exchange, auth.scheme, request));
   }
   const pool = balancer.pool(auth.backend);
   return new Subrequest((exchange) =>
@@ -103,7 +105,7 @@ function removeCredentials({ basic, external }: Access, request: ProxyRequest): 
 async function check(access: Access, context: AccessContext): Promise<Denial | undefined> {
   const { deny, allow, basic, external, satisfyAny } = access;
   const { ip } = context.variables;
-  const isDenied = (deny && isWithin(ip, deny)) || (allow && !isWithin(ip, allow));
+  const isDenied = (deny && isInNetworks(ip, deny)) || (allow && !isInNetworks(ip, allow));
   const checks = [
     (isDenied || allow) && (async () => (isDenied ? { status: 403 } : undefined)),
     basic && (() => checkPassword(basic, context)),

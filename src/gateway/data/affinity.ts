@@ -4,7 +4,7 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Origin } from "../../rpc/proxy/origin.ts";
 import type { AffinityCookie, Canary, Target } from "../model/table.ts";
 import { cookieOf } from "../model/template.ts";
-import { idOf, type Pool } from "./balancer.ts";
+import { endpointIdOf, type Pool } from "./balancer.ts";
 import { matchesValue } from "./budget.ts";
 import type { RequestAttributes } from "./router.ts";
 
@@ -21,14 +21,14 @@ const alwaysOrNever = (value: string | undefined): boolean | undefined =>
  * Whether a request goes to the canary. In order of precedence: the affinity cookie, the canary's header, its cookie, and its
  * weight. Throws BadRequest.
  */
-export function goesToCanary(primary: Target, { target, header, cookie, share }: Canary, subject: RequestAttributes): boolean {
-  const { headers } = subject;
+export function goesToCanary(primary: Target, { target, header, cookie, fraction }: Canary, attributes: RequestAttributes): boolean {
+  const { headers } = attributes;
   if (sessionKeyOf(headers, primary.cookie)) return false;
   if (sessionKeyOf(headers, target.cookie)) return true;
   const sent = header && fieldValue(headers, header.name);
   const byHeader =
-    header?.value === undefined ? alwaysOrNever(sent) : (sent !== undefined && matchesValue(subject, header.value, sent)) || undefined;
-  return byHeader ?? alwaysOrNever(cookie && cookieOf(headers, cookie)) ?? Math.random() < share;
+    header?.value === undefined ? alwaysOrNever(sent) : (sent !== undefined && matchesValue(attributes, header.value, sent)) || undefined;
+  return byHeader ?? alwaysOrNever(cookie && cookieOf(headers, cookie)) ?? Math.random() < fraction;
 }
 
 /** The affinity cookie of one request. */
@@ -47,8 +47,8 @@ export class StickySession {
 
   pick(pool: Pool, failed: Origin | undefined): Origin | undefined {
     if (!this.#cookie.persistent) return pool.pick(this.#key, failed);
-    const origin = (!failed && pool.named(this.#key)) || pool.pick(undefined, failed);
-    if (origin) this.#key = idOf(origin);
+    const origin = (!failed && pool.findById(this.#key)) || pool.pick(undefined, failed);
+    if (origin) this.#key = endpointIdOf(origin);
     return origin;
   }
 

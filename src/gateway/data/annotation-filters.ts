@@ -4,19 +4,19 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
 import { BadRequest } from "../model/errors.ts";
 import { standardPorts } from "../model/host-ports.ts";
-import { decodedPath, escaped } from "../model/paths.ts";
+import { decodedPath, percentEncode } from "../model/paths.ts";
 import type { AnnotationStep, HeaderChange, Pattern, StaticCors } from "../model/table.ts";
 import { UNSAFE_IN_PATH, UNSAFE_IN_QUERY, type Variables } from "../model/template.ts";
-import { type Budget, charge } from "./budget.ts";
+import { chargeRegexCost, type RegexBudget } from "./budget.ts";
 import { setHeaders } from "./filters.ts";
 
 export interface StepContext {
   /** The filters modify this request in place. */
   readonly request: ProxyRequest;
   readonly variables: Variables;
-  readonly budget: Budget;
+  readonly budget: RegexBudget;
   /** Maps 80 and 443 to the fallback ports that are used in their place. */
-  readonly ports: ReadonlyMap<number, number> | undefined;
+  readonly fallbackPorts: ReadonlyMap<number, number> | undefined;
 }
 
 export interface StepResult {
@@ -28,33 +28,37 @@ export interface StepResult {
 const DOT_SEGMENT = /(^|\/)\.\.(\/|$)/;
 
 /** Builds a valid request target. Text from header values may contain spaces, tabs or "#", which must be percent-encoded. */
-export const asTarget = (text: string): string => escaped(text.startsWith("/") ? text : `/${text}`, /[\t #]/g);
+export const toRequestTarget = (text: string): string => percentEncode(text.startsWith("/") ? text : `/${text}`, /[\t #]/g);
 
 /** Builds a redirect response. If the URL has the request's own host, adds the fallback port that replaces 80 or 443, if any. */
-export function redirectTo(status: number, url: string, { variables, ports }: Pick<StepContext, "variables" | "ports">): string[] {
+export function redirectTo(
+  status: number,
+  url: string,
+  { variables, fallbackPorts }: Pick<StepContext, "variables" | "fallbackPorts">,
+): string[] {
   const [origin = "", scheme, host] = /^(https?):\/\/([^/?#]*)/.exec(url) ?? [];
   const standard = standardPorts[scheme === "https" ? "https" : "http"];
-  const port = (host === variables.host && ports?.get(standard)) || standard;
+  const port = (host === variables.host && fallbackPorts?.get(standard)) || standard;
   return [":status", String(status), "location", port === standard ? url : `${origin}:${port}${url.slice(origin.length)}`];
 }
 
 function groupsOf(pattern: Pattern, { variables, budget }: StepContext): string[] | undefined {
   const path = decodedPath(variables.path);
-  return charge(budget, pattern, path).groups(path)?.slice(0, 10);
+  return chargeRegexCost(budget, pattern, path).groups(path)?.slice(0, 10);
 }
 
-const escapedAll = (groups: readonly string[] | undefined, characters: RegExp) => groups?.map((group) => escaped(group, characters));
+const escapedAll = (groups: readonly string[] | undefined, characters: RegExp) => groups?.map((group) => percentEncode(group, characters));
 
 function setPath(step: AnnotationStep & { type: "setPath" }, context: StepContext): void {
   const groups = groupsOf(step.groups, context);
   if (!groups) return;
   const { variables, request } = context;
-  const path = asTarget(step.path(variables, escapedAll(groups, UNSAFE_IN_PATH)));
+  const path = toRequestTarget(step.path(variables, escapedAll(groups, UNSAFE_IN_PATH)));
   // With the path "/app(.*)" and the target "/public/$1", "/app../secret" would leave the directory.
   if (DOT_SEGMENT.test(decodedPath(path.split("?")[0]!))) throw new BadRequest("the rewritten path has a dot segment");
   const queries = [step.query?.(variables, escapedAll(groups, UNSAFE_IN_QUERY)), step.keepsQuery && variables.query.slice(1)];
   const query = queries.filter(Boolean).join("&");
-  request.path = query ? asTarget(`${path}${path.includes("?") ? "&" : "?"}${query}`) : path;
+  request.path = query ? toRequestTarget(`${path}${path.includes("?") ? "&" : "?"}${query}`) : path;
 }
 
 function allowsOrigin(allowed: string, origin: string): boolean {

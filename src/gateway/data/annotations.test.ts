@@ -4,9 +4,9 @@ import http2 from "node:http2";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
 import { untilTrue } from "../../testing/until.ts";
-import { plan } from "../core/plan.ts";
+import { buildPlan } from "../core/plan.ts";
 import { certificateFor, ingress, metadata, type Objects, service, slice, snapshot } from "../testing.ts";
-import { cleanUp, cleanups, type Echo, echo, everything, OK, open, overHttp2, portOf, rawServer, serve } from "./testing.ts";
+import { catchAllIngress, cleanUp, cleanups, type Echo, echo, OK, open, overHttp2, portOf, rawServer, serve } from "./testing.ts";
 
 afterEach(cleanUp);
 
@@ -26,7 +26,9 @@ const text = async (response: Promise<Response>) => (await response).text();
 const outcome = async (response: Promise<Response>) =>
   `${(await response).status} ${(await response).headers.get("location") ?? ""}`.trim();
 const warningsOf = (objects: Objects) =>
-  plan(snapshot({ services: [service("a"), service("b")], ...objects })).warnings.map(({ reason, message }) => `${reason}: ${message}`);
+  buildPlan(snapshot({ services: [service("a"), service("b")], ...objects })).warnings.map(
+    ({ reason, message }) => `${reason}: ${message}`,
+  );
 const host = { headers: { host: "x.org" } };
 
 describe("paths", () => {
@@ -65,7 +67,7 @@ describe("paths", () => {
   });
 
   test("an expression that RE2 lacks gets a 503 where a wider rule would serve it", async () => {
-    const objects = { ingresses: [annotated({ "use-regex": "true" }, ["- Prefix /admin/(?!health) a"]), ...everything.ingresses] };
+    const objects = { ingresses: [annotated({ "use-regex": "true" }, ["- Prefix /admin/(?!health) a"]), ...catchAllIngress.ingresses] };
     const { get } = await open([echo()], objects);
     expect([await outcome(get("/admin/users")), await outcome(get("/other"))]).toEqual(["503", "200"]);
     expect(warningsOf(objects)).toEqual([expect.stringMatching(/^InvalidPath: Responding with 503 below \/admin\//)]);
@@ -328,7 +330,7 @@ describe("access", () => {
     expect(await outcome(get("/", { headers: { host: "x.org", cookie: "200" } }))).toBe("200");
     await update({ ingresses: [app] });
     expect(await outcome(get("/", host))).toBe("500");
-    await untilTrue(() => telemetry.active === 0);
+    await untilTrue(() => telemetry.activeRequests === 0);
   });
 
   test("a gRPC request does not turn the failure of its subrequest into a 200", async () => {
@@ -349,7 +351,7 @@ describe("access", () => {
     const stream = session.request().on("error", () => {});
     await untilTrue(() => state === "asked");
     stream.close(http2.constants.NGHTTP2_CANCEL);
-    await untilTrue(() => state === "closed" && telemetry.active === 0);
+    await untilTrue(() => state === "closed" && telemetry.activeRequests === 0);
   });
 });
 

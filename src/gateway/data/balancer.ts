@@ -5,7 +5,7 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { Maglev, tableSize } from "../../network/maglev/maglev.ts";
 import { Origin, type OriginOptions } from "../../rpc/proxy/origin.ts";
 import type { Backend } from "../model/table.ts";
-import { permittedAddress, type Resolver, systemResolver } from "./external.ts";
+import { type Resolver, resolveNonLocalAddress, systemResolver } from "./external.ts";
 
 const CONNECT_TIMEOUT = 5000;
 const MAX_IDLE = 1024;
@@ -41,7 +41,7 @@ let maglev: Maglev | undefined;
 const ids = new WeakMap<Origin, string>();
 
 /** Returns the opaque ID that identifies an endpoint in a session affinity cookie. */
-export function idOf(origin: Origin): string {
+export function endpointIdOf(origin: Origin): string {
   if (!ids.has(origin)) ids.set(origin, createHash("sha256").update(origin.address).digest("hex").slice(0, 32));
   return ids.get(origin)!;
 }
@@ -65,7 +65,7 @@ export class Pool {
   /** Makes a server outside the cluster the only endpoint. */
   useExternal({ host, port }: NonNullable<Backend["external"]>, resolve: Resolver): void {
     const options = this.#originOptions(isIP(host) ? undefined : host);
-    this.#origins = [new Origin(host, port, { ...options, resolve: (failures) => permittedAddress(resolve, host, failures) })];
+    this.#origins = [new Origin(host, port, { ...options, resolve: (failures) => resolveNonLocalAddress(resolve, host, failures) })];
   }
 
   #originOptions(serverName?: string): OriginOptions {
@@ -88,9 +88,9 @@ export class Pool {
     this.#slots = undefined;
   }
 
-  /** Finds an endpoint by its ID from `idOf`. */
-  named(id: string): Origin | undefined {
-    return this.#origins.find((origin) => idOf(origin) === id);
+  /** Finds an endpoint by its ID from `endpointIdOf`. */
+  findById(id: string): Origin | undefined {
+    return this.#origins.find((origin) => endpointIdOf(origin) === id);
   }
 
   /**

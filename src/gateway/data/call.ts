@@ -9,19 +9,19 @@ import type { Origin } from "../../rpc/proxy/origin.ts";
 import { type ProxyRequest, readRequest } from "../../rpc/proxy/request.ts";
 import { BadRequest } from "../model/errors.ts";
 import { standardPorts } from "../model/host-ports.ts";
-import type { Access, Action, Backend, HeaderChange, Rule, Source, Target } from "../model/table.ts";
+import type { Access, Action, Backend, HeaderChange, Rule, RuleSource, Target } from "../model/table.ts";
 import { type AccessContext, authorize } from "./access.ts";
 import { goesToCanary, StickySession } from "./affinity.ts";
 import type { Balancer, Pool } from "./balancer.ts";
 import { withDate } from "./date.ts";
-import { withHop } from "./external.ts";
-import { applyFilters, FilterContext, type Filtered } from "./filter-chain.ts";
+import { withCdnLoopHeader } from "./external.ts";
+import { applyFilters, FilterContext, type FilterResult } from "./filter-chain.ts";
 import { changeHeaders } from "./filters.ts";
-import { HeldRequest } from "./held-request.ts";
-import { Mirror, mirrored } from "./mirror.ts";
-import { type Arrival, attributesOf, withForwarded } from "./request.ts";
+import { BufferedRequest } from "./held-request.ts";
+import { Mirror, teeToMirrors } from "./mirror.ts";
+import { attributesOf, type ClientConnection, withForwarded } from "./request.ts";
 import type { RequestAttributes, Router } from "./router.ts";
-import type { Outcome, Telemetry } from "./telemetry.ts";
+import type { CompletedRequest, Telemetry } from "./telemetry.ts";
 
 /** State shared by all requests on one listening port. */
 export interface PortContext {
@@ -32,14 +32,14 @@ export interface PortContext {
   readonly bodyTimeout: number;
   readonly trustedProxies: readonly Network[];
   /** Maps 80 and 443 to the fallback ports that are used in their place. */
-  readonly ports?: ReadonlyMap<number, number> | undefined;
+  readonly fallbackPorts?: ReadonlyMap<number, number> | undefined;
 }
 
-export interface Client extends Arrival {
+export interface Client extends ClientConnection {
   /** The SNI name, in lower case. */
   readonly serverName?: string | undefined;
   /** The request is an authentication subrequest. */
-  readonly isGateway?: boolean;
+  readonly isAuthSubrequest?: boolean;
 }
 
 /** Maps HTTP statuses to gRPC codes. All others are UNAVAILABLE. */
@@ -50,7 +50,7 @@ const noFields: readonly string[] = [];
 
 const usesHttp2 = ({ protocol }: Backend): boolean => protocol === "h2c" || protocol === "h2";
 
-function byWeight(targets: readonly Target[]): Target {
+function pickByWeight(targets: readonly Target[]): Target {
   if (targets.length === 1) return targets[0]!;
   let left = Math.random() * targets.reduce((sum, { weight }) => sum + weight, 0);
   for (const target of targets) {
@@ -60,18 +60,18 @@ function byWeight(targets: readonly Target[]): Target {
   return targets.at(-1)!;
 }
 
-export class Call implements Destination, Outcome {
-  readonly started = performance.now();
+export class RequestHandler implements Destination, CompletedRequest {
+  readonly startedAt = performance.now();
   request = invalidRequest;
   http2 = false;
   policy = noPolicy;
   bodyTimeout = 0;
-  source: Source | undefined;
+  source: RuleSource | undefined;
   status = 499;
   readonly #port: PortContext;
   readonly #exchange: Exchange;
   readonly #client: Client;
-  #subject: RequestAttributes | undefined;
+  #attributes: RequestAttributes | undefined;
   #pool: Pool | undefined;
   #origin: Origin | undefined;
   #fields = noFields;
@@ -79,7 +79,7 @@ export class Call implements Destination, Outcome {
   #hashKey: string | undefined;
   #session: StickySession | undefined;
   #responseChanges: readonly HeaderChange[] | undefined;
-  #copies: Filtered["copies"] | undefined;
+  #mirrorRequests: FilterResult["mirrorRequests"] | undefined;
   /** The cookies of the authentication server, and whether error responses get them too. */
   #auth: { readonly cookies: readonly string[]; readonly always: boolean } | undefined;
 
@@ -87,7 +87,7 @@ export class Call implements Destination, Outcome {
     this.#port = port;
     this.#exchange = exchange;
     this.#client = client;
-    port.telemetry.active++;
+    port.telemetry.activeRequests++;
   }
 
   /** Returns the listener for the rest of the request, or nothing if it has been answered. */
@@ -97,89 +97,92 @@ export class Call implements Destination, Outcome {
   }
 
   route(request: ProxyRequest | undefined, end: boolean): StreamListener | undefined {
-    const subject = request && attributesOf(request);
-    if (!request || !subject) return this.#refuse(400);
+    const attributes = request && attributesOf(request);
+    if (!request || !attributes) return this.#respondWithError(400);
     this.request = request;
-    this.#subject = subject;
+    this.#attributes = attributes;
     try {
-      const rule = this.#port.router.match(subject, this.#client.serverName);
-      if (rule === undefined) return this.#refuse(404, "no Ingress or route matches this host and path");
-      if (rule === "misdirected") return this.#refuse(421);
-      request.path = subject.path + subject.query;
+      const rule = this.#port.router.match(attributes, this.#client.serverName);
+      if (rule === undefined) return this.#respondWithError(404, "no Ingress or route matches this host and path");
+      if (rule === "misdirected") return this.#respondWithError(421);
+      request.path = attributes.path + attributes.query;
       request.headers = withForwarded(request, this.#client);
-      return this.#serve(rule, subject, end);
+      return this.#serve(rule, attributes, end);
     } catch (error) {
-      if (error instanceof BadRequest) return this.#refuse(400, error.message);
+      if (error instanceof BadRequest) return this.#respondWithError(400, error.message);
       throw error;
     }
   }
 
-  #serve({ action, match }: Rule, subject: RequestAttributes, end: boolean): StreamListener | undefined {
-    const { source, refusal, policy, access } = action;
+  #serve({ action, match }: Rule, attributes: RequestAttributes, end: boolean): StreamListener | undefined {
+    const { source, unavailableReason, policy, access } = action;
     this.source = source;
     this.policy = policy;
-    if (refusal) return this.#refuse(503, refusal);
-    if (policy.maxBody && Number(fieldValue(subject.headers, "content-length")) > policy.maxBody) return this.#refuse(413);
-    const target = this.#chooseTarget(action, subject);
+    if (unavailableReason) return this.#respondWithError(503, unavailableReason);
+    if (policy.maxBody && Number(fieldValue(attributes.headers, "content-length")) > policy.maxBody) return this.#respondWithError(413);
+    const target = this.#chooseTarget(action, attributes);
     if (target.filters.length === 0 && !access && !target.hashBy) return this.#forward(target, end);
-    const context = new FilterContext(this.request, subject, source, target, this.#client, this.#port);
-    const { response, responseChanges, copies } = applyFilters(target.filters, match.path, context);
+    const context = new FilterContext(this.request, attributes, source, target, this.#client, this.#port);
+    const { response, responseChanges, mirrorRequests } = applyFilters(target.filters, match.path, context);
     this.#responseChanges = responseChanges;
     if (response) return this.#respondDirectly(response);
-    this.#copies = copies;
+    this.#mirrorRequests = mirrorRequests;
     this.#hashKey = target.hashBy?.(context.variables);
     return access ? this.#authorize(access, context, () => this.#forward(target, end)) : this.#forward(target, end);
   }
 
-  #chooseTarget({ targets, canary }: Action, subject: RequestAttributes): Target {
-    const primary = byWeight(targets);
+  #chooseTarget({ targets, canary }: Action, attributes: RequestAttributes): Target {
+    const primary = pickByWeight(targets);
     const backend = canary?.target.backend;
     const isUsable = typeof backend === "object" && !this.#port.balancer.pool(backend).isEmpty;
-    return isUsable && goesToCanary(primary, canary!, subject) ? canary!.target : primary;
+    return isUsable && goesToCanary(primary, canary!, attributes) ? canary!.target : primary;
   }
 
   #authorize(
     access: Access,
-    { request, variables, budget, ports }: FilterContext,
+    { request, variables, budget, fallbackPorts }: FilterContext,
     proceed: () => StreamListener | undefined,
   ): StreamListener {
     const port = this.#port;
-    const route: AccessContext["route"] = (exchange, scheme, subrequest) =>
-      new Call(port, exchange, { ip: variables.ip, trusted: false, scheme, port: standardPorts[scheme], isGateway: true }).route(
-        subrequest,
-        true,
-      );
+    const route: AccessContext["routeSubrequest"] = (exchange, scheme, subrequest) =>
+      new RequestHandler(port, exchange, {
+        ip: variables.ip,
+        trusted: false,
+        scheme,
+        port: standardPorts[scheme],
+        isAuthSubrequest: true,
+      }).route(subrequest, true);
     const context: AccessContext = {
       request,
       variables,
       budget,
-      ports,
+      fallbackPorts,
       balancer: port.balancer,
       cookies: [],
-      route: this.#client.isGateway ? undefined : route,
+      routeSubrequest: this.#client.isAuthSubrequest ? undefined : route,
     };
-    const held = new HeldRequest((error) => {
+    const buffered = new BufferedRequest((error) => {
       context.subrequest?.fail(error);
       this.onComplete(0, error);
     });
     void authorize(access, context).then((denial) =>
-      held.release(() => {
+      buffered.resume(() => {
         this.#auth = { cookies: context.cookies, always: access.external?.alwaysSetCookie ?? false };
-        return denial ? this.#refuse(denial.status, undefined, denial.error, denial.headers) : proceed();
+        return denial ? this.#respondWithError(denial.status, undefined, denial.error, denial.headers) : proceed();
       }),
     );
-    return held;
+    return buffered;
   }
 
   #forward(target: Target, end: boolean): StreamListener | undefined {
     const { request } = this;
-    const { grpc, headers } = this.#subject!;
+    const { grpc, headers } = this.#attributes!;
     const isHttps = this.#client.scheme === "https";
     const backend = (isHttps && target.secureBackend) || target.backend;
-    if (typeof backend === "number") return this.#refuse(backend, "the backend reference is missing or invalid");
+    if (typeof backend === "number") return this.#respondWithError(backend, "the backend reference is missing or invalid");
     if (backend.external) {
-      const withLoopHeader = withHop(request.headers);
-      if (!withLoopHeader) return this.#refuse(508);
+      const withLoopHeader = withCdnLoopHeader(request.headers);
+      if (!withLoopHeader) return this.#respondWithError(508);
       request.headers = withLoopHeader;
     }
     const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
@@ -191,16 +194,16 @@ export class Call implements Destination, Outcome {
     this.bodyTimeout = isUpgrade || grpc ? 0 : this.#port.bodyTimeout;
     const listener = forward(this.#exchange, end, this);
     if (!end) this.#sendContinue();
-    if (!this.#copies?.length || isUpgrade) return listener;
-    const mirrors = this.#copies.map(([to, copy]) => this.#mirror(to, copy, end));
-    return mirrored(listener, mirrors);
+    if (!this.#mirrorRequests?.length || isUpgrade) return listener;
+    const mirrors = this.#mirrorRequests.map(([to, copy]) => this.#mirror(to, copy, end));
+    return teeToMirrors(listener, mirrors);
   }
 
   #mirror(backend: Backend, request: ProxyRequest, end: boolean): Mirror {
     const pool = this.#port.balancer.pool(backend);
     return new Mirror(end, {
       request,
-      http2: this.#subject!.grpc || usesHttp2(backend),
+      http2: this.#attributes!.grpc || usesHttp2(backend),
       pickOrigin: (failed) => pool.pick(backend.affinity ? this.#client.ip : undefined, failed),
     });
   }
@@ -214,7 +217,7 @@ export class Call implements Destination, Outcome {
   // The methods below implement Destination.
 
   pickOrigin(failed: Origin | undefined): Origin | undefined {
-    if (failed) this.#port.telemetry.retried(this.source);
+    if (failed) this.#port.telemetry.recordRetry(this.source);
     this.#origin = this.#session ? this.#session.pick(this.#pool!, failed) : this.#pool!.pick(this.#hashKey, failed);
     return this.#origin;
   }
@@ -229,18 +232,18 @@ export class Call implements Destination, Outcome {
 
   fail(status: number, error: Error): void {
     // The error contains cluster-internal addresses, so it is logged but not sent to the client.
-    this.#refuse(status, status === 503 ? "the Service has no ready endpoints" : undefined, error);
+    this.#respondWithError(status, status === 503 ? "the Service has no ready endpoints" : undefined, error);
   }
 
   onComplete(bytes: number, error?: Error): void {
     const { telemetry } = this.#port;
-    telemetry.active--;
+    telemetry.activeRequests--;
     telemetry.record(this, bytes, error);
   }
 
-  describe(): Record<string, unknown> {
+  accessLogFields(): Record<string, unknown> {
     // The query is left out: it often holds credentials.
-    const { method = "", host = "", path = "" } = this.#subject ?? {};
+    const { method = "", host = "", path = "" } = this.#attributes ?? {};
     return { client: this.#client.ip, method, host, path, ...(this.#origin && { endpoint: this.#origin.address }) };
   }
 
@@ -249,10 +252,10 @@ export class Call implements Destination, Outcome {
     this.onComplete(0);
   }
 
-  #refuse(status: number, detail?: string, error?: Error, headers = noFields): undefined {
+  #respondWithError(status: number, detail?: string, error?: Error, headers = noFields): undefined {
     const text = `${status} ${reasonPhrases[status]}${detail ? `: ${detail}` : ""}`;
     const exchange = this.#exchange;
-    if (this.#subject?.grpc) {
+    if (this.#attributes?.grpc) {
       exchange.sendHeaders(
         [":status", "200", "content-type", "application/grpc", "grpc-status", grpcCodes[status] ?? "14", "grpc-message", text],
         true,

@@ -1,8 +1,8 @@
 // No test here opens a connection.
 import { expect, test } from "bun:test";
-import { permittedAddress, withHop } from "./external.ts";
+import { resolveNonLocalAddress, withCdnLoopHeader } from "./external.ts";
 
-const choose = (addresses: string[], attempt = 0) => permittedAddress(async () => addresses, "name", attempt);
+const choose = (addresses: string[], attempt = 0) => resolveNonLocalAddress(async () => addresses, "name", attempt);
 
 test.each([
   "127.0.0.1",
@@ -29,6 +29,6 @@ test("each attempt takes the next permitted address", async () => {
 
 test("a request that keeps coming back is stopped", () => {
   let hops = 0;
-  for (let headers = withHop(["cdn-loop", "other"]); headers; headers = withHop(headers)) hops++;
+  for (let headers = withCdnLoopHeader(["cdn-loop", "other"]); headers; headers = withCdnLoopHeader(headers)) hops++;
   expect(hops).toBe(8);
 });

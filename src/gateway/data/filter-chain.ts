@@ -3,66 +3,66 @@ import { randomBytes } from "node:crypto";
 import type { Network } from "../../api/rules/ip.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
-import type { Backend, HeaderChange, PathMatch, Source, Step, Target } from "../model/table.ts";
+import type { Backend, FilterStep, HeaderChange, PathMatch, RuleSource, Target } from "../model/table.ts";
 import type { Variables } from "../model/template.ts";
 import { applyStep, type StepContext } from "./annotation-filters.ts";
-import { changeHeaders, changePath, corsChange, isPreflight, locationOf } from "./filters.ts";
-import { type Arrival, originOf } from "./request.ts";
+import { changeHeaders, changePath, corsChange, isPreflight, redirectLocation } from "./filters.ts";
+import { type ClientConnection, realClientOf } from "./request.ts";
 import type { RequestAttributes } from "./router.ts";
 
 interface PortSettings {
   readonly trustedProxies: readonly Network[];
-  readonly ports?: StepContext["ports"];
+  readonly fallbackPorts?: StepContext["fallbackPorts"];
 }
 
 export class FilterContext implements StepContext {
   readonly request: ProxyRequest;
-  readonly subject: RequestAttributes;
-  readonly arrival: Arrival;
-  readonly ports: StepContext["ports"];
-  readonly #describe: () => Variables;
+  readonly attributes: RequestAttributes;
+  readonly connection: ClientConnection;
+  readonly fallbackPorts: StepContext["fallbackPorts"];
+  readonly #computeVariables: () => Variables;
   #variables: Variables | undefined;
 
   constructor(
     request: ProxyRequest,
-    subject: RequestAttributes,
-    source: Source,
+    attributes: RequestAttributes,
+    source: RuleSource,
     { backend }: Target,
-    arrival: Arrival,
+    connection: ClientConnection,
     port: PortSettings,
   ) {
     this.request = request;
-    this.subject = subject;
-    this.arrival = arrival;
-    this.ports = port.ports;
+    this.attributes = attributes;
+    this.connection = connection;
+    this.fallbackPorts = port.fallbackPorts;
     const { authority, headers } = request;
-    this.#describe = () => {
-      const { method, host, path, query } = subject;
-      const { ip, scheme } = originOf(headers, arrival, port.trustedProxies);
+    this.#computeVariables = () => {
+      const { method, host, path, query } = attributes;
+      const { ip, scheme } = realClientOf(headers, connection, port.trustedProxies);
       const id = fieldValue(headers, "x-request-id") || randomBytes(16).toString("hex");
       const service = typeof backend === "number" ? "" : (backend.service.split("/")[1] ?? "");
       const owner = { namespace: source.namespace, ingress: source.name, service };
-      return { id, method, scheme, authority, host, port: arrival.port, ip, path, query, headers, ...owner };
+      return { id, method, scheme, authority, host, port: connection.port, ip, path, query, headers, ...owner };
     };
   }
 
   get budget(): RequestAttributes {
-    return this.subject;
+    return this.attributes;
   }
 
   /** The nginx variables of the request, before any filter ran. Computed lazily, because only Ingress annotations use them. */
   get variables(): Variables {
-    this.#variables ??= this.#describe();
+    this.#variables ??= this.#computeVariables();
     return this.#variables;
   }
 }
 
-export interface Filtered {
+export interface FilterResult {
   /** The head of a response that replaces the backend's. */
   readonly response: readonly string[] | undefined;
   readonly responseChanges: readonly HeaderChange[];
   /** The copies of the request for RequestMirror filters. */
-  readonly copies: readonly (readonly [Backend, ProxyRequest])[];
+  readonly mirrorRequests: readonly (readonly [Backend, ProxyRequest])[];
 }
 
 /**
@@ -70,10 +70,10 @@ export interface Filtered {
  * @param match the path match of the rule that the request was routed by
  * @throws {BadRequest}
  */
-export function applyFilters(steps: readonly Step[], match: PathMatch, context: FilterContext): Filtered {
-  const { request, subject, arrival, ports } = context;
+export function applyFilters(steps: readonly FilterStep[], match: PathMatch, context: FilterContext): FilterResult {
+  const { request, attributes, connection, fallbackPorts } = context;
   const responseChanges: HeaderChange[] = [];
-  const copies: [Backend, ProxyRequest][] = [];
+  const mirrorRequests: [Backend, ProxyRequest][] = [];
   let response: string[] | undefined;
   for (const step of steps) {
     switch (step.type) {
@@ -85,17 +85,22 @@ export function applyFilters(steps: readonly Step[], match: PathMatch, context: 
         break;
       case "rewrite":
         request.authority = step.hostname ?? request.authority;
-        if (step.path) request.path = changePath(subject.path, match, step.path) + subject.query;
+        if (step.path) request.path = changePath(attributes.path, match, step.path) + attributes.query;
         break;
       case "redirect":
-        response ??= [":status", String(step.redirect.statusCode), "location", locationOf(step.redirect, subject, match, arrival, ports)];
+        response ??= [
+          ":status",
+          String(step.redirect.statusCode),
+          "location",
+          redirectLocation(step.redirect, attributes, match, connection, fallbackPorts),
+        ];
         break;
       case "cors":
-        responseChanges.push(corsChange(step.cors, subject));
-        if (isPreflight(subject)) response = [":status", "204"];
+        responseChanges.push(corsChange(step.cors, attributes));
+        if (isPreflight(attributes)) response = [":status", "204"];
         break;
       case "mirror":
-        if (Math.random() < step.share) copies.push([step.backend, { ...request }]);
+        if (Math.random() < step.fraction) mirrorRequests.push([step.backend, { ...request }]);
         break;
       default: {
         const result = applyStep(step, context);
@@ -104,5 +109,5 @@ export function applyFilters(steps: readonly Step[], match: PathMatch, context: 
       }
     }
   }
-  return { response, responseChanges, copies };
+  return { response, responseChanges, mirrorRequests };
 }

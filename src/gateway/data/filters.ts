@@ -2,9 +2,9 @@
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { Cors, PathModifier, Redirect } from "../model/api.ts";
 import { standardPorts } from "../model/host-ports.ts";
-import { afterPrefix } from "../model/paths.ts";
+import { stripPathPrefix } from "../model/paths.ts";
 import type { HeaderChange, PathMatch } from "../model/table.ts";
-import type { Arrival } from "./request.ts";
+import type { ClientConnection } from "./request.ts";
 import type { RequestAttributes } from "./router.ts";
 
 const wellKnownPorts: Readonly<Record<string, number>> = standardPorts;
@@ -22,23 +22,23 @@ export const setHeaders = (fields: readonly string[], set: readonly string[]): s
 export function changePath(path: string, match: PathMatch, modifier: PathModifier | undefined): string {
   if (modifier?.replaceFullPath !== undefined) return modifier.replaceFullPath || "/";
   if (modifier?.replacePrefixMatch === undefined || match.type !== "prefix") return path;
-  const rest = afterPrefix(path, match.value);
+  const rest = stripPathPrefix(path, match.value);
   return (rest ? modifier.replacePrefixMatch.replace(/\/$/, "") + rest : modifier.replacePrefixMatch) || "/";
 }
 
-/** @param ports maps 80 and 443 to the fallback ports that are used in their place */
-export function locationOf(
+/** @param fallbackPorts maps 80 and 443 to the fallback ports that are used in their place */
+export function redirectLocation(
   redirect: Redirect,
-  subject: RequestAttributes,
+  attributes: RequestAttributes,
   match: PathMatch,
-  arrival: Arrival,
-  ports?: ReadonlyMap<number, number>,
+  connection: ClientConnection,
+  fallbackPorts?: ReadonlyMap<number, number>,
 ): string {
-  const scheme = redirect.scheme ?? arrival.scheme;
+  const scheme = redirect.scheme ?? connection.scheme;
   const requested = redirect.port ?? (redirect.scheme ? wellKnownPorts[scheme] : undefined);
-  const host = redirect.hostname ?? subject.host;
-  const port = requested === undefined ? arrival.port : (host === subject.host && ports?.get(requested)) || requested;
-  return `${scheme}://${host}${port === wellKnownPorts[scheme] ? "" : `:${port}`}${changePath(subject.path, match, redirect.path)}${subject.query}`;
+  const host = redirect.hostname ?? attributes.host;
+  const port = requested === undefined ? connection.port : (host === attributes.host && fallbackPorts?.get(requested)) || requested;
+  return `${scheme}://${host}${port === wellKnownPorts[scheme] ? "" : `:${port}`}${changePath(attributes.path, match, redirect.path)}${attributes.query}`;
 }
 
 function allowsOrigin(pattern: string, origin: string): boolean {
@@ -58,8 +58,8 @@ export const isPreflight = ({ method, headers }: RequestAttributes): boolean =>
   method === "OPTIONS" && fieldValue(headers, "origin") !== undefined && fieldValue(headers, "access-control-request-method") !== undefined;
 
 /** The CORS response headers. For a wildcard, the request's value is echoed, because browsers reject "*" in credentialed requests. */
-export function corsChange(cors: Cors, subject: RequestAttributes): HeaderChange {
-  const header = (name: string) => fieldValue(subject.headers, name);
+export function corsChange(cors: Cors, attributes: RequestAttributes): HeaderChange {
+  const header = (name: string) => fieldValue(attributes.headers, name);
   const origin = header("origin");
   const set: string[] = [];
   const put = (name: string, value: string | undefined) => value && set.push(`access-control-${name}`, value);
@@ -68,7 +68,7 @@ export function corsChange(cors: Cors, subject: RequestAttributes): HeaderChange
     put("allow-origin", origin);
     put("allow-credentials", cors.allowCredentials ? "true" : undefined);
     put("expose-headers", listed(cors.exposeHeaders, cors.allowCredentials ? undefined : "*"));
-    if (isPreflight(subject)) {
+    if (isPreflight(attributes)) {
       put("allow-methods", listed(cors.allowMethods, header("access-control-request-method")));
       put("allow-headers", listed(cors.allowHeaders, header("access-control-request-headers")));
       put("max-age", String(cors.maxAge));

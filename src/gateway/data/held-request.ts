@@ -1,18 +1,18 @@
 // Buffers a request's body and trailers until the request is authorized. Flow control bounds the buffer, because no data is consumed.
 import type { StreamFailure, StreamListener } from "../../rpc/model/stream.ts";
 
-export class HeldRequest implements StreamListener {
+export class BufferedRequest implements StreamListener {
   #events: ((listener: StreamListener) => void)[] | undefined = [];
   #listener: StreamListener | undefined;
   readonly #onCanceled: (error: Error) => void;
 
-  /** @param onCanceled is called if the client leaves before `release` */
+  /** @param onCanceled is called if the client disconnects before `resume` */
   constructor(onCanceled: (error: Error) => void) {
     this.#onCanceled = onCanceled;
   }
 
-  /** Does nothing if the client has left. @param proceed returns the listener for the request, or nothing to discard it */
-  release(proceed: () => StreamListener | undefined): void {
+  /** Does nothing if the client has disconnected. @param proceed returns the listener for the request, or nothing to discard it */
+  resume(proceed: () => StreamListener | undefined): void {
     const events = this.#events;
     if (!events) return;
     this.#events = undefined;

@@ -42,7 +42,7 @@ export class Mirror implements Exchange {
 }
 
 /** Passes the rest of a request to the mirrors too. */
-export const mirrored = (main: StreamListener, mirrors: readonly Mirror[]): StreamListener => ({
+export const teeToMirrors = (main: StreamListener, mirrors: readonly Mirror[]): StreamListener => ({
   data(data, end) {
     for (const mirror of mirrors) mirror.copy(data, end);
     main.data(data, end);

@@ -10,25 +10,25 @@ import { parseNetwork } from "../../api/rules/ip.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { untilTrue } from "../../testing/until.ts";
-import { plan } from "../core/plan.ts";
-import { certificateFor, gateway, ingress, type Objects, route, service, slice, snapshot, tlsSecret, to } from "../testing.ts";
+import { buildPlan } from "../core/plan.ts";
+import { backendRef, certificateFor, gateway, ingress, type Objects, route, service, slice, snapshot, tlsSecret } from "../testing.ts";
 import { Pool } from "./balancer.ts";
 import { HostPorts } from "./ports.ts";
 import { normalizePath } from "./request.ts";
 import {
+  catchAllIngress,
   cleanUp,
   cleanups,
   dataPath,
   type Echo,
   echo,
-  everything,
   frontendsOf,
+  gatewayWithRules,
   OK,
   open,
   overHttp2,
   portOf,
   rawServer,
-  routed,
   serve,
 } from "./testing.ts";
 
@@ -54,7 +54,7 @@ describe("forwarding", () => {
       "x-forwarded-proto": "http",
       "x-real-ip": "127.0.0.1",
     });
-    const trusting = await open([echo()], everything, { path: { trustedProxies: [parseNetwork("127.0.0.0/8")] } });
+    const trusting = await open([echo()], catchAllIngress, { path: { trustedProxies: [parseNetwork("127.0.0.0/8")] } });
     expect((await trusting.echoed("/", { headers })).headers).toMatchObject({
       "x-forwarded-for": "1.2.3.4, 127.0.0.1",
       "x-forwarded-proto": "https",
@@ -78,7 +78,7 @@ describe("forwarding", () => {
     // An idle connection is closed after a second, which a busy machine may take between two requests.
     expect(sockets.size).toBeLessThan(3);
     expect(telemetry.text()).toContain('gateway_requests_total{kind="Ingress",namespace="default",name="i",code="200"} 3');
-    expect(telemetry.active).toBe(0);
+    expect(telemetry.activeRequests).toBe(0);
   });
 
   test("HTTP/2 becomes HTTP/1.1 with one Cookie header and a chunked body", async () => {
@@ -120,7 +120,7 @@ describe("forwarding", () => {
     const [message] = (await once(socket, "message")) as [MessageEvent];
     expect(message.data.length).toBe(1_000_000);
     socket.close();
-    await untilTrue(() => telemetry.active === 0);
+    await untilTrue(() => telemetry.activeRequests === 0);
   });
 
   test("any protocol but HTTP can be upgraded to, also with a body, and early bytes follow the 101", async () => {
@@ -155,7 +155,7 @@ describe("forwarding", () => {
     const backend = await rawServer(
       (text, socket) => text.startsWith("POST") && socket.write("HTTP/1.1 413 No\r\ncontent-length: 2\r\n\r\nno"),
     );
-    const { number } = await open([backend], everything, { secure: true });
+    const { number } = await open([backend], catchAllIngress, { secure: true });
     const command = [
       "curl",
       "-sSk",
@@ -216,7 +216,7 @@ describe("forwarding", () => {
     ["https", "", false],
   ])("an HTTP/1.0 client over %s can tell whether chunks that end in %j are complete", async (scheme, end, isComplete) => {
     const backend = await rawServer((_, socket) => socket.end(`HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n${end}`));
-    const { number } = await open([backend], everything, { secure: scheme === "https" });
+    const { number } = await open([backend], catchAllIngress, { secure: scheme === "https" });
     const curl = Bun.spawn(["curl", "-sk", "--noproxy", "*", "--http1.0", "--no-alpn", `${scheme}://127.0.0.1:${number}`]);
     expect((await curl.exited) === 0).toBe(isComplete);
   });
@@ -314,20 +314,22 @@ describe("failures", () => {
     "an %s that asks for a password gets a 503 and a warning, unless restrictions are ignored",
     async (kind) => {
       const closedIngress = ingress("closed", ["- Prefix /admin a"]);
-      const closedRoute = route("closed", [{ matches: [{ path: { type: "PathPrefix", value: "/admin" } }], backendRefs: [to("a")] }]);
+      const closedRoute = route("closed", [
+        { matches: [{ path: { type: "PathPrefix", value: "/admin" } }], backendRefs: [backendRef("a")] },
+      ]);
       for (const { metadata } of [closedIngress, closedRoute]) metadata.annotations = { "example.com/auth-type": "basic" };
       const objects: Objects =
         kind === "Ingress"
-          ? { ingresses: [...everything.ingresses, closedIngress] }
-          : { gateways: [gateway("gw")], httpRoutes: [route("open", [{ backendRefs: [to("a")] }]), closedRoute] };
+          ? { ingresses: [...catchAllIngress.ingresses, closedIngress] }
+          : { gateways: [gateway("gw")], httpRoutes: [route("open", [{ backendRefs: [backendRef("a")] }]), closedRoute] };
       const { get, update } = await open([echo()], objects);
       const refused = await get("/admin");
       expect([refused.status, (await get("/")).status]).toEqual([503, 200]);
       expect(await refused.text()).toEndWith(`the ${kind} has access restrictions that kubun does not enforce: example.com/auth-type\n`);
       const warnings = (ignoreRestrictions: boolean) =>
-        plan(snapshot({ ...objects, services: [service("a")], ignoreRestrictions })).warnings;
-      expect(warnings(false)).toMatchObject([{ of: { kind }, reason: "UnenforcedRestriction" }]);
-      expect(warnings(true)).toMatchObject([{ of: { kind }, reason: "UnsupportedAnnotation" }]);
+        buildPlan(snapshot({ ...objects, services: [service("a")], ignoreRestrictions })).warnings;
+      expect(warnings(false)).toMatchObject([{ collection: { kind }, reason: "UnenforcedRestriction" }]);
+      expect(warnings(true)).toMatchObject([{ collection: { kind }, reason: "UnsupportedAnnotation" }]);
       await update({ ...objects, ignoreRestrictions: true });
       expect((await get("/admin")).status).toBe(200);
     },
@@ -335,10 +337,10 @@ describe("failures", () => {
 
   test("a backend gets the client's spelling of a path, also after a replaced prefix", async () => {
     const filters = [{ type: "URLRewrite", urlRewrite: { path: { type: "ReplacePrefixMatch", replacePrefixMatch: "/new" } } }];
-    const backendRefs = [to("a")];
+    const backendRefs = [backendRef("a")];
     const { raw } = await open(
       [echo()],
-      routed({ matches: [{ path: { type: "PathPrefix", value: "/api/v1" } }], filters, backendRefs }, { backendRefs }),
+      gatewayWithRules({ matches: [{ path: { type: "PathPrefix", value: "/api/v1" } }], filters, backendRefs }, { backendRefs }),
     );
     for (const [sent, received] of [
       ["/a//b%2F%63", "/a//b%2F%63"],
@@ -349,18 +351,19 @@ describe("failures", () => {
   });
 
   test("a long host, a large expression and a text that is too long for its expression are refused", async () => {
-    const matching = (value: string) => routed({ matches: [{ path: { type: "RegularExpression", value } }], backendRefs: [to("a")] });
+    const matching = (value: string) =>
+      gatewayWithRules({ matches: [{ path: { type: "RegularExpression", value } }], backendRefs: [backendRef("a")] });
     const { get } = await open([echo()], matching("(.*a){100}"));
     const status = async (length: number, host = "x") => (await get(`/${"a".repeat(length)}`, { headers: { host } })).status;
     expect([await status(100), await status(7000)]).toEqual([200, 400]);
     expect([await status(100, `${"a.".repeat(126)}a`), await status(100, `${"a.".repeat(126)}aa`)]).toEqual([200, 400]);
-    expect(JSON.stringify(plan(snapshot(matching("(.*a){1000}x"))).statuses)).toContain("instructions, and the limit is 1000");
+    expect(JSON.stringify(buildPlan(snapshot(matching("(.*a){1000}x"))).statuses)).toContain("instructions, and the limit is 1000");
   });
 
   test("all expressions share one limit, to which those with another prefix add nothing", async () => {
     const statusWith = async (expression: (i: number) => string) => {
       const matches = Array.from({ length: 60 }, (_, i) => ({ path: { type: "RegularExpression", value: expression(i) } }));
-      const { get } = await open([echo()], routed({ matches, backendRefs: [to("a")] }));
+      const { get } = await open([echo()], gatewayWithRules({ matches, backendRefs: [backendRef("a")] }));
       return (await get(`/${"b".repeat(7000)}`)).status;
     };
     expect([await statusWith((i) => `/.a{40}${i}`), await statusWith((i) => `/c.a{40}${i}`)]).toEqual([400, 404]);
@@ -374,9 +377,9 @@ describe("failures", () => {
   test("a large header is refused, and a client that stalls in its header or body is dropped", async () => {
     const backend = await rawServer(() => {});
     expect(await (await open([backend])).raw(`GET / HTTP/1.1\r\nhost: x\r\nx: ${"x".repeat(9000)}\r\n\r\n`)).toStartWith("HTTP/1.1 431");
-    const { raw, telemetry } = await open([backend], everything, { path: { clientTimeout: 300 } });
+    const { raw, telemetry } = await open([backend], catchAllIngress, { path: { clientTimeout: 300 } });
     const [head] = await Promise.all([raw("GET / HTTP/1.1\r\nhost:"), raw("POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n1")]);
-    expect([head, telemetry.active]).toEqual(["", 0]);
+    expect([head, telemetry.activeRequests]).toEqual(["", 0]);
   });
 });
 
@@ -387,7 +390,7 @@ describe("filters", () => {
     const copies: string[] = [];
     const b = serve(async (request) => new Response(String(copies.push(await request.text()))));
     const filters = [
-      { type: "RequestMirror", requestMirror: { backendRef: to("b") } },
+      { type: "RequestMirror", requestMirror: { backendRef: backendRef("b") } },
       { type: "URLRewrite", urlRewrite: { hostname: "inner", path: { replacePrefixMatch: "/" } } },
       {
         type: "RequestHeaderModifier",
@@ -395,7 +398,11 @@ describe("filters", () => {
       },
       { type: "ResponseHeaderModifier", responseHeaderModifier: { add: [{ name: "D", value: "1" }] } },
     ];
-    const { get } = await open([echo()], routed({ matches, filters, backendRefs: [to("a"), to("b", { weight: 0 })] }), { b });
+    const { get } = await open(
+      [echo()],
+      gatewayWithRules({ matches, filters, backendRefs: [backendRef("a"), backendRef("b", { weight: 0 })] }),
+      { b },
+    );
     const response = await get("/old/page?q", { method: "POST", body: "hi", headers: { a: "1", b: "1", c: "1" } });
     const { url, headers } = (await response.json()) as Echo;
     expect([url, headers.a, headers.b, headers.c, response.headers.get("d")]).toEqual(["http://inner/page?q", "2", "1, 2", undefined, "1"]);
@@ -408,7 +415,7 @@ describe("filters", () => {
       requestRedirect: { scheme: "https", statusCode: 308, path: { replacePrefixMatch: "/new" } },
     };
     const cors = { type: "CORS", cors: { allowOrigins: ["https://*.x.org"], allowMethods: ["*"], maxAge: 5 } };
-    const { get } = await open([], routed({ matches, filters: [redirect] }, { filters: [cors] }));
+    const { get } = await open([], gatewayWithRules({ matches, filters: [redirect] }, { filters: [cors] }));
     const moved = await get("/old/page?q", { headers: { host: "x.org" } });
     expect([moved.status, moved.headers.get("location")]).toEqual([308, "https://x.org/new/page?q"]);
     const allowed = async (origin: string) =>
@@ -426,10 +433,10 @@ describe("filters", () => {
     let attempts = 0;
     const flaky = serve(async (request) => new Response(await request.text(), { status: ++attempts < 3 ? 503 : 200 }));
     const rules = [
-      { matches, timeouts: { request: "20ms" }, backendRefs: [to("b")] },
-      { retry: { attempts: 2, codes: [503], backoff: "1ms" }, backendRefs: [to("a")] },
+      { matches, timeouts: { request: "20ms" }, backendRefs: [backendRef("b")] },
+      { retry: { attempts: 2, codes: [503], backoff: "1ms" }, backendRefs: [backendRef("a")] },
     ];
-    const { get } = await open([flaky], routed(...rules), { b: await rawServer(() => {}) });
+    const { get } = await open([flaky], gatewayWithRules(...rules), { b: await rawServer(() => {}) });
     const response = await get("/", { method: "POST", body: "again" });
     expect([response.status, await response.text(), (await get("/old")).status]).toEqual([200, "again", 504]);
   });
@@ -474,7 +481,7 @@ describe("TLS", () => {
       tls: { certificateRefs: [{ group: "", kind: "Secret", name: "x" }] },
     });
     const objects = {
-      ...routed({ backendRefs: [to("a")] }),
+      ...gatewayWithRules({ backendRefs: [backendRef("a")] }),
       gateways: [gateway("gw", [listener("x.org"), listener("y.org")])],
       secrets: [tlsSecret("x", certificateFor("x.org"))],
     };
@@ -487,7 +494,7 @@ describe("TLS", () => {
   test("appProtocol https reaches the backend over TLS", async () => {
     const server = Bun.serve({ hostname: "127.0.0.1", port: 0, tls: certificateFor("pod"), fetch: () => new Response("secure") });
     cleanups.push(() => void server.stop(true));
-    const { get } = await open([server.port!], { ...everything, services: [service("a", { appProtocol: "https" })] });
+    const { get } = await open([server.port!], { ...catchAllIngress, services: [service("a", { appProtocol: "https" })] });
     expect(await (await get()).text()).toBe("secure");
   });
 });
@@ -526,7 +533,7 @@ describe("endpoints", () => {
         ({ ok }) => ok,
         () => false,
       );
-    await ports.update(frontendsOf(everything), []);
+    await ports.update(frontendsOf(catchAllIngress), []);
     expect([await isOpen(), ports.urls]).toEqual([true, [`http://NAME.localhost:${port}`]]);
     await ports.update([], []);
     expect(await isOpen()).toBe(false);

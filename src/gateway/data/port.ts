@@ -9,8 +9,8 @@ import { ipOf, type Peer } from "../../rpc/model/peer.ts";
 import { UpgradeExchange } from "../../rpc/proxy/upgrade.ts";
 import { type Http2Listener, type ListenOptions, listen } from "../../rpc/transport/server.ts";
 import type { Balancer } from "./balancer.ts";
-import { Call, type Client, type PortContext } from "./call.ts";
-import { isWithin } from "./request.ts";
+import { type Client, type PortContext, RequestHandler } from "./call.ts";
+import { isInNetworks } from "./request.ts";
 import type { Router } from "./router.ts";
 import type { Telemetry } from "./telemetry.ts";
 
@@ -30,7 +30,7 @@ export interface PortOptions {
   readonly tls: boolean;
   /** The Service port that clients connect to, if a Service forwards to this listening port. */
   readonly publicPort?: number;
-  readonly ports?: PortContext["ports"];
+  readonly fallbackPorts?: PortContext["fallbackPorts"];
 }
 
 const DAY = 86_400_000;
@@ -69,25 +69,25 @@ export class Port implements PortContext {
   readonly telemetry: Telemetry;
   readonly bodyTimeout: number;
   readonly trustedProxies: readonly Network[];
-  readonly ports: PortContext["ports"];
+  readonly fallbackPorts: PortContext["fallbackPorts"];
   /** Set by `listen`. */
   number = 0;
-  readonly #path: DataPath;
+  readonly #dataPath: DataPath;
   readonly #publicPort: number | undefined;
   readonly #clients = new WeakMap<Peer, Client>();
   #listeners: Http2Listener[] = [];
   /** The certificate for clients without SNI. */
   #certificate: KeyPair | undefined;
 
-  constructor(path: DataPath, router: Router, { tls, publicPort, ports }: PortOptions) {
+  constructor(dataPath: DataPath, router: Router, { tls, publicPort, fallbackPorts }: PortOptions) {
     this.router = router;
     this.tls = tls;
-    this.balancer = path.balancer;
-    this.telemetry = path.telemetry;
-    this.bodyTimeout = path.clientTimeout;
-    this.trustedProxies = path.trustedProxies;
-    this.ports = ports;
-    this.#path = path;
+    this.balancer = dataPath.balancer;
+    this.telemetry = dataPath.telemetry;
+    this.bodyTimeout = dataPath.clientTimeout;
+    this.trustedProxies = dataPath.trustedProxies;
+    this.fallbackPorts = fallbackPorts;
+    this.#dataPath = dataPath;
     this.#publicPort = publicPort;
   }
 
@@ -129,10 +129,10 @@ export class Port implements PortContext {
   }
 
   #options(): ListenOptions {
-    const { maxHeaderBytes, clientTimeout } = this.#path;
+    const { maxHeaderBytes, clientTimeout } = this.#dataPath;
     const timeout = clientTimeout || Number.POSITIVE_INFINITY;
     const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) =>
-      new Call(this, exchange, this.#clientOf(peer)).start(fields, end);
+      new RequestHandler(this, exchange, this.#clientOf(peer)).start(fields, end);
     return {
       proxy: true,
       maxHeaderListSize: maxHeaderBytes,
@@ -162,7 +162,7 @@ export class Port implements PortContext {
       const ip = ipOf(peer.address);
       client = {
         ip,
-        trusted: isWithin(ip, this.trustedProxies),
+        trusted: isInNetworks(ip, this.trustedProxies),
         scheme: this.tls ? "https" : "http",
         port: this.#publicPort ?? this.number,
         serverName: this.tls ? peer.serverName?.toLowerCase() : undefined,

@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { localhostService } from "../../api/rules/localhost-service.ts";
 import { logger } from "../../platform/log.ts";
-import { candidatePorts, isOnLocalhost, isTaken, type Scheme, standardPorts, urlOf } from "../model/host-ports.ts";
+import { candidatePorts, isOnLocalhost, isPortUnavailable, type Scheme, standardPorts, urlOf } from "../model/host-ports.ts";
 import type { Frontend } from "../model/table.ts";
 import { type DataPath, Port } from "./port.ts";
 import { Router } from "./router.ts";
@@ -16,27 +16,27 @@ const keyOf = (service: string, port: number) => `${service}:${port}`;
 
 /** Listens on an ephemeral port for each frontend. The frontend's Service targets that port. */
 export class ServicePorts {
-  readonly #path: DataPath;
+  readonly #dataPath: DataPath;
   readonly #host: string;
   readonly #ports = new Map<string, Port>();
 
-  constructor(path: DataPath, host: string) {
-    this.#path = path;
+  constructor(dataPath: DataPath, host: string) {
+    this.#dataPath = dataPath;
     this.#host = host;
   }
 
-  numberOf(service: string, port: number): number | undefined {
+  targetPortOf(service: string, port: number): number | undefined {
     return this.#ports.get(keyOf(service, port))?.number;
   }
 
   /**
    * @param hostPorts maps 80 and 443 to the bound host ports. Redirect URLs use these ports for requests through `localhostService`.
-   * @param published returns the port that a frontend's Service currently targets, so that it is reused after a restart
+   * @param currentTargetPort returns the port that a frontend's Service currently targets, so that it is reused after a restart
    */
   async update(
     frontends: readonly Frontend[],
     hostPorts: ReadonlyMap<number, number>,
-    published: (frontend: Frontend) => number | undefined,
+    currentTargetPort: (frontend: Frontend) => number | undefined,
   ): Promise<void> {
     const desired = Map.groupBy(frontends, ({ service, port }) => keyOf(service, port));
     for (const [key, port] of this.#ports) {
@@ -50,9 +50,9 @@ export class ServicePorts {
       const existing = this.#ports.get(key);
       if (existing) await existing.update(router);
       else {
-        const ports = frontend.service === `${localhostService.namespace}/${localhostService.name}` ? hostPorts : undefined;
-        const port = new Port(this.#path, router, { tls: frontend.tls, publicPort: frontend.port, ports });
-        await port.listen([this.#host], published(frontend) ?? 0).catch(() => port.listen([this.#host], 0));
+        const fallbackPorts = frontend.service === `${localhostService.namespace}/${localhostService.name}` ? hostPorts : undefined;
+        const port = new Port(this.#dataPath, router, { tls: frontend.tls, publicPort: frontend.port, fallbackPorts });
+        await port.listen([this.#host], currentTargetPort(frontend) ?? 0).catch(() => port.listen([this.#host], 0));
         this.#ports.set(key, port);
       }
     }
@@ -67,14 +67,14 @@ export class ServicePorts {
 /** One host port for all frontends on port 80, and one for those on 443. Each is open only while it has frontends. */
 export class HostPorts {
   /** Maps 80 and 443 to the ports that were bound for them. */
-  readonly numbers = new Map<number, number>();
-  readonly #path: DataPath;
+  readonly boundPorts = new Map<number, number>();
+  readonly #dataPath: DataPath;
   readonly #addresses: readonly string[];
   readonly #preferred: Readonly<Record<Scheme, number>>;
   readonly #ports = new Map<Scheme, Port>();
 
-  constructor(path: DataPath, addresses: readonly string[], preferred: Readonly<Record<Scheme, number>>) {
-    this.#path = path;
+  constructor(dataPath: DataPath, addresses: readonly string[], preferred: Readonly<Record<Scheme, number>>) {
+    this.#dataPath = dataPath;
     this.#addresses = addresses;
     this.#preferred = preferred;
   }
@@ -104,19 +104,19 @@ export class HostPorts {
   }
 
   async #open(scheme: Scheme, router: Router, candidates: readonly number[]): Promise<void> {
-    const port = new Port(this.#path, router, { tls: scheme === "https", ports: this.numbers });
+    const port = new Port(this.#dataPath, router, { tls: scheme === "https", fallbackPorts: this.boundPorts });
     const where = this.#addresses.join(" and ");
     for (const candidate of candidates) {
       try {
         await port.listen(this.#addresses, candidate);
       } catch (error) {
-        if (isTaken(error)) continue;
+        if (isPortUnavailable(error)) continue;
         throw new Error(`failed to listen on ${where} (${(error as NodeJS.ErrnoException).code}): check --ingress-address`, {
           cause: error,
         });
       }
       this.#ports.set(scheme, port);
-      this.numbers.set(standardPorts[scheme], candidate);
+      this.boundPorts.set(standardPorts[scheme], candidate);
       return log.info("Serving Ingresses and Gateways", { url: urlOf(scheme, this.#addresses, candidate) });
     }
     throw new Error(`no free port on ${where}: choose one with --ingress-${scheme}-port`);

@@ -43,26 +43,35 @@ export function hostOf(authority: string): string {
 
 /** Returns undefined if the host or the path is not acceptable. */
 export function attributesOf({ method, path: target, authority, headers }: ProxyRequest): RequestAttributes | undefined {
-  const mark = target.indexOf("?");
-  const rawPath = mark < 0 ? target : target.slice(0, mark);
+  const queryStart = target.indexOf("?");
+  const rawPath = queryStart < 0 ? target : target.slice(0, queryStart);
   const path = INVALID_IN_PATH.test(rawPath) ? undefined : normalizePath(rawPath);
   const host = hostOf(authority);
   if (path === undefined || host.length > MAX_HOST_LENGTH) return undefined;
   const grpc = method === "POST" && GRPC.test(fieldValue(headers, "content-type") ?? "");
-  return { method, host, path, canonicalPath: canonicalPath(path), query: mark < 0 ? "" : target.slice(mark), headers, grpc, steps: 0 };
+  return {
+    method,
+    host,
+    path,
+    canonicalPath: canonicalPath(path),
+    query: queryStart < 0 ? "" : target.slice(queryStart),
+    headers,
+    grpc,
+    steps: 0,
+  };
 }
 
 /** How a request reached the gateway. */
-export interface Arrival {
+export interface ClientConnection {
   readonly ip: string;
-  /** The client is a proxy whose X-Forwarded-* headers are believed. */
+  /** The client is a proxy whose X-Forwarded-* headers are trusted. */
   readonly trusted: boolean;
   readonly scheme: "http" | "https";
   /** The port that the client connected to. */
   readonly port: number;
 }
 
-export function isWithin(ip: string, networks: readonly Network[]): boolean {
+export function isInNetworks(ip: string, networks: readonly Network[]): boolean {
   const address = networks.length > 0 ? parseAddress(ip) : undefined;
   return address !== undefined && networks.some((network) => contains(network, unmapIPv4(address)));
 }
@@ -71,19 +80,23 @@ export function isWithin(ip: string, networks: readonly Network[]): boolean {
  * The scheme and the IP address of the client, which may be behind trusted proxies.
  * @param headers from `withForwarded`
  */
-export function originOf(headers: readonly string[], arrival: Arrival, trustedProxies: readonly Network[]): Pick<Arrival, "ip" | "scheme"> {
-  if (!arrival.trusted) return arrival;
+export function realClientOf(
+  headers: readonly string[],
+  connection: ClientConnection,
+  trustedProxies: readonly Network[],
+): Pick<ClientConnection, "ip" | "scheme"> {
+  if (!connection.trusted) return connection;
   const chain = fieldValue(headers, "x-forwarded-for")!
     .split(",")
     .map((ip) => ip.trim());
   return {
-    ip: chain.findLast((ip) => !isWithin(ip, trustedProxies)) ?? chain[0]!,
+    ip: chain.findLast((ip) => !isInNetworks(ip, trustedProxies)) ?? chain[0]!,
     scheme: fieldValue(headers, "x-forwarded-proto") === "https" ? "https" : "http",
   };
 }
 
 /** Adds X-Forwarded-* headers, and removes those that an untrusted client sent. */
-export function withForwarded({ headers, authority }: ProxyRequest, { ip, trusted, scheme, port }: Arrival): string[] {
+export function withForwarded({ headers, authority }: ProxyRequest, { ip, trusted, scheme, port }: ClientConnection): string[] {
   const kept: string[] = [];
   let chain = "";
   for (let i = 0; i < headers.length; i += 2) {

@@ -1,10 +1,10 @@
 // Finds the rule for a request. Pure.
 import { HostMap, specificity } from "../model/hostnames.ts";
 import type { Certificate, Frontend, Listener, PathMatch, Rule, ValueMatch } from "../model/table.ts";
-import { type Budget, matchesValue } from "./budget.ts";
+import { matchesValue, type RegexBudget } from "./budget.ts";
 
 /** The parts of a request that rules match on. */
-export interface RequestAttributes extends Budget {
+export interface RequestAttributes extends RegexBudget {
   readonly method: string;
   /** In lower case, without a port. */
   readonly host: string;
@@ -20,8 +20,8 @@ export interface RequestAttributes extends Budget {
   parameters?: ReadonlyMap<string, string>;
 }
 
-function matchesPath(match: PathMatch, subject: RequestAttributes): boolean {
-  const { path: rawPath, canonicalPath: path } = subject;
+function matchesPath(match: PathMatch, attributes: RequestAttributes): boolean {
+  const { path: rawPath, canonicalPath: path } = attributes;
   switch (match.type) {
     case "prefix": {
       const { length } = match.value;
@@ -30,9 +30,9 @@ function matchesPath(match: PathMatch, subject: RequestAttributes): boolean {
     case "start":
       return path.startsWith(match.value);
     case "regex":
-      return matchesValue(subject, match.value, rawPath) || (path !== rawPath && matchesValue(subject, match.value, path));
+      return matchesValue(attributes, match.value, rawPath) || (path !== rawPath && matchesValue(attributes, match.value, path));
     default:
-      return matchesValue(subject, match.value, path);
+      return matchesValue(attributes, match.value, path);
   }
 }
 
@@ -49,21 +49,21 @@ function headersOf({ headers, host }: RequestAttributes): Map<string, string> {
 /** Parses the query. If a parameter is repeated, its first value is used. */
 const parametersOf = ({ query }: RequestAttributes): Map<string, string> => new Map([...new URLSearchParams(query)].reverse());
 
-const matchesAll = (required: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: Budget): boolean =>
+const matchesAll = (required: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: RegexBudget): boolean =>
   required.every(({ name, value }) => values.has(name) && matchesValue(budget, value, values.get(name)!));
 
-function matches({ hostname, match }: Rule, subject: RequestAttributes): boolean {
-  const { host } = subject;
-  if (match.oneLabel && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
-  if ((match.grpc && !subject.grpc) || (match.method && match.method !== subject.method)) return false;
-  if (!matchesPath(match.path, subject)) return false;
+function matches({ hostname, match }: Rule, attributes: RequestAttributes): boolean {
+  const { host } = attributes;
+  if (match.singleLabelWildcard && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
+  if ((match.grpc && !attributes.grpc) || (match.method && match.method !== attributes.method)) return false;
+  if (!matchesPath(match.path, attributes)) return false;
   if (match.headers) {
-    subject.headerValues ??= headersOf(subject);
-    if (!matchesAll(match.headers, subject.headerValues, subject)) return false;
+    attributes.headerValues ??= headersOf(attributes);
+    if (!matchesAll(match.headers, attributes.headerValues, attributes)) return false;
   }
   if (!match.query) return true;
-  subject.parameters ??= parametersOf(subject);
-  return matchesAll(match.query, subject.parameters, subject);
+  attributes.parameters ??= parametersOf(attributes);
+  return matchesAll(match.query, attributes.parameters, attributes);
 }
 
 const byHostname = (rules: readonly Rule[]) => new HostMap(Map.groupBy(rules, ({ hostname }) => hostname));
@@ -79,11 +79,11 @@ class VirtualHost {
     this.#defaults = byHostname(defaults);
   }
 
-  match(subject: RequestAttributes): RankedRule | undefined {
-    const first = (rules: readonly Rule[]) => rules.find((rule) => matches(rule, subject));
-    const rule = this.#rules.find(subject.host, first);
+  match(attributes: RequestAttributes): RankedRule | undefined {
+    const first = (rules: readonly Rule[]) => rules.find((rule) => matches(rule, attributes));
+    const rule = this.#rules.find(attributes.host, first);
     if (rule) return { rule, rank: Math.max(specificity(rule.hostname), specificity(this.#hostname)) };
-    const fallback = this.#defaults.find(subject.host, first);
+    const fallback = this.#defaults.find(attributes.host, first);
     return fallback && { rule: fallback, rank: -1 };
   }
 }
@@ -111,14 +111,14 @@ export class Router {
    * @param serverName the SNI name. If it selects a different listener than the request's host, the request is misdirected.
    * @throws {BadRequest}
    */
-  match(subject: RequestAttributes, serverName?: string): Rule | "misdirected" | undefined {
+  match(attributes: RequestAttributes, serverName?: string): Rule | "misdirected" | undefined {
     let best: RankedRule | undefined;
     let misdirected = false;
     for (const listeners of this.#frontends) {
-      const listener = listeners.get(subject.host);
+      const listener = listeners.get(attributes.host);
       if (listener && serverName && listeners.get(serverName) !== listener) misdirected = true;
       else {
-        const found = listener?.match(subject);
+        const found = listener?.match(attributes);
         if (found && (!best || found.rank > best.rank)) best = found;
       }
     }
@@ -128,6 +128,6 @@ export class Router {
   /** @param serverName in lower case; "" if the client sent none */
   certificate(serverName: string): Certificate | undefined {
     const candidates = this.#certificates.get(serverName);
-    return (serverName && candidates?.find((certificate) => certificate.covers(serverName))) || candidates?.[0];
+    return (serverName && candidates?.find((certificate) => certificate.matchesHost(serverName))) || candidates?.[0];
   }
 }

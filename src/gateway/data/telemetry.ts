@@ -1,20 +1,20 @@
 // Metrics and the access log.
 import { logger } from "../../platform/log.ts";
 import { labelText, MetricSet } from "../../platform/metrics.ts";
-import type { Source } from "../model/table.ts";
+import type { RuleSource } from "../model/table.ts";
 
 const log = logger("gateway");
 
 /** A request that has ended. */
-export interface Outcome {
+export interface CompletedRequest {
   /** Undefined if no rule matched. */
-  readonly source: Source | undefined;
+  readonly source: RuleSource | undefined;
   /** 499 if the client left before the response, as in nginx. */
   readonly status: number;
   /** The start time, from performance.now(). */
-  readonly started: number;
+  readonly startedAt: number;
   /** Returns the fields for the access log. */
-  describe(): Record<string, unknown>;
+  accessLogFields(): Record<string, unknown>;
 }
 
 interface Labels {
@@ -22,12 +22,12 @@ interface Labels {
   readonly byStatus: Map<number, string>;
 }
 
-const unmatched: Source = { kind: "", namespace: "", name: "" };
+const unmatched: RuleSource = { kind: "", namespace: "", name: "" };
 
 export class Telemetry {
   readonly metrics = new MetricSet();
   /** Requests and upgraded connections in flight. */
-  active = 0;
+  activeRequests = 0;
   readonly #requests = this.metrics.counter("gateway_requests_total", "Requests, by Ingress or route and status code.");
   readonly #bytes = this.metrics.counter("gateway_response_bytes_total", "Bytes of response bodies, by Ingress or route.");
   readonly #retries = this.metrics.counter("gateway_retries_total", "Attempts after the first, by Ingress or route.");
@@ -37,7 +37,7 @@ export class Telemetry {
     [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60],
   );
   readonly #inFlight = this.metrics.gauge("gateway_requests_in_flight", "Requests and upgraded connections that are being served.");
-  readonly #labels = new WeakMap<Source, Labels>();
+  readonly #labels = new WeakMap<RuleSource, Labels>();
   readonly #accessLog: boolean;
 
   constructor(accessLog: boolean) {
@@ -45,25 +45,25 @@ export class Telemetry {
   }
 
   text(): string {
-    this.#inFlight.set(this.active);
+    this.#inFlight.set(this.activeRequests);
     return this.metrics.text();
   }
 
-  retried(source: Source | undefined): void {
+  recordRetry(source: RuleSource | undefined): void {
     this.#retries.inc(1, this.#labelsOf(source).route);
   }
 
-  record(outcome: Outcome, bytes: number, error?: Error): void {
+  record(outcome: CompletedRequest, bytes: number, error?: Error): void {
     const { source, status } = outcome;
     const { route, byStatus } = this.#labelsOf(source);
-    const elapsed = performance.now() - outcome.started;
+    const elapsed = performance.now() - outcome.startedAt;
     if (!byStatus.has(status)) byStatus.set(status, `${route},code="${status}"`);
     this.#requests.inc(1, byStatus.get(status));
     this.#bytes.inc(bytes, route);
     this.#duration.observe(elapsed / 1000, route);
     if (!this.#accessLog) return;
     log.info("Request", {
-      ...outcome.describe(),
+      ...outcome.accessLogFields(),
       status,
       bytes,
       latency: `${elapsed.toFixed(1)}ms`,

@@ -4,7 +4,7 @@ import http2 from "node:http2";
 import net from "node:net";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
-import { plan } from "../core/plan.ts";
+import { buildPlan } from "../core/plan.ts";
 import type { HttpMatch, RouteRule } from "../model/api.ts";
 import { gateway, ingress, type Objects, route, service, slice, snapshot } from "../testing.ts";
 import { Balancer } from "./balancer.ts";
@@ -48,14 +48,14 @@ export function dataPath(slices: Record<string, discovery.EndpointSlice[]>, more
   return { balancer, telemetry: new Telemetry(false), trustedProxies: [], maxHeaderBytes: 8192, clientTimeout: 60_000, ...more };
 }
 
-export const frontendsOf = (objects: Objects) => plan(snapshot({ services: [service("a"), service("b")], ...objects })).frontends;
-export const everything = { ingresses: [ingress("i", ["- Prefix / a"])] };
-export const routed = (...rules: RouteRule<HttpMatch>[]) => ({ gateways: [gateway("gw")], httpRoutes: [route("r", rules)] });
+export const frontendsOf = (objects: Objects) => buildPlan(snapshot({ services: [service("a"), service("b")], ...objects })).frontends;
+export const catchAllIngress = { ingresses: [ingress("i", ["- Prefix / a"])] };
+export const gatewayWithRules = (...rules: RouteRule<HttpMatch>[]) => ({ gateways: [gateway("gw")], httpRoutes: [route("r", rules)] });
 
 /** @param endpoints the ports of Service a's endpoints */
 export async function open(
   endpoints: number[],
-  objects: Objects = everything,
+  objects: Objects = catchAllIngress,
   { b = 0, secure = false, path: more = {} as Partial<DataPath> } = {},
 ) {
   const slices = { a: endpoints.map((port) => slice(port)), b: [slice(b)] };

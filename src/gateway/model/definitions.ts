@@ -6,7 +6,7 @@ import { logger } from "../../platform/log.ts";
 
 const log = logger("gateway");
 
-export const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
+export const customResourceDefinitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 
 export const isEstablished = (crd: Pick<CustomResourceDefinition, "metadata" | "status">): boolean =>
   crd.status?.conditions?.some(({ type, status }) => type === "Established" && status === "True") === true;
@@ -15,20 +15,20 @@ export const isEstablished = (crd: Pick<CustomResourceDefinition, "metadata" | "
 export class OptionalInformer<T extends KubeObject> {
   #informer: Informer<T> | undefined;
 
-  /** @param changed is called when an object changes, and when the CRD comes or goes */
-  constructor(informers: InformerFactory, of: Collection<T>, changed: () => void) {
-    const name = `${of.resource}.${of.group}`;
-    const crds = informers.for(definitions, { fieldSelector: `metadata.name=${name}` });
-    const follow = () => {
+  /** @param onChange is called when an object changes, and when the CRD is installed or deleted */
+  constructor(informers: InformerFactory, collection: Collection<T>, onChange: () => void) {
+    const name = `${collection.resource}.${collection.group}`;
+    const crds = informers.for(customResourceDefinitions, { fieldSelector: `metadata.name=${name}` });
+    const syncInformer = () => {
       const crd = crds.lister.get(name);
-      const isServed = crd !== undefined && isEstablished(crd) && crd.spec.versions.some((v) => v.served && v.name === of.version);
+      const isServed = crd !== undefined && isEstablished(crd) && crd.spec.versions.some((v) => v.served && v.name === collection.version);
       if (isServed === (this.#informer !== undefined)) return;
-      this.#informer = isServed ? informers.for(of) : undefined;
-      this.#informer?.on({ add: changed, update: changed, delete: changed });
-      if (this.#informer) void this.#informer.synced.then(changed);
-      else informers.drop(of).then(changed, (error) => log.error("Failed to stop an informer", error));
+      this.#informer = isServed ? informers.for(collection) : undefined;
+      this.#informer?.on({ add: onChange, update: onChange, delete: onChange });
+      if (this.#informer) void this.#informer.synced.then(onChange);
+      else informers.drop(collection).then(onChange, (error) => log.error("Failed to stop an informer", error));
     };
-    crds.on({ add: follow, update: follow, delete: follow });
+    crds.on({ add: syncInformer, update: syncInformer, delete: syncInformer });
   }
 
   get isServed(): boolean {

@@ -28,10 +28,11 @@ export function candidatePorts(scheme: Scheme, preferred: number, pods: readonly
 }
 
 /** Whether a bind error means that another port is worth trying. */
-export const isTaken = (error: unknown): boolean => ["EADDRINUSE", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "");
+export const isPortUnavailable = (error: unknown): boolean =>
+  ["EADDRINUSE", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "");
 
 /** Binds and releases a port; returns the system's error, if any. */
-export async function probe(hostname: string, port: number): Promise<unknown> {
+export async function tryBind(hostname: string, port: number): Promise<unknown> {
   try {
     (await runtime.listen({ hostname, port, socket: { data() {} } })).stop(true);
     return undefined;
@@ -42,7 +43,7 @@ export async function probe(hostname: string, port: number): Promise<unknown> {
 
 /** Drops ::1 on a machine without IPv6. */
 export async function usableAddresses(addresses: readonly string[]): Promise<readonly string[]> {
-  return addresses.includes("::1") && (await probe("::1", 0)) ? addresses.filter((address) => address !== "::1") : addresses;
+  return addresses.includes("::1") && (await tryBind("::1", 0)) ? addresses.filter((address) => address !== "::1") : addresses;
 }
 
 /** Returns the URL that `kubun status` shows, such as "http://NAME.localhost:8880". */

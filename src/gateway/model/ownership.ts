@@ -14,7 +14,7 @@ export const ingresses = builtin("networking.k8s.io/v1/Ingress");
 export const ingressClasses = builtin("networking.k8s.io/v1/IngressClass");
 
 /** Whether this controller manages fields of the object, or of a subresource of it. */
-export const manages = ({ metadata }: KubeObject, subresource = ""): boolean =>
+export const isManagedByGateway = ({ metadata }: KubeObject, subresource = ""): boolean =>
   metadata.managedFields?.some((entry) => entry.manager === FIELD_MANAGER && (entry.subresource ?? "") === subresource) === true;
 
 export const classNameOf = ({ metadata, spec }: networking.Ingress): string | undefined =>
@@ -39,12 +39,12 @@ export function ingressFilter(
   return (ingress) => {
     const name = classNameOf(ingress);
     if (name !== undefined) return names.has(name);
-    return takesClassless && (!ingress.status?.loadBalancer?.ingress?.length || manages(ingress, "status"));
+    return takesClassless && (!ingress.status?.loadBalancer?.ingress?.length || isManagedByGateway(ingress, "status"));
   };
 }
 
 /** The cause and the remedy for an Ingress that kubun does not serve, and that has no address. */
-export function whyUnserved(
+export function unservedReason(
   ingress: networking.Ingress,
   classes: readonly networking.IngressClass[],
 ): { message: string; isCertain: boolean } {

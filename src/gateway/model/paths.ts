@@ -20,11 +20,11 @@ export function canonicalPath(path: string): string {
 export const decodedPath = (path: string): string => path.replace(/%[\da-f]{2}/gi, decode).replace(EMPTY_SEGMENTS, "/");
 
 /** Percent-encodes the Latin-1 characters that a global expression matches. */
-export const escaped = (text: string, characters: RegExp): string =>
+export const percentEncode = (text: string, characters: RegExp): string =>
   text.replace(characters, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
 
 /** Strips a canonical prefix from a matching path without decoding the rest: "/%61pi/a%20b" with the prefix "/api" gives "/a%20b". */
-export function afterPrefix(path: string, prefix: string): string {
+export function stripPathPrefix(path: string, prefix: string): string {
   let rest = path;
   for (let segments = prefix.split("/").length - 1; segments > 0; segments--) rest = rest.replace(SEGMENT, "");
   return rest.replace(/^%2f/i, "/");

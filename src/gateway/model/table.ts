@@ -19,7 +19,7 @@ export interface Frontend {
 
 export interface Certificate extends KeyPair {
   /** Whether the certificate is valid for a host. */
-  covers(host: string): boolean;
+  matchesHost(host: string): boolean;
 }
 
 export interface Listener {
@@ -62,7 +62,7 @@ export interface Match {
   /** Only gRPC requests match. */
   readonly grpc?: boolean;
   /** The wildcard of the hostname stands for exactly one label, as in an Ingress. */
-  readonly oneLabel?: boolean;
+  readonly singleLabelWildcard?: boolean;
 }
 
 export interface Rule {
@@ -72,19 +72,19 @@ export interface Rule {
 }
 
 /** The object that a rule comes from. */
-export interface Source {
+export interface RuleSource {
   readonly kind: string;
   readonly namespace: string;
   readonly name: string;
 }
 
 export interface Action {
-  readonly source: Source;
+  readonly source: RuleSource;
   /** At least one, each with a positive weight. */
   readonly targets: readonly Target[];
   readonly policy: ForwardPolicy;
   /** If set, every request gets a 503 with this reason. The rule is kept so that its requests do not fall through to a broader rule. */
-  readonly refusal?: string | undefined;
+  readonly unavailableReason?: string | undefined;
   /** Checked after the filters, unless one of them responds. */
   readonly access?: Access | undefined;
   readonly canary?: Canary | undefined;
@@ -119,13 +119,13 @@ export interface ExternalAuth {
   readonly alwaysSetCookie: boolean;
 }
 
-/** An alternative target for requests that select it by header or cookie, and for a fraction (`share`) of the remaining requests. */
+/** An alternative target for requests that select it by header or cookie, and for a `fraction` of the remaining requests. */
 export interface Canary {
   readonly target: Target;
   /** The canary-by-header rule. If no value is configured, the header's values "always" and "never" select the target. */
   readonly header: { readonly name: string; readonly value: string | Pattern | undefined } | undefined;
   readonly cookie: string | undefined;
-  readonly share: number;
+  readonly fraction: number;
 }
 
 /** The settings of a session affinity cookie, which pins a client to one endpoint. */
@@ -146,7 +146,7 @@ export interface AffinityCookie {
 export interface Target {
   readonly weight: number;
   /** The rule's filters, followed by the backend reference's. */
-  readonly filters: readonly Step[];
+  readonly filters: readonly FilterStep[];
   /** A number is the status to respond with, because the reference is invalid. */
   readonly backend: Backend | 500 | 503;
   /** Replaces the backend for requests over HTTPS. */
@@ -203,10 +203,10 @@ export type AnnotationStep =
       readonly keepsQuery: boolean;
     };
 
-export type Step =
+export type FilterStep =
   | AnnotationStep
   | { readonly type: "requestHeaders" | "responseHeaders"; readonly change: HeaderChange }
   | { readonly type: "rewrite"; readonly hostname?: string | undefined; readonly path?: PathModifier | undefined }
   | { readonly type: "redirect"; readonly redirect: Redirect }
-  | { readonly type: "mirror"; readonly backend: Backend; readonly share: number }
+  | { readonly type: "mirror"; readonly backend: Backend; readonly fraction: number }
   | { readonly type: "cors"; readonly cors: Cors };

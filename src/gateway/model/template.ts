@@ -2,7 +2,7 @@
 import { INVALID_VALUE } from "../../rpc/http1/syntax.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import { UnsupportedValue } from "./errors.ts";
-import { decodedPath, escaped } from "./paths.ts";
+import { decodedPath, percentEncode } from "./paths.ts";
 
 /** A request as the client sent it. All text is Latin-1. */
 export interface Variables {
@@ -51,8 +51,8 @@ const rows: readonly (readonly [names: string, value: Template])[] = [
   ["server_port pass_port", ({ port }) => String(port)],
   ["remote_addr binary_remote_addr", ({ ip }) => ip],
   ["request_uri", ({ path, query }) => path + query],
-  ["escaped_request_uri", ({ path, query }) => escaped(path + query, /[^\w.~-]/g)],
-  ["uri", ({ path }) => escaped(decodedPath(path), UNSAFE_IN_PATH)],
+  ["escaped_request_uri", ({ path, query }) => percentEncode(path + query, /[^\w.~-]/g)],
+  ["uri", ({ path }) => percentEncode(decodedPath(path), UNSAFE_IN_PATH)],
   ["args query_string", ({ query }) => query.slice(1)],
   ["is_args", ({ query }) => (query.length > 1 ? "?" : "")],
   ["namespace", ({ namespace }) => namespace],

@@ -12,7 +12,7 @@ import { logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
-import { CertificateStore, lifetimePoint, PERIOD, runRotation, writePrivate } from "./rotation.ts";
+import { CertificateStore, ROTATION_CHECK_INTERVAL, runRotation, timeAtLifetimeFraction, writePrivateFile } from "./rotation.ts";
 
 const log = logger("kubelet");
 const FIRST_RETRY = 1000;
@@ -28,7 +28,7 @@ export interface ClientCertificateOptions {
   signal: AbortSignal;
 }
 
-const isExpired = ({ cert }: RestConfig, now: number) => cert !== undefined && lifetimePoint(1, cert) <= now;
+const isExpired = ({ cert }: RestConfig, now: number) => cert !== undefined && timeAtLifetimeFraction(1, cert) <= now;
 
 /** Replaces the credentials of a config. */
 const withPair = ({ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig, pair: KeyPair): RestConfig => ({
@@ -66,7 +66,7 @@ export class ClientCertificate {
   }
 
   /** Returns the client config. Without a valid certificate, it first bootstraps one, retrying until it succeeds. */
-  async open(now = Date.now()): Promise<RestConfig> {
+  async loadOrBootstrap(now = Date.now()): Promise<RestConfig> {
     const { bootstrapKubeconfig } = this.#o;
     const existing = await this.#loadConfig().catch((error: unknown) => {
       if (!bootstrapKubeconfig) throw error;
@@ -88,26 +88,27 @@ export class ClientCertificate {
   }
 
   /** Rotates the certificate until the signal aborts. */
-  rotate(use: (pair: KeyPair) => void): Promise<void> {
+  rotate(onCertificate: (pair: KeyPair) => void): Promise<void> {
     const { signal } = this.#o;
     const waitAndRenew = async () => {
-      if (this.#config.cert) certificateExpiries.set("client", lifetimePoint(1, this.#config.cert));
-      await delay(PERIOD, undefined, { signal });
+      if (this.#config.cert) certificateExpiries.set("client", timeAtLifetimeFraction(1, this.#config.cert));
+      await delay(ROTATION_CHECK_INTERVAL, undefined, { signal });
       const pair = await this.renew();
-      if (pair) use(pair);
+      if (pair) onCertificate(pair);
     };
-    const failed = (error: Error) => {
+    const onError = (error: Error) => {
       metrics.clientRenewErrors.inc();
       log.error("Failed to rotate the client certificate; will retry", error);
     };
-    return runRotation(waitAndRenew, failed, { interval: 0, signal });
+    return runRotation(waitAndRenew, onError, { interval: 0, signal });
   }
 
   /** Loads the kubeconfig. The certificate in `certDir` replaces the kubeconfig's certificate unless it is older. */
   async #loadConfig(): Promise<RestConfig> {
     const config = await defaultConfig(this.#o.kubeconfig || undefined);
     const stored = this.#store.load();
-    const isNewer = stored !== undefined && config.cert !== undefined && lifetimePoint(0, stored.cert) >= lifetimePoint(0, config.cert);
+    const isNewer =
+      stored !== undefined && config.cert !== undefined && timeAtLifetimeFraction(0, stored.cert) >= timeAtLifetimeFraction(0, config.cert);
     return isNewer ? withPair(config, stored) : config;
   }
 
@@ -120,17 +121,17 @@ export class ClientCertificate {
         log.error("Failed to obtain a client certificate by TLS bootstrap; will retry", error),
       );
       if (pair) {
-        if (!existsSync(kubeconfig)) writePrivate(kubeconfig, kubeconfigText(config, this.#store.path));
+        if (!existsSync(kubeconfig)) writePrivateFile(kubeconfig, kubeconfigText(config, this.#store.path));
         return withPair(config, pair);
       }
-      await delay(backoffDelay({ initial: FIRST_RETRY, max: PERIOD }, retries), undefined, { signal });
+      await delay(backoffDelay({ initial: FIRST_RETRY, max: ROTATION_CHECK_INTERVAL }, retries), undefined, { signal });
     }
   }
 
   async #requestCertificate(credentials: RestConfig): Promise<KeyPair> {
     const transport = new HttpTransport(credentials, { userAgent: userAgentOf("kubelet") });
     const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
-    const until = new Date(lifetimePoint(1, pair.cert)).toISOString();
+    const until = new Date(timeAtLifetimeFraction(1, pair.cert)).toISOString();
     this.#store.save(pair);
     log.info("Obtained a new client certificate", { until });
     return pair;

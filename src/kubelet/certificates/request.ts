@@ -23,7 +23,7 @@ export interface CertificateRequest {
 }
 
 /** The CertificateSigningRequest was denied, or the signer failed. */
-export class CertificateRefused extends Error {
+export class CsrFailedError extends Error {
   readonly reason: string;
 
   constructor(name: string, { type, reason = "", message = reason }: { type: string; reason?: string; message?: string }) {
@@ -57,7 +57,7 @@ export async function requestCertificate(
   });
   const isIssuedOrDenied = (csr: CertificateSigningRequest) => Boolean(csr.status?.certificate || failureConditionOf(csr));
   const result = await waitFor(transport, certificateSigningRequests, name, isIssuedOrDenied, { timeout: APPROVAL_TIMEOUT, signal });
-  const refusal = failureConditionOf(result);
-  if (refusal) throw new CertificateRefused(name, refusal);
+  const failure = failureConditionOf(result);
+  if (failure) throw new CsrFailedError(name, failure);
   return { cert: atob(result.status!.certificate!), key };
 }

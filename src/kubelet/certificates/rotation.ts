@@ -7,15 +7,15 @@ import { readText, writeDurable } from "../../platform/files.ts";
 import { type PollOptions, pollUntil } from "../../platform/time/wait.ts";
 
 /** Milliseconds between deadline checks. A single timer would not advance while the machine is suspended. */
-export const PERIOD = 30_000;
+export const ROTATION_CHECK_INTERVAL = 30_000;
 
 /** Returns the time at a fraction of a certificate's lifetime, in milliseconds since the epoch. */
-export function lifetimePoint(part: number, cert: string): number {
+export function timeAtLifetimeFraction(fraction: number, cert: string): number {
   const { validFromDate: from, validToDate: to } = new X509Certificate(cert);
-  return from.getTime() + part * (to.getTime() - from.getTime());
+  return from.getTime() + fraction * (to.getTime() - from.getTime());
 }
 
-export function writePrivate(file: string, text: string): void {
+export function writePrivateFile(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true });
   writeDurable(file, text, 0o600);
 }
@@ -36,20 +36,20 @@ export class CertificateStore {
   }
 
   save({ cert, key }: KeyPair): void {
-    writePrivate(this.path, cert + key);
+    writePrivateFile(this.path, cert + key);
   }
 
   rotationDeadline(cert: string): number {
-    return lifetimePoint(this.#fraction, cert);
+    return timeAtLifetimeFraction(this.#fraction, cert);
   }
 }
 
 /** Calls `renew` at once and after each interval, until the signal aborts. Errors that follow the abort are dropped. */
 export async function runRotation(
   renew: () => Promise<void>,
-  failed: (error: Error) => void | Promise<void>,
+  onError: (error: Error) => void | Promise<void>,
   options: PollOptions,
 ): Promise<void> {
   if (!options.signal?.aborted)
-    await pollUntil(() => renew().catch((error) => (options.signal?.aborted ? undefined : failed(error))), options);
+    await pollUntil(() => renew().catch((error) => (options.signal?.aborted ? undefined : onError(error))), options);
 }

@@ -9,7 +9,7 @@ import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
-import { CertificateStore, lifetimePoint, PERIOD, runRotation } from "./rotation.ts";
+import { CertificateStore, ROTATION_CHECK_INTERVAL, runRotation, timeAtLifetimeFraction } from "./rotation.ts";
 
 const log = logger("kubelet");
 
@@ -19,7 +19,7 @@ export interface ServingCertificateOptions {
   /** The node's host names and IP addresses. */
   hosts: readonly string[];
   certDir: string;
-  use(pair: KeyPair): Promise<void>;
+  onCertificate(pair: KeyPair): Promise<void>;
   /** Cancels pending requests and rotation. */
   signal: AbortSignal;
 }
@@ -45,31 +45,31 @@ export class ServingCertificate {
     if (this.#cert === undefined) await this.#loadStored();
     if (this.#cert !== undefined && now < this.#store.rotationDeadline(this.#cert) && coversHosts(this.#cert, hosts)) return;
     const pair = await requestCertificate(transport, kubeletRequest(nodeName, hosts), signal);
-    await this.#use(pair);
+    await this.#install(pair);
     this.#store.save(pair);
-    log.info("Obtained a new serving certificate", { until: new Date(lifetimePoint(1, pair.cert)).toISOString() });
+    log.info("Obtained a new serving certificate", { until: new Date(timeAtLifetimeFraction(1, pair.cert)).toISOString() });
   }
 
   /** Rotates the certificate until the signal aborts. */
   rotate(): Promise<void> {
-    const failed = (error: Error) => {
+    const onError = (error: Error) => {
       metrics.serverRenewErrors.inc();
       log.error("Failed to obtain a serving certificate; will retry", error);
     };
-    return runRotation(() => this.renew(), failed, { interval: PERIOD, signal: this.#o.signal });
+    return runRotation(() => this.renew(), onError, { interval: ROTATION_CHECK_INTERVAL, signal: this.#o.signal });
   }
 
   async #loadStored(): Promise<void> {
     const stored = this.#store.load();
     if (!stored) return;
-    await this.#use(stored).catch((error: unknown) =>
+    await this.#install(stored).catch((error: unknown) =>
       log.warn("Failed to load the stored serving certificate", { file: this.#store.path, err: error }),
     );
   }
 
-  async #use(pair: KeyPair): Promise<void> {
-    await this.#o.use(pair);
+  async #install(pair: KeyPair): Promise<void> {
+    await this.#o.onCertificate(pair);
     this.#cert = pair.cert;
-    certificateExpiries.set("server", lifetimePoint(1, pair.cert));
+    certificateExpiries.set("server", timeAtLifetimeFraction(1, pair.cert));
   }
 }

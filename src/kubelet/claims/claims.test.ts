@@ -103,9 +103,9 @@ test("a preparation failure reports its cause", async () => {
   await claim("taken", owner);
   const m = manager();
   await expect(m.prepare(other)).rejects.toThrow("prepare dynamic resources: pod p (f) is not allowed to use ResourceClaim taken");
-  driver.fails = "out of order";
+  driver.prepareError = "out of order";
   await expect(m.prepare(owner)).rejects.toThrow("NodePrepareResources failed for ResourceClaim taken: out of order");
-  driver.fails = undefined;
+  driver.prepareError = undefined;
   await m.prepare(owner);
   await m.unprepare("e");
 });
@@ -125,7 +125,8 @@ test("a container gets the devices of the claim that the scheduler made for its 
 
 test("a call that all of a driver's devices skip is not made, also after a restart, and needs no driver", async () => {
   const rootDir = mkdtempSync(join(dir, "skipping-"));
-  const skipping = (skipsNodeOperations = true) => new ClaimManager({ rootDir, transport: api, drivers, log, skipsNodeOperations });
+  const skipping = (optionalNodeOperationsEnabled = true) =>
+    new ClaimManager({ rootDir, transport: api, drivers, log, optionalNodeOperationsEnabled });
   const callsFor = async (name: string, driverName: string, ...skipped: dra.SkipNodeOperation[][]) => {
     const pod = podWith(name, name);
     await claim(name, pod);

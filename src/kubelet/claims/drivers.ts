@@ -28,7 +28,7 @@ export interface DriversOptions {
   transport: ApiTransport;
   nodeName: string;
   /** Called when a device's health changes. If it is omitted, health is not watched. */
-  healthChanged?: (() => void) | undefined;
+  onHealthChange?: (() => void) | undefined;
   log: Logger;
   /** Milliseconds that a driver may be down before its ResourceSlices are deleted. */
   wipingDelay?: number;
@@ -70,7 +70,7 @@ export class DeviceDrivers implements PluginHandler {
   }
 
   healthOf(driver: string, pool: string, device: string): Health {
-    const reports = (this.#plugins.get(driver) ?? []).flatMap(({ health }) => health?.of(pool, device) ?? []);
+    const reports = (this.#plugins.get(driver) ?? []).flatMap(({ health }) => health?.get(pool, device) ?? []);
     return reports.at(-1) ?? { health: "Unknown", message: "" };
   }
 
@@ -92,7 +92,7 @@ export class DeviceDrivers implements PluginHandler {
     ]);
     const channel = connect({ unix: endpoint });
     const client = version === V1 ? createClient(current, channel) : createClient(older, channel);
-    const health = this.#o.healthChanged && new DriverHealth(this.#o.healthChanged);
+    const health = this.#o.onHealthChange && new DriverHealth(this.#o.onHealthChange);
     void health?.watch(channel, versions);
     this.#plugins.set(name, [...plugins, { endpoint, channel, client, health }]);
     this.#checkTimer ??= setInterval(() => void this.#checkConnections(), CONNECTION_CHECK_PERIOD);
@@ -100,7 +100,7 @@ export class DeviceDrivers implements PluginHandler {
     await this.#checkConnections();
   }
 
-  gone(name: string, endpoint: string): void {
+  unregisterEndpoint(name: string, endpoint: string): void {
     const plugins = this.#plugins.get(name) ?? [];
     plugins.filter((p) => p.endpoint === endpoint).forEach(close);
     this.#plugins.set(

@@ -19,19 +19,19 @@ function truncated(message: string): string {
 }
 
 export class DriverHealth {
-  readonly #changed: () => void;
+  readonly #onChange: () => void;
   readonly #clock: Clock;
   readonly #stop = new AbortController();
   /** By "pool/device". A report is dropped when it times out. */
   readonly #reports = new Map<string, Health & { timer: Timer }>();
   #retry: Timer | undefined;
 
-  constructor(changed: () => void, clock: Clock = realClock) {
-    this.#changed = changed;
+  constructor(onChange: () => void, clock: Clock = realClock) {
+    this.#onChange = onChange;
     this.#clock = clock;
   }
 
-  of(pool: string, device: string): Health | undefined {
+  get(pool: string, device: string): Health | undefined {
     return this.#reports.get(`${pool}/${device}`);
   }
 
@@ -61,12 +61,12 @@ export class DriverHealth {
       before?.timer.cancel();
       const timer = this.#clock.after((seconds > 0n ? Number(seconds) : DEFAULT_TIMEOUT_SECONDS) * 1000, () => {
         this.#reports.delete(key);
-        this.#changed();
+        this.#onChange();
       });
       this.#reports.set(key, { health, message, timer });
       isChanged ||= before?.health !== health || before.message !== message;
     }
-    if (isChanged) this.#changed();
+    if (isChanged) this.#onChange();
   }
 
   stop(): void {
@@ -79,6 +79,6 @@ export class DriverHealth {
     if (this.#reports.size === 0) return;
     for (const { timer } of this.#reports.values()) timer.cancel();
     this.#reports.clear();
-    this.#changed();
+    this.#onChange();
   }
 }

@@ -6,7 +6,7 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { resourceClaims } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { type DriverState, type PreparedClaim, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
 import type { DeviceDrivers } from "./drivers.ts";
@@ -16,7 +16,7 @@ export interface ClaimManagerOptions {
   transport: ApiTransport;
   drivers: Pick<DeviceDrivers, "get">;
   /** Whether the DRAOptionalNodeOperations feature gate is on. */
-  skipsNodeOperations?: boolean;
+  optionalNodeOperationsEnabled?: boolean;
   log: Logger;
 }
 
@@ -48,7 +48,7 @@ export class ClaimManager {
       const keys = claimsOf(pod).map((c) => keyOf(pod.metadata.namespace, c.name));
       await this.#lock.run(keys, () => this.#prepare(pod));
     } catch (error) {
-      throw new Error(`prepare dynamic resources: ${rpcMessage(error)}`, { cause: error });
+      throw new Error(`prepare dynamic resources: ${formatRpcError(error)}`, { cause: error });
     }
   }
 
@@ -68,7 +68,7 @@ export class ClaimManager {
     try {
       await this.#lock.run(keys, () => this.#unprepare(pod));
     } catch (error) {
-      throw new Error(`unprepare dynamic resources: ${rpcMessage(error)}`, { cause: error });
+      throw new Error(`unprepare dynamic resources: ${formatRpcError(error)}`, { cause: error });
     }
   }
 
@@ -77,14 +77,14 @@ export class ClaimManager {
     const pods = new Set([...this.#claims.values()].flatMap((c) => Object.keys(c.PodUIDs)));
     for (const pod of pods.difference(active))
       await this.unprepare(pod).catch((error: unknown) =>
-        this.#o.log.warn("Failed to unprepare the DRA resources of a deleted pod", { uid: pod, err: rpcMessage(error) }),
+        this.#o.log.warn("Failed to unprepare the DRA resources of a deleted pod", { uid: pod, err: formatRpcError(error) }),
       );
   }
 
   /** Returns the CDI device names for a container of a prepared pod. */
   devicesOf(pod: core.Pod, container: core.Container): string[] {
     const ids = claimReferencesOf(pod, container).flatMap(({ name, request }) => {
-      const claim = claimsOf(pod).find((c) => c.pod === name);
+      const claim = claimsOf(pod).find((c) => c.podClaimName === name);
       if (!claim) return [];
       const prepared = this.#claims.get(keyOf(pod.metadata.namespace, claim.name));
       if (!prepared) throw new Error(`unable to get information for ResourceClaim ${claim.name}`);
@@ -117,7 +117,7 @@ export class ClaimManager {
     // Validate before calling any driver, so that a failure leaves nothing to unprepare.
     const resourceClaims = await Promise.all(claimsOf(pod).map((c) => this.#fetch(pod, c)));
     for (const [driver, state] of resourceClaims.flatMap((claim) => Object.entries(driverStates(claim)))) {
-      if (state.skipNodeOperations && !this.#o.skipsNodeOperations)
+      if (state.skipNodeOperations && !this.#o.optionalNodeOperationsEnabled)
         throw new Error("DRAOptionalNodeOperations feature gate is disabled on kubelet");
       if (!skips(state, "NodePrepareResources")) this.#o.drivers.get(driver);
     }
@@ -164,12 +164,12 @@ export class ClaimManager {
     if (toPrepare.length > 0) this.#save();
   }
 
-  async #fetch(pod: core.Pod, { name, isOwn }: PodClaim): Promise<resource.ResourceClaim> {
+  async #fetch(pod: core.Pod, { name, mustCheckOwner }: PodClaim): Promise<resource.ResourceClaim> {
     const { namespace, name: podName, uid } = pod.metadata;
     const claim = await this.#o.transport.get<resource.ResourceClaim>({ ...resourceClaims, namespace, name }).catch((error: unknown) => {
-      throw new Error(`fetch ResourceClaim ${name}: ${rpcMessage(error)}`, { cause: error });
+      throw new Error(`fetch ResourceClaim ${name}: ${formatRpcError(error)}`, { cause: error });
     });
-    if (isOwn && !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === uid))
+    if (mustCheckOwner && !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === uid))
       throw new Error(`ResourceClaim ${namespace}/${name} was not created for pod ${namespace}/${podName} (pod is not owner)`);
     if (!claim.status?.reservedFor?.some((r) => r.uid === uid))
       throw new Error(`pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`);
@@ -212,10 +212,10 @@ function checkResults<R extends { error: string }>(
 
 interface PodClaim {
   /** The claim's name in the pod spec. */
-  pod: string;
+  podClaimName: string;
   name: string;
   /** Whether the claim was created from a template for this pod alone. */
-  isOwn: boolean;
+  mustCheckOwner: boolean;
 }
 
 /** A placeholder name for the ResourceClaim that the scheduler creates for extended resources. It is not a valid name in a pod spec. */
@@ -234,14 +234,14 @@ function claimReferencesOf({ status }: core.Pod, container: core.Container): cor
 
 /** Throws if a claim has not been created yet. */
 function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
-  const named = (spec.resourceClaims ?? []).flatMap(({ name: pod, resourceClaimName }): PodClaim[] => {
-    if (resourceClaimName !== undefined) return [{ pod, name: resourceClaimName, isOwn: false }];
-    const generated = status?.resourceClaimStatuses?.find((s) => s.name === pod);
+  const named = (spec.resourceClaims ?? []).flatMap(({ name: podClaimName, resourceClaimName }): PodClaim[] => {
+    if (resourceClaimName !== undefined) return [{ podClaimName, name: resourceClaimName, mustCheckOwner: false }];
+    const generated = status?.resourceClaimStatuses?.find((s) => s.name === podClaimName);
     if (!generated) throw new Error(`pod "${metadata.namespace}/${metadata.name}": ResourceClaim not created yet`);
-    return generated.resourceClaimName === undefined ? [] : [{ pod, name: generated.resourceClaimName, isOwn: true }];
+    return generated.resourceClaimName === undefined ? [] : [{ podClaimName, name: generated.resourceClaimName, mustCheckOwner: true }];
   });
   const extended = status?.extendedResourceClaimStatus?.resourceClaimName;
-  return extended ? [...named, { pod: EXTENDED_RESOURCES_CLAIM, name: extended, isOwn: true }] : named;
+  return extended ? [...named, { podClaimName: EXTENDED_RESOURCES_CLAIM, name: extended, mustCheckOwner: true }] : named;
 }
 
 const operations = ["NodePrepareResources", "NodeUnprepareResources"] as const;

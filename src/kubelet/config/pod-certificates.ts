@@ -27,9 +27,9 @@ interface State {
   issued?: Credentials & { readonly refreshAt: number; readonly notAfter: number; readonly warned: Set<string> };
   pending?: { readonly key: string; readonly name: string; readonly abandonAt: number; isSeen: boolean };
   /** Why the signer denied the request. A denial is final. */
-  refusal?: string;
+  permanentError?: string;
   /** When to check again even if no request changes. */
-  dueAt: number;
+  nextCheckAt: number;
 }
 
 const MINUTE = 60_000;
@@ -40,7 +40,7 @@ const OVERDUE_AFTER = 10 * MINUTE;
 /** The maximum random delay added to the refresh time, so that pods that started together do not all renew at once. */
 const MAX_JITTER = 5 * MINUTE;
 
-const refusals: Readonly<Record<string, { event: string; error: string }>> = {
+const failureMessages: Readonly<Record<string, { event: string; error: string }>> = {
   Denied: { event: "was denied", error: "was permanently denied" },
   Failed: { event: "failed", error: "was permanently failed" },
 };
@@ -63,24 +63,24 @@ export class PodCertificates {
    */
   async get(pod: coreV1.Pod, id: string, projection: coreV1.PodCertificateProjection): Promise<Credentials> {
     const states = this.#pods.get(pod.metadata.uid!) ?? new Map<string, State>();
-    const state = states.get(id) ?? { dueAt: 0 };
+    const state = states.get(id) ?? { nextCheckAt: 0 };
     this.#pods.set(pod.metadata.uid!, states.set(id, state));
     try {
-      if (!state.refusal) await this.#advance(pod, projection, state);
+      if (!state.permanentError) await this.#advance(pod, projection, state);
     } catch (error) {
       // If a renewal fails, the pod keeps its current certificate.
       if (!state.issued) throw error;
-      state.dueAt = this.#clock.now() + RETRY_DELAY;
+      state.nextCheckAt = this.#clock.now() + RETRY_DELAY;
     }
-    if (state.refusal) throw new Error(state.refusal);
+    if (state.permanentError) throw new Error(state.permanentError);
     if (!state.issued) throw new Error("credential bundle is not issued yet");
     this.#warnIfLate(pod, state.issued);
     return state.issued;
   }
 
   /** Milliseconds since the epoch when `get` has to be called again for a pod; undefined if never. */
-  renewal(podUid: string): number | undefined {
-    const due = [...(this.#pods.get(podUid)?.values() ?? [])].filter((s) => !s.refusal).map((s) => s.dueAt);
+  nextRenewalTime(podUid: string): number | undefined {
+    const due = [...(this.#pods.get(podUid)?.values() ?? [])].filter((s) => !s.permanentError).map((s) => s.nextCheckAt);
     return due.length > 0 ? Math.min(...due) : undefined;
   }
 
@@ -89,7 +89,7 @@ export class PodCertificates {
   }
 
   async #advance(pod: coreV1.Pod, projection: coreV1.PodCertificateProjection, state: State): Promise<void> {
-    state.dueAt = this.#clock.now() + RETRY_DELAY;
+    state.nextCheckAt = this.#clock.now() + RETRY_DELAY;
     const requests = await this.#o.objects.certificateRequests(pod, this.#o.nodeName);
     const { pending } = state;
     if (pending) {
@@ -97,9 +97,9 @@ export class PodCertificates {
       if (request) this.#observe(pod, request, state);
       else if (pending.isSeen || this.#clock.now() > pending.abandonAt) state.pending = undefined;
     }
-    if (state.refusal) return;
+    if (state.permanentError) return;
     if (!state.pending && this.#clock.now() >= (state.issued?.refreshAt ?? 0)) state.pending = await this.#request(pod, projection);
-    state.dueAt = state.pending ? this.#clock.now() + MINUTE : state.issued!.refreshAt;
+    state.nextCheckAt = state.pending ? this.#clock.now() + MINUTE : state.issued!.refreshAt;
   }
 
   #observe(pod: coreV1.Pod, { metadata, status }: certificatesV1.PodCertificateRequest, state: State): void {
@@ -109,14 +109,14 @@ export class PodCertificates {
     const [outcome] = status?.conditions ?? [];
     if (!status || !outcome) return;
     state.pending = undefined;
-    const refused = refusals[outcome.type];
-    if (refused) {
+    const failure = failureMessages[outcome.type];
+    if (failure) {
       const [reason, message] = [`reason=${JSON.stringify(outcome.reason)}`, `message=${JSON.stringify(outcome.message ?? "")}`];
-      state.refusal = `PodCertificateRequest ${refused.error}: ${reason} ${message}`;
+      state.permanentError = `PodCertificateRequest ${failure.error}: ${reason} ${message}`;
       this.#o.warn(
         pod,
         outcome.type,
-        `PodCertificateRequest ${metadata.namespace}/${metadata.name} ${refused.event}, ${reason}, ${message}`,
+        `PodCertificateRequest ${metadata.namespace}/${metadata.name} ${failure.event}, ${reason}, ${message}`,
       );
       return;
     }

@@ -12,7 +12,7 @@ interface Entry {
 }
 
 const DAY = 86_400_000;
-const DEFAULT_SECONDS = 3600;
+const DEFAULT_EXPIRATION_SECONDS = 3600;
 
 export class TokenManager {
   readonly #transport: ApiTransport;
@@ -35,7 +35,7 @@ export class TokenManager {
   }
 
   /** Returns a valid token with its expiration time. */
-  async issue(pod: coreV1.Pod, projection: coreV1.ServiceAccountTokenProjection): Promise<authenticationV1.TokenRequestStatus> {
+  async getWithExpiration(pod: coreV1.Pod, projection: coreV1.ServiceAccountTokenProjection): Promise<authenticationV1.TokenRequestStatus> {
     const { token, expires } = await this.#entry(this.#key(pod, projection), pod, projection);
     return { token, expirationTimestamp: new Date(expires).toISOString().replace(/\.\d+Z$/, "Z") };
   }
@@ -59,7 +59,7 @@ export class TokenManager {
   }
 
   /** Returns the earliest renewal time of a pod's tokens, in milliseconds since the epoch. */
-  renewal(podUid: string): number | undefined {
+  nextRenewalTime(podUid: string): number | undefined {
     const due = [...this.#renewals].filter(([key]) => key.startsWith(`${podUid}/`)).map(([, at]) => at);
     return due.length > 0 ? Math.min(...due) : undefined;
   }
@@ -70,7 +70,7 @@ export class TokenManager {
   }
 
   #key(pod: coreV1.Pod, p: coreV1.ServiceAccountTokenProjection): string {
-    return `${pod.metadata.uid}/${pod.spec.serviceAccountName ?? "default"}/${p.audience ?? ""}/${p.expirationSeconds ?? DEFAULT_SECONDS}`;
+    return `${pod.metadata.uid}/${pod.spec.serviceAccountName ?? "default"}/${p.audience ?? ""}/${p.expirationSeconds ?? DEFAULT_EXPIRATION_SECONDS}`;
   }
 
   #request(key: string, pod: coreV1.Pod, p: coreV1.ServiceAccountTokenProjection): Promise<Entry> {
@@ -89,7 +89,7 @@ export class TokenManager {
       metadata: {},
       spec: {
         audiences: p.audience ? [p.audience] : [],
-        expirationSeconds: p.expirationSeconds ?? DEFAULT_SECONDS,
+        expirationSeconds: p.expirationSeconds ?? DEFAULT_EXPIRATION_SECONDS,
         boundObjectRef: { kind: "Pod", apiVersion: "v1", name: pod.metadata.name, uid: pod.metadata.uid },
       },
     };

@@ -21,12 +21,12 @@ export function socketPath(endpoint: string): string {
 }
 
 /** Timeout of CRI calls, in milliseconds (upstream's --runtime-request-timeout). */
-export const CALL_TIMEOUT = 120_000;
+export const RUNTIME_REQUEST_TIMEOUT = 120_000;
 type TimeoutOf = (request: { timeout?: bigint }) => number | undefined;
 const timeouts: Record<string, TimeoutOf> = {
-  runPodSandbox: () => 2 * CALL_TIMEOUT,
-  stopContainer: ({ timeout }) => CALL_TIMEOUT + Number(timeout ?? 0n) * 1000,
-  execSync: ({ timeout }) => (timeout ? CALL_TIMEOUT + Number(timeout) * 1000 : undefined),
+  runPodSandbox: () => 2 * RUNTIME_REQUEST_TIMEOUT,
+  stopContainer: ({ timeout }) => RUNTIME_REQUEST_TIMEOUT + Number(timeout ?? 0n) * 1000,
+  execSync: ({ timeout }) => (timeout ? RUNTIME_REQUEST_TIMEOUT + Number(timeout) * 1000 : undefined),
   pullImage: () => undefined,
   getContainerEvents: () => undefined,
 };
@@ -55,7 +55,7 @@ function recordMetrics(labels: string, response: unknown): unknown {
 /** Wraps each method of a CRI client to record metrics and apply a default timeout. */
 function instrumentClient<C extends object>(client: C): C {
   const calls = Object.entries(client as Record<string, (request: object, options?: CallOptions) => unknown>).map(([name, call]) => {
-    const timeoutOf = timeouts[name] ?? (() => CALL_TIMEOUT);
+    const timeoutOf = timeouts[name] ?? (() => RUNTIME_REQUEST_TIMEOUT);
     const labels = labelText({ operation_type: operationOf(name) });
     return [
       name,
@@ -86,7 +86,7 @@ export function ignoreNotFound(error: unknown): void {
 }
 
 /** Formats an error as upstream prints it, with the gRPC status code and the runtime's message. */
-export function rpcMessage(error: unknown): string {
+export function formatRpcError(error: unknown): string {
   if (error instanceof RpcError) return `rpc error: code = ${Code[error.code]} desc = ${error.message}`;
   return error instanceof Error ? error.message : String(error);
 }
@@ -99,7 +99,7 @@ export const containerStates: Readonly<Record<ContainerState, RuntimeContainerSt
 };
 
 /** Nanoseconds since the epoch as milliseconds. */
-export const millis = (ns: bigint): number => Number(ns / 1_000_000n);
+export const nanosToMillis = (ns: bigint): number => Number(ns / 1_000_000n);
 
 export function toContainer(status: pb.ContainerStatus, sandboxId: string): RuntimeContainer {
   const info = containerInfo(status.annotations);
@@ -109,9 +109,9 @@ export function toContainer(status: pb.ContainerStatus, sandboxId: string): Runt
     sandboxId,
     name: status.metadata?.name ?? "",
     state: containerStates[status.state],
-    createdAt: millis(status.createdAt),
-    startedAt: millis(status.startedAt),
-    finishedAt: millis(status.finishedAt),
+    createdAt: nanosToMillis(status.createdAt),
+    startedAt: nanosToMillis(status.startedAt),
+    finishedAt: nanosToMillis(status.finishedAt),
     exitCode: status.exitCode,
     reason: status.reason,
     message: status.message,
@@ -135,7 +135,7 @@ export function toSandbox(status: pb.PodSandboxStatus): RuntimeSandbox {
     id: status.id,
     attempt: status.metadata?.attempt ?? 0,
     ready: status.state === PodSandboxState.SANDBOX_READY,
-    createdAt: millis(status.createdAt),
+    createdAt: nanosToMillis(status.createdAt),
     ips: [network?.ip ?? "", ...(network?.additionalIps ?? []).map((a) => a.ip)].filter((ip) => ip !== ""),
     hostNetwork: status.linux?.namespaces?.options?.network === NamespaceMode.NODE,
     runtimeHandler: status.runtimeHandler,
@@ -143,7 +143,7 @@ export function toSandbox(status: pb.PodSandboxStatus): RuntimeSandbox {
 }
 
 /** Identifies the pod of a sandbox or container by its labels. Returns undefined if no kubelet created it. */
-export function podOf(
+export function podFromLabels(
   labels: Record<string, string>,
   annotations: Record<string, string> = {},
 ): Pick<RuntimePod, "uid" | "name" | "namespace" | "owner"> | undefined {

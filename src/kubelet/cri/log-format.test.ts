@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { damaged } from "../../testing/damaged.ts";
+import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seeded } from "../../testing/seed.ts";
 import { parseLogLines } from "./log-format.ts";
 
@@ -21,7 +21,7 @@ test("lines are parsed with their tags, and a trailing fragment is skipped", () 
 test("malformed lines are skipped", () => {
   const random = seeded();
   for (let round = rounds(3000); round > 0; round--) {
-    const lines = [...parseLogLines(Buffer.from(damaged(log, random)))];
+    const lines = [...parseLogLines(Buffer.from(corruptBytes(log, random)))];
     for (const { stream } of lines) expect(["stdout", "stderr"]).toContain(stream);
   }
 });

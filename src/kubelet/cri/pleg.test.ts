@@ -37,7 +37,7 @@ function runtimeWithEvents(events: readonly object[]) {
 async function follow(events: readonly object[]) {
   const { cri, calls } = runtimeWithEvents(events);
   const { promise: changed, resolve } = Promise.withResolvers<string>();
-  const pleg = new Pleg({ cri, log: logger("kubelet"), changed: resolve, onRuntimeError: () => {} });
+  const pleg = new Pleg({ cri, log: logger("kubelet"), onPodChanged: resolve, onRuntimeError: () => {} });
   await pleg.start();
   expect(await changed).toBe("u1");
   pleg.stop();

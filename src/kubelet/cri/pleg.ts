@@ -9,7 +9,16 @@ import { emptyRuntimePod, type RuntimeContainer, type RuntimePod } from "../../p
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerEventType, PodSandboxState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { metrics } from "../model/metrics.ts";
-import { type Cri, containerStates, isRpcNotFound, isUnimplemented, podOf, rpcMessage, toContainer, toSandbox } from "./client.ts";
+import {
+  type Cri,
+  containerStates,
+  formatRpcError,
+  isRpcNotFound,
+  isUnimplemented,
+  podFromLabels,
+  toContainer,
+  toSandbox,
+} from "./client.ts";
 import { terminationMessage } from "./termination-message.ts";
 
 const LIST_PERIOD = 1000;
@@ -26,9 +35,9 @@ export interface PlegOptions {
   cri: Cri;
   log: Logger;
   /** Called for each pod that changed. */
-  changed(uid: string): void;
+  onPodChanged(uid: string): void;
   /** Called with every pod state that is read, including the empty state of a removed pod. */
-  observed?(pod: RuntimePod): void;
+  onPodObserved?(pod: RuntimePod): void;
   /** Reports a runtime error, or undefined on recovery. */
   onRuntimeError(text: string | undefined): void;
 }
@@ -51,7 +60,7 @@ const newestFirst = (containers: readonly RuntimeContainer[]): RuntimeContainer[
 
 /** Whether an event has the state of its whole pod. Some runtimes leave out the container that the event is about. */
 const hasFullPodStatus = ({ containerId, containerEventType, podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): boolean =>
-  podOf(podSandboxStatus?.labels ?? {}) !== undefined &&
+  podFromLabels(podSandboxStatus?.labels ?? {}) !== undefined &&
   containerEventType !== ContainerEventType.CONTAINER_DELETED_EVENT &&
   (containerId === podSandboxStatus!.id || containersStatuses.some((c) => c.id === containerId));
 
@@ -66,7 +75,7 @@ export class Pleg {
   readonly #stop = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #hasEventStream = false;
-  #lastList = 0;
+  #lastRelistTime = 0;
   #relistStartedAt: number | undefined;
   #failures = 0;
 
@@ -75,11 +84,11 @@ export class Pleg {
   }
 
   /** Milliseconds since the epoch of the last complete list. */
-  get lastList(): number {
-    return this.#lastList;
+  get lastRelistTime(): number {
+    return this.#lastRelistTime;
   }
 
-  get all(): ReadonlyMap<string, RuntimePod> {
+  get pods(): ReadonlyMap<string, RuntimePod> {
     return this.#pods;
   }
 
@@ -90,7 +99,7 @@ export class Pleg {
   /** Reads all pods once, then follows the runtime. Rejects when the first list keeps failing. */
   async start(): Promise<void> {
     await retry(() => this.relist(), { interval: STARTUP_RETRY_PERIOD, timeout: STARTUP_TIMEOUT, signal: this.#stop.signal });
-    void this.#follow();
+    void this.#watchEvents();
     this.#schedule();
   }
 
@@ -106,15 +115,15 @@ export class Pleg {
     this.#timer = setTimeout(() => {
       this.relist().then(
         () => this.#schedule(),
-        (error: unknown) => this.#failed(error),
+        (error: unknown) => this.#handleError(error),
       );
     }, period);
     this.#timer.unref?.();
   }
 
-  #failed(error: unknown): void {
+  #handleError(error: unknown): void {
     if (this.#stop.signal.aborted) return;
-    const message = rpcMessage(error);
+    const message = formatRpcError(error);
     this.#options.log.info("Failed to list pods from the container runtime; will retry", { err: message }, 2);
     if (++this.#failures >= FAILURE_THRESHOLD) this.#options.onRuntimeError(message);
     this.#schedule(RETRY_PERIOD);
@@ -138,11 +147,11 @@ export class Pleg {
       return pod;
     };
     for (const s of sandboxes.items) {
-      const pod = podOf(s.labels);
+      const pod = podFromLabels(s.labels);
       if (pod) entryFor(pod.uid).sandboxes.push(s);
     }
     for (const c of containers.containers) {
-      const pod = podOf(c.labels);
+      const pod = podFromLabels(c.labels);
       if (pod) entryFor(pod.uid).containers.push(c);
     }
     const changed: string[] = [];
@@ -151,10 +160,10 @@ export class Pleg {
     await Promise.all(
       changed.map(async (uid) => {
         await this.refresh(uid);
-        this.#options.changed(uid);
+        this.#options.onPodChanged(uid);
       }),
     );
-    this.#lastList = Date.now();
+    this.#lastRelistTime = Date.now();
     this.#failures = 0;
     this.#options.onRuntimeError(undefined);
   }
@@ -202,7 +211,7 @@ export class Pleg {
     const present = statuses.filter((s) => s !== undefined);
     const labelSource = newest[0] ?? containers[0];
     const pod: RuntimePod = {
-      ...(labelSource ? podOf(labelSource.labels, newest[0]?.annotations)! : { uid, name: "", namespace: "" }),
+      ...(labelSource ? podFromLabels(labelSource.labels, newest[0]?.annotations)! : { uid, name: "", namespace: "" }),
       sandboxes: present.map(toSandbox),
       containers: newestFirst(found.filter((c) => c !== undefined)),
     };
@@ -211,7 +220,7 @@ export class Pleg {
   }
 
   #updateCache(pod: RuntimePod): void {
-    this.#options.observed?.(pod);
+    this.#options.onPodObserved?.(pod);
     if (pod.sandboxes.length === 0 && pod.containers.length === 0) {
       for (const c of this.#pods.get(pod.uid)?.containers ?? []) this.#exited.delete(c.id);
       this.#pods.delete(pod.uid);
@@ -260,7 +269,7 @@ export class Pleg {
    * Hints that a container of the pod will exit soon. Without an event stream, the pod is polled with backoff up to the
    * relist period.
    */
-  expect(uid: string): void {
+  pollForExit(uid: string): void {
     if (this.#hasEventStream || this.#polledPods.has(uid)) return;
     this.#polledPods.add(uid);
     const before = this.#fingerprints.get(uid);
@@ -269,11 +278,11 @@ export class Pleg {
       try {
         await this.refresh(uid);
       } catch (error) {
-        this.#options.log.info("Failed to get pod status from the container runtime", { uid, err: rpcMessage(error) }, 2);
+        this.#options.log.info("Failed to get pod status from the container runtime", { uid, err: formatRpcError(error) }, 2);
       }
       if (this.#fingerprints.get(uid) !== before) {
         this.#polledPods.delete(uid);
-        this.#options.changed(uid);
+        this.#options.onPodChanged(uid);
       } else schedulePoll();
     };
     const schedulePoll = () => {
@@ -284,15 +293,15 @@ export class Pleg {
     schedulePoll();
   }
 
-  /** Like `expect`, for the pod of a container or sandbox. Unknown IDs are ignored. */
+  /** Like `pollForExit`, for the pod of a container or sandbox. Unknown IDs are ignored. */
   expectExit(id: string): void {
     for (const pod of this.#pods.values()) {
-      if (pod.containers.some((c) => c.id === id) || pod.sandboxes.some((s) => s.id === id)) return this.expect(pod.uid);
+      if (pod.containers.some((c) => c.id === id) || pod.sandboxes.some((s) => s.id === id)) return this.pollForExit(pod.uid);
     }
   }
 
   /** Follows the runtime's event stream until it ends. */
-  async #follow(): Promise<void> {
+  async #watchEvents(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       try {
@@ -304,7 +313,7 @@ export class Pleg {
       } catch (error) {
         this.#hasEventStream = false;
         if (signal.aborted || isUnimplemented(error)) return;
-        this.#options.log.info("Container runtime event stream closed", { err: rpcMessage(error) }, 2);
+        this.#options.log.info("Container runtime event stream closed", { err: formatRpcError(error) }, 2);
       }
       // Fall back to relisting until the stream reconnects.
       this.#hasEventStream = false;
@@ -319,7 +328,7 @@ export class Pleg {
     const reported = await Promise.all(containersStatuses.map((status) => this.#toContainer(status, sandbox.id)));
     const known = this.get(uid);
     const pod: RuntimePod = {
-      ...podOf(podSandboxStatus!.labels, podSandboxStatus!.annotations)!,
+      ...podFromLabels(podSandboxStatus!.labels, podSandboxStatus!.annotations)!,
       sandboxes: [sandbox, ...known.sandboxes.filter((s) => s.id !== sandbox.id)].sort((a, b) => b.createdAt - a.createdAt),
       containers: newestFirst([...reported, ...known.containers.filter((c) => c.sandboxId !== sandbox.id)]),
     };
@@ -332,9 +341,9 @@ export class Pleg {
       // A read in flight may be older or newer than the event, so query the runtime again instead of using the event's status.
       if (this.#reads.has(uid) || !hasFullPodStatus(event)) await this.refresh(uid);
       else await this.#trackRead(uid, this.#podFromEvent(uid, event));
-      this.#options.changed(uid);
+      this.#options.onPodChanged(uid);
     } catch (error) {
-      this.#failed(error);
+      this.#handleError(error);
     }
   }
 }

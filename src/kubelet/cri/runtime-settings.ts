@@ -34,6 +34,6 @@ export async function cgroupDriverOf(cri: Pick<Cri, "runtime">, fallback: Cgroup
 }
 
 /** Whether the runtime gives containers SELinux labels on a machine that has SELinux. */
-export async function labelsContainers(cri: Pick<Cri, "runtime">, runtimeName: string): Promise<boolean> {
+export async function runtimeSupportsSELinux(cri: Pick<Cri, "runtime">, runtimeName: string): Promise<boolean> {
   return runtimeName !== "kubun" && (await containerdConfig(cri))?.enableSelinux !== false;
 }

@@ -10,8 +10,8 @@ import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { openLog } from "./log-file.ts";
 import { parseLogLine } from "./log-format.ts";
 
-const MAX_FILE = 4096;
-const MAX_LOG = 2048;
+const MAX_FILE_BYTES = 4096;
+const MAX_LOG_BYTES = 2048;
 const MAX_LOG_LINES = 80;
 
 /** The path may be in a volume, where a container could create a symbolic link or a FIFO. The flags prevent following or blocking. */
@@ -33,18 +33,18 @@ async function tail(path: string, size: number, openFile = openMessageFile): Pro
 
 async function logTail(path: string): Promise<string> {
   // Each line carries a prefix of some 40 bytes.
-  const text = await tail(path, MAX_LOG + MAX_LOG_LINES * 48, openLog);
+  const text = await tail(path, MAX_LOG_BYTES + MAX_LOG_LINES * 48, openLog);
   const lines = text.split("\n").filter((l) => l !== "");
   const parsed = lines.map((l) => parseLogLine(Buffer.from(l))).filter((l) => l !== undefined);
   const content = parsed.slice(-MAX_LOG_LINES).flatMap((l) => (l.partial ? [l.content] : [l.content, Buffer.from("\n")]));
-  return Buffer.concat(content).subarray(-MAX_LOG).toString("utf8");
+  return Buffer.concat(content).subarray(-MAX_LOG_BYTES).toString("utf8");
 }
 
 async function containerMessage(status: pb.ContainerStatus): Promise<string> {
   const info = containerInfo(status.annotations);
   if (info.terminationMessagePath) {
     const mount = status.mounts.find((m) => resolve("/", m.containerPath) === resolve("/", info.terminationMessagePath));
-    const text = mount ? await tail(mount.hostPath, MAX_FILE) : "";
+    const text = mount ? await tail(mount.hostPath, MAX_FILE_BYTES) : "";
     if (text !== "") return text;
   }
   const fallsBackToLogs = info.terminationMessagePolicy === "FallbackToLogsOnError" && status.exitCode !== 0 && status.logPath !== "";

@@ -26,14 +26,14 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
       events: { event: (about: coreV1.ObjectReference, _: string, reason: string) => void events.push(`${about.name} ${reason}`) },
     } as unknown as PodContext,
     thresholds,
-    transition: 0,
-    maxGrace: 7,
-    storageLimits: true,
+    pressureTransitionPeriod: 0,
+    maxPodGracePeriodSeconds: 7,
+    enforceStorageLimits: true,
     memoryForPods: 1,
-    active: () => pods,
+    activePods: () => pods,
     killPod: (pod, why) => void ended.push([pod.metadata.name!, why]),
     reclaimDisk: async () => void warned.push("reclaimed"),
-    changed: () => void warned.push("changed"),
+    onConditionsChanged: () => void warned.push("changed"),
     warn: (reason, message) => void warned.push(`${reason}: ${message}`),
     log: logger("eviction-test"),
   });
@@ -44,7 +44,7 @@ const pod = (name: string, priority: number) => makePod({ priority, terminationG
 
 test("memory pressure sets the condition and evicts pods one at a time, lowest priority first", async () => {
   const pods = [pod("critical", SYSTEM_CLUSTER_CRITICAL), pod("important", 10), pod("other", 0)];
-  const { manager, ended, warned, events } = node(pods, [{ signal: "memory.available", value: ENDLESS, grace: 0 }]);
+  const { manager, ended, warned, events } = node(pods, [{ signal: "memory.available", value: ENDLESS, gracePeriod: 0 }]);
   await manager.synchronize();
   expect(manager.conditions).toEqual(["MemoryPressure"]);
   expect(warned).toEqual(["changed", "EvictionThresholdMet: Attempting to reclaim memory"]);
@@ -54,7 +54,7 @@ test("memory pressure sets the condition and evicts pods one at a time, lowest p
 });
 
 test("a soft threshold allows a grace period, and disk pressure first reclaims unused data", async () => {
-  const { manager, ended, warned } = node([pod("a", 0)], [{ signal: "nodefs.available", value: ENDLESS, grace: 5000 }]);
+  const { manager, ended, warned } = node([pod("a", 0)], [{ signal: "nodefs.available", value: ENDLESS, gracePeriod: 5000 }]);
   await manager.synchronize(0);
   expect(ended).toEqual([]);
   await manager.synchronize(5000);
@@ -64,7 +64,10 @@ test("a soft threshold allows a grace period, and disk pressure first reclaims u
 });
 
 test("critical pods are never evicted", async () => {
-  const { manager, ended } = node([pod("critical", SYSTEM_CLUSTER_CRITICAL)], [{ signal: "pid.available", value: ENDLESS, grace: 0 }]);
+  const { manager, ended } = node(
+    [pod("critical", SYSTEM_CLUSTER_CRITICAL)],
+    [{ signal: "pid.available", value: ENDLESS, gracePeriod: 0 }],
+  );
   await manager.synchronize();
   expect([manager.conditions, ended]).toEqual([["PIDPressure"], []]);
 });

@@ -4,32 +4,32 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isCritical } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
-import { rpcMessage } from "../cri/client.ts";
-import { type Observations, Pressure, signals, type Threshold, type Verdict } from "../model/thresholds.ts";
+import { formatRpcError } from "../cri/client.ts";
+import { type Observations, PressureTracker, signals, type Threshold, type ThresholdEvaluation } from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
 import { exceededStorageLimit, hasStorageLimits } from "./limits.ts";
-import { imageFsPath, observe, podUsages, storageUsageOf } from "./observe.ts";
+import { imageFsPath, makeSignalObservations, podUsages, storageUsageOf } from "./observe.ts";
 import { evictionMessage, rankForEviction } from "./rank.ts";
 
 export interface EvictionOptions {
   context: PodContext;
   thresholds: readonly Threshold[];
   /** The pressure transition period, in milliseconds. */
-  transition: number;
+  pressureTransitionPeriod: number;
   /** The maximum grace period of soft evictions, in seconds. */
-  maxGrace: number;
+  maxPodGracePeriodSeconds: number;
   /** Whether ephemeral storage limits are enforced. */
-  storageLimits: boolean;
+  enforceStorageLimits: boolean;
   /** Bytes of memory that all pods together may use. */
   memoryForPods: number;
   /** The pods that hold node resources. */
-  active(): readonly coreV1.Pod[];
+  activePods(): readonly coreV1.Pod[];
   /** Evicts a pod. */
   killPod(pod: coreV1.Pod, why: TerminationCause): void;
   /** Removes unused images and containers. */
   reclaimDisk(): Promise<void>;
   /** Called when the node's conditions change. */
-  changed(): void;
+  onConditionsChanged(): void;
   /** Records a Warning event for the Node. */
   warn(reason: string, message: string): void;
   log: Logger;
@@ -47,7 +47,7 @@ const IMMEDIATE_GRACE_SECONDS = 1;
 
 export class EvictionManager {
   readonly #o: EvictionOptions;
-  readonly #pressure: Pressure;
+  readonly #pressure: PressureTracker;
   #conditions: readonly coreV1.NodeConditionType[] = [];
   #imageFs: string | undefined;
   /** Evicted pods that await cleanup. */
@@ -62,7 +62,7 @@ export class EvictionManager {
 
   constructor(options: EvictionOptions) {
     this.#o = options;
-    this.#pressure = new Pressure(options.thresholds, options.transition);
+    this.#pressure = new PressureTracker(options.thresholds, options.pressureTransitionPeriod);
   }
 
   /** The node's pressure conditions. */
@@ -86,7 +86,7 @@ export class EvictionManager {
   }
 
   async #tick(): Promise<void> {
-    const active = new Set(this.#o.active().map((pod) => pod.metadata.uid!));
+    const active = new Set(this.#o.activePods().map((pod) => pod.metadata.uid!));
     if (this.#evictedPods.some((uid) => active.has(uid)) && performance.now() - this.#evictedAt < POD_CLEANUP_TIMEOUT)
       return this.#scheduleTick(POD_CLEANUP_POLL_PERIOD);
     const hadEvictedPods = this.#evictedPods.length > 0;
@@ -95,7 +95,7 @@ export class EvictionManager {
       // Check again right after an eviction.
       await this.synchronize();
     } catch (error) {
-      this.#o.log.warn("Eviction manager: failed to synchronize", { err: rpcMessage(error) });
+      this.#o.log.warn("Eviction manager: failed to synchronize", { err: formatRpcError(error) });
     }
     this.#scheduleTick(this.#evictedPods.length > 0 || hadEvictedPods ? POD_CLEANUP_POLL_PERIOD : PERIOD);
   }
@@ -104,17 +104,17 @@ export class EvictionManager {
   async synchronize(now = performance.now()): Promise<void> {
     const { context, memoryForPods } = this.#o;
     this.#imageFs ??= await imageFsPath(context);
-    const observations = observe(context, this.#imageFs, memoryForPods);
+    const observations = makeSignalObservations(context, this.#imageFs, memoryForPods);
     const verdict = this.#pressure.synchronize(observations, now);
     const before = [...this.#conditions].sort().join();
     this.#conditions = verdict.conditions;
-    if (before !== [...verdict.conditions].sort().join()) this.#o.changed();
-    if (this.#o.storageLimits && (await this.#enforceStorageLimits(this.#imageFs))) return;
+    if (before !== [...verdict.conditions].sort().join()) this.#o.onConditionsChanged();
+    if (this.#o.enforceStorageLimits && (await this.#enforceStorageLimits(this.#imageFs))) return;
     await this.#reclaimOrEvict(verdict, observations, this.#imageFs);
   }
 
   async #enforceStorageLimits(imageFs: string): Promise<boolean> {
-    const limited = this.#o.active().filter(hasStorageLimits);
+    const limited = this.#o.activePods().filter(hasStorageLimits);
     const startedAt = performance.now();
     if (startedAt < this.#nextScanAt) return false;
     const all = await storageUsageOf(this.#o.context, imageFs, limited);
@@ -128,19 +128,21 @@ export class EvictionManager {
     return evictedAny;
   }
 
-  async #reclaimOrEvict({ due: [threshold] }: Verdict, observations: Observations, imageFs: string): Promise<void> {
+  async #reclaimOrEvict({ thresholdsMet: [threshold] }: ThresholdEvaluation, observations: Observations, imageFs: string): Promise<void> {
     if (!threshold) return;
     const { context, log, reclaimDisk, memoryForPods } = this.#o;
     const { resource, condition } = signals[threshold.signal];
     this.#o.warn("EvictionThresholdMet", `Attempting to reclaim ${resource}`);
     if (condition === "DiskPressure") {
-      await reclaimDisk().catch((error: unknown) => log.warn("Eviction manager: failed to reclaim disk space", { err: rpcMessage(error) }));
-      if (this.#pressure.isRelieved(observe(context, imageFs, memoryForPods))) return;
+      await reclaimDisk().catch((error: unknown) =>
+        log.warn("Eviction manager: failed to reclaim disk space", { err: formatRpcError(error) }),
+      );
+      if (this.#pressure.areThresholdsCleared(makeSignalObservations(context, imageFs, memoryForPods))) return;
     }
-    const ranked = rankForEviction(await podUsages(context, imageFs, this.#o.active(), threshold.signal), threshold.signal);
+    const ranked = rankForEviction(await podUsages(context, imageFs, this.#o.activePods(), threshold.signal), threshold.signal);
     for (const podUsage of ranked) {
-      const podGrace = podUsage.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
-      const grace = threshold.grace === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxGrace, podGrace);
+      const podGrace = podUsage.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxPodGracePeriodSeconds;
+      const grace = threshold.gracePeriod === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxPodGracePeriodSeconds, podGrace);
       if (this.#evict(podUsage.pod, { ...evictionMessage(podUsage, threshold, observations), disruption: true }, grace, threshold.signal))
         return;
     }

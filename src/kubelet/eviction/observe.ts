@@ -5,10 +5,10 @@ import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { podsCgroup } from "../model/cgroup-names.ts";
 import type { Observation, Observations, Signal } from "../model/thresholds.ts";
-import { fileSystem } from "../node/machine.ts";
+import { fileSystemCapacity } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import { type PodStorage, podStorage } from "../stats/storage.ts";
-import { processes } from "../stats/summary.ts";
+import { rlimitStats } from "../stats/summary.ts";
 import { type ContainerUsage, containerUsages, podUsage } from "../stats/usage.ts";
 import type { StorageUsage } from "./limits.ts";
 import type { ContainerStats, PodUsage } from "./rank.ts";
@@ -26,8 +26,8 @@ function memory(): Observation {
 }
 
 /** @param memoryForPods bytes of memory that all pods together may use */
-export function observe({ node }: Pick<PodContext, "node">, imageFs: string, memoryForPods: number): Observations {
-  const [nodefs, imagefs, pids] = [fileSystem(node.rootDir), fileSystem(imageFs), processes()];
+export function makeSignalObservations({ node }: Pick<PodContext, "node">, imageFs: string, memoryForPods: number): Observations {
+  const [nodefs, imagefs, pids] = [fileSystemCapacity(node.rootDir), fileSystemCapacity(imageFs), rlimitStats()];
   const pods = cgroupUsage(podsCgroup(node));
   return {
     "memory.available": memory(),

@@ -34,7 +34,7 @@ test("PID pressure ranks by priority first", () => {
 });
 
 test("the eviction message names the resource and the pod's usage", () => {
-  const threshold = { signal: "memory.available", value: 0.1, grace: 0 } as const;
+  const threshold = { signal: "memory.available", value: 0.1, gracePeriod: 0 } as const;
   const seen = { "memory.available": { available: 64 * MIB, capacity: 1000 * MIB } };
   expect(evictionMessage(use("p", 200, "50Mi"), threshold, seen)).toEqual({
     message:

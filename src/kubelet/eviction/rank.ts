@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity } from "../../api/quantity.ts";
 import { podRequests, resourceAmount } from "../../api/rules/resources.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
-import { amountOf, formatAmount, type Observations, type Signal, signals, type Threshold } from "../model/thresholds.ts";
+import { formatAmount, type Observations, resolveThresholdValue, type Signal, signals, type Threshold } from "../model/thresholds.ts";
 
 /** A pod's resource usage. Unknown values are undefined. */
 export interface PodUsage {
@@ -69,7 +69,9 @@ export function evictionMessage({ pod, containers, memory }: PodUsage, threshold
   const annotations: Record<string, string> = {};
   if (observation) {
     const quantity =
-      typeof threshold.value === "string" ? threshold.value : formatAmount(resource, amountOf(threshold.value, observation.capacity));
+      typeof threshold.value === "string"
+        ? threshold.value
+        : formatAmount(resource, resolveThresholdValue(threshold.value, observation.capacity));
     parts.push(`Threshold quantity: ${quantity}, available: ${formatAmount(resource, observation.available)}. `);
   }
   const addUsageMessage = (what: string, used: string, request: string) =>

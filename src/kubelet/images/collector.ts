@@ -2,8 +2,8 @@
 
 import type { Logger } from "../../platform/log.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
-import { type Cri, rpcMessage } from "../cri/client.ts";
-import { fileSystem } from "../node/machine.ts";
+import { type Cri, formatRpcError } from "../cri/client.ts";
+import { fileSystemCapacity } from "../node/machine.ts";
 import type { ImageManager } from "./manager.ts";
 
 const PERIOD = 300_000;
@@ -12,7 +12,7 @@ export interface Candidate {
   id: string;
   size: number;
   /** When the image was last in use or, failing that, first seen, in milliseconds since the epoch. */
-  used: number;
+  lastUsed: number;
 }
 
 export interface CollectorSettings {
@@ -26,12 +26,12 @@ export interface CollectorSettings {
 }
 
 /** Selects images to delete, least recently used first, until `bytes` are free. Skips images used within `age` milliseconds. */
-export function choose(candidates: readonly Candidate[], bytes: number, now: number, age: number): string[] {
+export function selectImagesToDelete(candidates: readonly Candidate[], bytes: number, now: number, age: number): string[] {
   const chosen: string[] = [];
   let freed = 0;
-  for (const c of [...candidates].sort((a, b) => a.used - b.used)) {
+  for (const c of [...candidates].sort((a, b) => a.lastUsed - b.lastUsed)) {
     if (freed >= bytes) break;
-    if (now - c.used < age) continue;
+    if (now - c.lastUsed < age) continue;
     chosen.push(c.id);
     freed += c.size;
   }
@@ -40,12 +40,12 @@ export function choose(candidates: readonly Candidate[], bytes: number, now: num
 
 export class ImageCollector {
   readonly #cri: Cri;
-  readonly #images: Pick<ImageManager, "lastUsed" | "records">;
+  readonly #images: Pick<ImageManager, "lastUsed" | "pullRecords">;
   readonly #log: Logger;
   readonly #settings: CollectorSettings;
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  constructor(cri: Cri, images: Pick<ImageManager, "lastUsed" | "records">, settings: CollectorSettings, log: Logger) {
+  constructor(cri: Cri, images: Pick<ImageManager, "lastUsed" | "pullRecords">, settings: CollectorSettings, log: Logger) {
     this.#settings = settings;
     this.#cri = cri;
     this.#images = images;
@@ -54,7 +54,7 @@ export class ImageCollector {
 
   start(): void {
     this.#timer = setInterval(() => {
-      this.collect().catch((error: unknown) => this.#log.warn("Image garbage collection failed", { err: rpcMessage(error) }));
+      this.collect().catch((error: unknown) => this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) }));
     }, PERIOD);
     this.#timer.unref?.();
   }
@@ -85,7 +85,7 @@ export class ImageCollector {
     for (const i of images) if (isUsed(i) || !this.#images.lastUsed.has(i.id)) this.#images.lastUsed.set(i.id, now);
     const present = new Set(images.map((i) => i.id));
     for (const id of this.#images.lastUsed.keys()) if (!present.has(id)) this.#images.lastUsed.delete(id);
-    this.#images.records.prune(present, now);
+    this.#images.pullRecords.prune(present, now);
 
     const candidates: Candidate[] = [];
     for (const { id, size } of images.filter((i) => !i.pinned && !isUsed(i))) {
@@ -93,14 +93,19 @@ export class ImageCollector {
       if (maxAge > 0 && now - lastUsed > maxAge) {
         this.#log.info("Removing image that was unused for too long", { image: id });
         await this.#cri.image.removeImage({ image: { image: id } });
-      } else candidates.push({ id, size: Number(size), used: lastUsed });
+      } else candidates.push({ id, size: Number(size), lastUsed });
     }
 
     const mountpoint = info.imageFilesystems[0]?.fsId?.mountpoint;
     if (!mountpoint) return;
-    const { total, available } = fileSystem(mountpoint);
+    const { total, available } = fileSystemCapacity(mountpoint);
     if (!all && (high === 100 || total === 0 || 100 * (1 - available / total) < high)) return;
-    for (const id of choose(candidates, all ? Number.POSITIVE_INFINITY : total * (1 - low / 100) - available, now, all ? 0 : age)) {
+    for (const id of selectImagesToDelete(
+      candidates,
+      all ? Number.POSITIVE_INFINITY : total * (1 - low / 100) - available,
+      now,
+      all ? 0 : age,
+    )) {
       this.#log.info("Removing image to free bytes", { image: id });
       await this.#cri.image.removeImage({ image: { image: id } });
     }

@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseReference } from "../../api/rules/image-reference.ts";
-import type { SecretUse } from "./pull-records.ts";
+import type { ImagePullSecret } from "./pull-records.ts";
 
 interface AuthEntry {
   username?: string;
@@ -33,7 +33,7 @@ export interface Auth {
 /** A registry credential and its Secret. Node credentials have no Secret. */
 export interface Credential {
   auth: Auth;
-  secret?: SecretUse;
+  secret?: ImagePullSecret;
 }
 
 /** Parses an image pull Secret. Throws an Error naming the Secret if it is malformed. */
@@ -60,7 +60,7 @@ export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
 
 const hubNames = new Set(["docker.io", "index.docker.io", "registry-1.docker.io"]);
 
-export function matches(key: string, host: string, path: string): boolean {
+export function registryPatternMatches(key: string, host: string, path: string): boolean {
   const [keyHost, ...keyPath] = key
     .replace(/^https?:\/\//, "")
     .replace(/\/(v1|v2)\/?$/, "")
@@ -108,7 +108,7 @@ export function credentialsFor(image: string, configs: readonly DockerConfig[]):
   const found: { key: string; credential: Credential }[] = [];
   for (const { uid, namespace, name, registries } of configs) {
     for (const [key, entry] of Object.entries(registries)) {
-      if (!matches(key, host, path)) continue;
+      if (!registryPatternMatches(key, host, path)) continue;
       const auth = authOf(entry);
       found.push({ key, credential: { auth, secret: { uid, namespace, name, credentialHash: hashOf(auth) } } });
     }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { choose } from "./collector.ts";
+import { selectImagesToDelete } from "./collector.ts";
 import { credentialsFor, type DockerConfig, dockerConfig } from "./credentials.ts";
-import { checkedImage, goDuration } from "./manager.ts";
+import { applyDefaultImageTag, goDuration } from "./manager.ts";
 
 describe("image names", () => {
   const cases: [string, string][] = [
@@ -11,9 +11,9 @@ describe("image names", () => {
     [`a@sha256:${"0".repeat(64)}`, `a@sha256:${"0".repeat(64)}`],
     ["kubun.dev/bun", "kubun.dev/bun:latest"],
   ];
-  for (const [name, expected] of cases) test(`${name} is ${expected}`, () => expect(checkedImage(name)).toBe(expected));
+  for (const [name, expected] of cases) test(`${name} is ${expected}`, () => expect(applyDefaultImageTag(name)).toBe(expected));
   test("invalid names are rejected", () => {
-    for (const name of ["", " x", "a/B:1", "-x"]) expect(() => checkedImage(name)).toThrow("couldn't parse image name");
+    for (const name of ["", " x", "a/B:1", "-x"]) expect(() => applyDefaultImageTag(name)).toThrow("couldn't parse image name");
   });
 });
 
@@ -59,10 +59,10 @@ test("durations read as Go prints them", () => {
 test("least recently used images are collected first, and recent ones are kept", () => {
   const now = 1_000_000;
   const candidates = [
-    { id: "young", size: 100, used: now - 1000 },
-    { id: "old", size: 10, used: 0 },
-    { id: "middle", size: 10, used: now - 500_000 },
+    { id: "young", size: 100, lastUsed: now - 1000 },
+    { id: "old", size: 10, lastUsed: 0 },
+    { id: "middle", size: 10, lastUsed: now - 500_000 },
   ];
-  expect(choose(candidates, 5, now, 120_000)).toEqual(["old"]);
-  expect(choose(candidates, 1000, now, 120_000)).toEqual(["old", "middle"]);
+  expect(selectImagesToDelete(candidates, 5, now, 120_000)).toEqual(["old"]);
+  expect(selectImagesToDelete(candidates, 1000, now, 120_000)).toEqual(["old", "middle"]);
 });

@@ -6,10 +6,10 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InvalidReference, parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
 import { Backoff } from "../../pod/backoff.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
-import { type Cri, rpcMessage } from "../cri/client.ts";
+import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
 import { type Credential, credentialsFor, type DockerConfig } from "./credentials.ts";
-import type { PullRecords, SecretUse } from "./pull-records.ts";
+import type { ImagePullSecret, PullRecords } from "./pull-records.ts";
 
 /** An error that keeps a container waiting. `reason` appears in the container's status. */
 export class WaitError extends Error {
@@ -24,7 +24,7 @@ export class WaitError extends Error {
   }
 }
 
-export interface ImageFound {
+export interface ResolvedImage {
   /** The image reference for CreateContainer. */
   ref: string;
   user: ImageUser;
@@ -46,7 +46,7 @@ const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 300_000;
 
 /** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
-export function checkedImage(image: string): string {
+export function applyDefaultImageTag(image: string): string {
   try {
     parseReference(image);
   } catch (error) {
@@ -66,58 +66,58 @@ export const goDuration = (ms: number): string => formatDuration(Math.trunc(ms) 
 /** A pulled image and the Secret that was used, if any. */
 interface Pulled {
   ref: string;
-  secret?: SecretUse;
+  secret?: ImagePullSecret;
 }
 
 /** Credentials of the node, which every pod on it may use. */
-export interface Providers {
+export interface NodeCredentialSource {
   credentialsFor(image: string): Promise<Credential[]>;
 }
 
 /** Wraps an image pull, so that the node can set up what the pull needs. */
-export type AroundPull = <T>(image: string, pull: () => Promise<T>) => Promise<T>;
+export type PullWrapper = <T>(image: string, pull: () => Promise<T>) => Promise<T>;
 
 export class ImageManager {
   readonly #cri: Cri;
-  readonly #providers: Providers | undefined;
-  readonly #aroundPull: AroundPull;
+  readonly #providers: NodeCredentialSource | undefined;
+  readonly #aroundPull: PullWrapper;
   readonly #backoff = new Backoff(INITIAL_BACKOFF, MAX_BACKOFF);
   readonly #errors = new Map<string, string>();
   /** Pulls under way, so that two pods don't pull the same image twice. */
   readonly #pulls = new Map<string, Promise<Pulled>>();
   /** The pull records, which say which credentials may use which image. */
-  readonly records: PullRecords;
+  readonly pullRecords: PullRecords;
   /** When each image was last used by a container, for the garbage collector. */
   readonly lastUsed = new Map<string, number>();
 
-  constructor(cri: Cri, records: PullRecords, providers?: Providers, aroundPull: AroundPull = (_, pull) => pull()) {
+  constructor(cri: Cri, records: PullRecords, providers?: NodeCredentialSource, aroundPull: PullWrapper = (_, pull) => pull()) {
     this.#aroundPull = aroundPull;
     this.#providers = providers;
     this.#cri = cri;
-    this.records = records;
+    this.pullRecords = records;
   }
 
   /** Resolves with the image once it is present on the node. Throws WaitError. */
-  async ensure(request: ImageRequest): Promise<ImageFound> {
+  async ensure(request: ImageRequest): Promise<ResolvedImage> {
     const { container, record } = request;
     const image = container.image ?? "";
     const policy = container.imagePullPolicy ?? "IfNotPresent";
     let name: string;
     try {
-      name = checkedImage(image);
+      name = applyDefaultImageTag(image);
     } catch (error) {
       record("Warning", "InspectFailed", (error as Error).message);
       throw error;
     }
     const present = await this.#status(name, request).catch((error: unknown) => {
-      const message = `Failed to inspect image ${JSON.stringify(image)}: ${rpcMessage(error)}`;
+      const message = `Failed to inspect image ${JSON.stringify(image)}: ${formatRpcError(error)}`;
       record("Warning", "InspectFailed", message);
       throw new WaitError("ImageInspectError", message, { cause: error });
     });
     // Resolve credentials at most once, because each lookup reports missing Secrets.
     const credentials = present || policy !== "Never" ? credentialsFor(name, await request.credentials()) : [];
     const secrets = credentials.flatMap((c) => c.secret ?? []);
-    if (present && policy !== "Always" && this.records.allows(name, repository(parseReference(name)), present.ref, secrets)) {
+    if (present && policy !== "Always" && this.pullRecords.isAccessible(name, repository(parseReference(name)), present.ref, secrets)) {
       record("Normal", "Pulled", `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`);
       return present;
     }
@@ -131,7 +131,7 @@ export class ImageManager {
     return this.#pull(name, credentials, request);
   }
 
-  async #pull(name: string, credentials: readonly Credential[], request: ImageRequest): Promise<ImageFound> {
+  async #pull(name: string, credentials: readonly Credential[], request: ImageRequest): Promise<ResolvedImage> {
     const { pod, container, record, signal } = request;
     const quoted = JSON.stringify(container.image);
     const key = `${pod.metadata.uid}_${container.image}`;
@@ -159,11 +159,11 @@ export class ImageManager {
       return found;
     } catch (error) {
       if (signal.aborted) throw error;
-      const message = `failed to pull image ${quoted}: ${rpcMessage(error)}`;
-      record("Warning", "Failed", `Failed to pull image ${quoted}: ${rpcMessage(error)}`);
+      const message = `failed to pull image ${quoted}: ${formatRpcError(error)}`;
+      record("Warning", "Failed", `Failed to pull image ${quoted}: ${formatRpcError(error)}`);
       this.#backoff.next(key, performance.now());
-      this.#errors.set(key, rpcMessage(error));
-      throw new WaitError("ErrImagePull", rpcMessage(error) || message, {
+      this.#errors.set(key, formatRpcError(error));
+      throw new WaitError("ErrImagePull", formatRpcError(error) || message, {
         retryAfter: this.#backoff.remainingSinceUpdate(key, performance.now()),
         cause: error,
       });
@@ -175,7 +175,7 @@ export class ImageManager {
     let pulled: Pulled | undefined;
     try {
       // If the pull intent cannot be recorded, the pull does not start.
-      this.records.begin(name);
+      this.pullRecords.recordPullIntent(name);
       let pull = this.#pulls.get(key);
       if (!pull) {
         pull = this.#aroundPull(name, () => this.#pullWithCredentials(name, credentials, request)).finally(() => this.#pulls.delete(key));
@@ -184,7 +184,7 @@ export class ImageManager {
       pulled = await pull;
       return pulled.ref;
     } finally {
-      this.records.end(name, repository(parseReference(name)), pulled?.ref, pulled?.secret);
+      this.pullRecords.recordPullResult(name, repository(parseReference(name)), pulled?.ref, pulled?.secret);
     }
   }
 
@@ -205,7 +205,7 @@ export class ImageManager {
     throw failure;
   }
 
-  async #status(name: string, request: ImageRequest): Promise<(ImageFound & { size: bigint }) | undefined> {
+  async #status(name: string, request: ImageRequest): Promise<(ResolvedImage & { size: bigint }) | undefined> {
     const { image } = await this.#cri.image.imageStatus({ image: { image: name, runtimeHandler: request.runtimeHandler } });
     if (!image) return undefined;
     this.lastUsed.set(image.id, Date.now());

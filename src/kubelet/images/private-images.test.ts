@@ -115,7 +115,7 @@ test("a pull is remembered after a restart, even if its record is corrupt or mis
   expect((await start(image))[0]).toBe("ErrImagePull");
 
   // The kubelet crashed between the pull and the record.
-  new PullRecords(root).begin("reg.test/private:2");
+  new PullRecords(root).recordPullIntent("reg.test/private:2");
   runtime.images.add("sha256:reg.test/private:2");
   expect((await start("reg.test/private:2"))[0]).toBe("ErrImagePull");
   expect((await start("reg.test/private:2", [secret("a", "right")]))[0]).toBe("there");

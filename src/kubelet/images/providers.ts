@@ -3,7 +3,7 @@ import { parseDuration } from "../../api/codec/time.ts";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
-import { authOf, type Credential, type DockerConfig, matches } from "./credentials.ts";
+import { authOf, type Credential, type DockerConfig, registryPatternMatches } from "./credentials.ts";
 import type { Provider } from "./provider-config.ts";
 
 /** Timeout of a plugin, in milliseconds. */
@@ -49,7 +49,7 @@ export class CredentialProviders {
   async credentialsFor(image: string, now = Date.now()): Promise<Credential[]> {
     for (const [key, { until }] of this.#cache) if (until <= now) this.#cache.delete(key);
     const { domain, path } = parseReference(image);
-    const matchesImage = (pattern: string) => matches(pattern, domain, path);
+    const matchesImage = (pattern: string) => registryPatternMatches(pattern, domain, path);
     const responses = await Promise.all(
       this.#providers.filter((p) => p.matchImages.some(matchesImage)).map((p) => this.#lookUp(p, image, now)),
     );

@@ -7,7 +7,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { readJson, readText, writeAtomic } from "../../platform/files.ts";
 
 /** A Secret that a registry has accepted. */
-export interface SecretUse {
+export interface ImagePullSecret {
   uid: string;
   namespace: string;
   name: string;
@@ -18,7 +18,7 @@ export interface SecretUse {
 interface Access {
   /** The image was pulled without a Secret, so all pods on the node may use it. */
   nodePodsAccessible?: boolean;
-  kubernetesSecrets?: SecretUse[];
+  kubernetesSecrets?: ImagePullSecret[];
 }
 
 interface PulledRecord {
@@ -51,7 +51,7 @@ function remove(directory: string, name: string): void {
   }
 }
 
-const isSameSecret = (a: SecretUse, b: SecretUse) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
+const isSameSecret = (a: ImagePullSecret, b: ImagePullSecret) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
 
 /** The directory of the records, relative to the kubelet's root. The name is upstream's. */
 export const IMAGE_MANAGER_DIR = "image_manager";
@@ -84,13 +84,13 @@ export class PullRecords {
   }
 
   /** Records the intent before a pull, so that the image counts as pulled even if the kubelet crashes. */
-  begin(image: string): void {
+  recordPullIntent(image: string): void {
     this.#running.set(image, (this.#running.get(image) ?? 0) + 1);
     write(this.#pullingDir, image, { kind: "ImagePullIntent", apiVersion: API_VERSION, image });
   }
 
   /** Records the result of a pull: the image `ref` and the Secret that was used, if any. */
-  end(image: string, repository: string, ref?: string, secret?: SecretUse): void {
+  recordPullResult(image: string, repository: string, ref?: string, secret?: ImagePullSecret): void {
     if (ref !== undefined)
       this.#grant(repository, ref, secret === undefined ? { nodePodsAccessible: true } : { kubernetesSecrets: [secret] });
     const left = (this.#running.get(image) ?? 1) - 1;
@@ -102,7 +102,7 @@ export class PullRecords {
   }
 
   /** Whether a pod with these Secrets may use a local image without authenticating to the registry. */
-  allows(image: string, repository: string, ref: string, secrets: readonly SecretUse[]): boolean {
+  isAccessible(image: string, repository: string, ref: string, secrets: readonly ImagePullSecret[]): boolean {
     if (this.#settings.imagePullCredentialsVerificationPolicy === "NeverVerify") return true;
     const record = this.#record(ref);
     if (record === undefined)

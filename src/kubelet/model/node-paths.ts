@@ -3,9 +3,9 @@ import { join, relative, resolve } from "node:path";
 
 export interface PathMapping {
   /** The well-known path, as it appears in pod specs. */
-  readonly usual: string;
+  readonly wellKnownPath: string;
   /** The path on the machine, without symbolic links. */
-  readonly actual: string;
+  readonly perNodePath: string;
 }
 
 /** Whether `path` is `dir` or below it. Both are absolute and normalized. */
@@ -14,10 +14,10 @@ export const isWithin = (path: string, dir: string): boolean => path === dir || 
 export class NodePaths {
   readonly #mappings: readonly PathMapping[];
   /** Creates an empty host directory at a well-known path, on which containers mount the per-node directory. Returns false on failure. */
-  readonly ensureMountPoint: (usual: string) => boolean;
+  readonly ensureMountPoint: (wellKnownPath: string) => boolean;
 
   /** With no mappings, all paths are used unchanged. */
-  constructor(mappings: readonly PathMapping[] = [], ensureMountPoint: (usual: string) => boolean = () => false) {
+  constructor(mappings: readonly PathMapping[] = [], ensureMountPoint: (wellKnownPath: string) => boolean = () => false) {
     this.#mappings = mappings;
     this.ensureMountPoint = ensureMountPoint;
   }
@@ -26,26 +26,28 @@ export class NodePaths {
   mappingOf(path: string): PathMapping | undefined {
     const clean = resolve("/", path);
     // Do not translate a path twice: a per-node directory may itself be inside a well-known directory.
-    if (this.#mappings.some(({ actual }) => isWithin(clean, actual))) return undefined;
-    return this.#mappings.find(({ usual }) => isWithin(clean, usual));
+    if (this.#mappings.some(({ perNodePath }) => isWithin(clean, perNodePath))) return undefined;
+    return this.#mappings.find(({ wellKnownPath }) => isWithin(clean, wellKnownPath));
   }
 
   /** Translates a well-known path from a pod spec to its per-node location on the host. */
-  actual(path: string): string {
+  toPerNodePath(path: string): string {
     const mapping = this.mappingOf(path);
-    return mapping ? join(mapping.actual, relative(mapping.usual, resolve("/", path))) : path;
+    return mapping ? join(mapping.perNodePath, relative(mapping.wellKnownPath, resolve("/", path))) : path;
   }
 
   /** Translates a per-node host path back to the well-known path that pods use. */
-  usual(path: string): string {
+  toWellKnownPath(path: string): string {
     // Sort the longest first, because the pod logs are inside the kubelet's directory.
-    const [mapping] = this.#mappings.filter(({ actual }) => isWithin(path, actual)).sort((a, b) => b.actual.length - a.actual.length);
-    return mapping ? join(mapping.usual, relative(mapping.actual, path)) : path;
+    const [mapping] = this.#mappings
+      .filter(({ perNodePath }) => isWithin(path, perNodePath))
+      .sort((a, b) => b.perNodePath.length - a.perNodePath.length);
+    return mapping ? join(mapping.wellKnownPath, relative(mapping.perNodePath, path)) : path;
   }
 
   /** Returns the mappings whose well-known path is below a host directory, such as /var/log. */
-  below(dir: string): PathMapping[] {
+  mappingsBelow(dir: string): PathMapping[] {
     const clean = resolve("/", dir);
-    return this.#mappings.filter(({ usual }) => usual !== clean && isWithin(usual, clean));
+    return this.#mappings.filter(({ wellKnownPath }) => wellKnownPath !== clean && isWithin(wellKnownPath, clean));
   }
 }

@@ -1,12 +1,12 @@
 export interface StartCount {
-  tried: number;
+  attempted: number;
   failed: number;
 }
 
 /** Counts sandbox starts, in total and for pods with user namespaces. */
 export class StartCounts {
-  readonly pods: StartCount = { tried: 0, failed: 0 };
-  readonly userNamespaced: StartCount = { tried: 0, failed: 0 };
+  readonly pods: StartCount = { attempted: 0, failed: 0 };
+  readonly userNamespaced: StartCount = { attempted: 0, failed: 0 };
 
   add({ hostUsers }: { hostUsers?: boolean }, what: keyof StartCount): void {
     this.pods[what]++;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Pressure, type ThresholdSettings, thresholdsOf } from "./thresholds.ts";
+import { PressureTracker, type ThresholdSettings, thresholdsOf } from "./thresholds.ts";
 
 const settings = (some: Partial<ThresholdSettings>): ThresholdSettings => ({
   evictionHard: {},
@@ -34,30 +34,30 @@ test("0 % and 100 % turn a threshold off", () => {
 });
 
 test("a hard threshold is met at once, and its condition stays for the transition period", () => {
-  const pressure = new Pressure(thresholdsOf(settings({ evictionHard: { "memory.available": "10%" } })), 30 * SECOND);
-  expect(pressure.synchronize(memory(100), 0)).toEqual({ conditions: [], due: [] });
-  const { conditions, due } = pressure.synchronize(memory(99), 10 * SECOND);
-  expect([conditions, due.length]).toEqual([["MemoryPressure"], 1]);
-  expect(pressure.synchronize(memory(500), 20 * SECOND)).toEqual({ conditions: ["MemoryPressure"], due: [] });
-  expect(pressure.synchronize(memory(500), 40 * SECOND)).toEqual({ conditions: [], due: [] });
+  const pressure = new PressureTracker(thresholdsOf(settings({ evictionHard: { "memory.available": "10%" } })), 30 * SECOND);
+  expect(pressure.synchronize(memory(100), 0)).toEqual({ conditions: [], thresholdsMet: [] });
+  const { conditions, thresholdsMet } = pressure.synchronize(memory(99), 10 * SECOND);
+  expect([conditions, thresholdsMet.length]).toEqual([["MemoryPressure"], 1]);
+  expect(pressure.synchronize(memory(500), 20 * SECOND)).toEqual({ conditions: ["MemoryPressure"], thresholdsMet: [] });
+  expect(pressure.synchronize(memory(500), 40 * SECOND)).toEqual({ conditions: [], thresholdsMet: [] });
 });
 
 test("a soft threshold must be met for its whole grace period", () => {
   const soft = settings({ evictionSoft: { "memory.available": "200" }, evictionSoftGracePeriod: { "memory.available": "20s" } });
-  const pressure = new Pressure(thresholdsOf(soft), 0);
-  const due = (available: number, at: number) => pressure.synchronize(memory(available), at * SECOND).due.length;
+  const pressure = new PressureTracker(thresholdsOf(soft), 0);
+  const due = (available: number, at: number) => pressure.synchronize(memory(available), at * SECOND).thresholdsMet.length;
   expect([due(150, 0), due(300, 10), due(150, 20), due(150, 30), due(150, 40)]).toEqual([0, 0, 0, 0, 1]);
 });
 
 test("evictions continue until the minimum reclaim is reached", () => {
   const given = settings({ evictionHard: { "memory.available": "100" }, evictionMinimumReclaim: { "memory.available": "50" } });
-  const pressure = new Pressure(thresholdsOf(given), 0);
-  const due = (available: number, at: number) => pressure.synchronize(memory(available), at).due.length;
+  const pressure = new PressureTracker(thresholdsOf(given), 0);
+  const due = (available: number, at: number) => pressure.synchronize(memory(available), at).thresholdsMet.length;
   expect([due(120, 0), due(90, 1), due(120, 2), due(150, 3), due(120, 4)]).toEqual([0, 1, 1, 0, 0]);
 });
 
 test("memory pressure takes precedence", () => {
-  const pressure = new Pressure(thresholdsOf(settings({ evictionHard: { "pid.available": "50%", "memory.available": "50%" } })), 0);
-  const { due } = pressure.synchronize({ ...memory(1), "pid.available": { available: 1, capacity: 100 } }, 0);
-  expect(due.map((t) => t.signal)).toEqual(["memory.available", "pid.available"]);
+  const pressure = new PressureTracker(thresholdsOf(settings({ evictionHard: { "pid.available": "50%", "memory.available": "50%" } })), 0);
+  const { thresholdsMet } = pressure.synchronize({ ...memory(1), "pid.available": { available: 1, capacity: 100 } }, 0);
+  expect(thresholdsMet.map((t) => t.signal)).toEqual(["memory.available", "pid.available"]);
 });

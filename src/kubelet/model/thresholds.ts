@@ -22,15 +22,15 @@ export const signals = {
 export type Signal = keyof typeof signals;
 
 /** A quantity, or a fraction of the capacity from 0 to 1. */
-export type Amount = string | number;
+export type ThresholdValue = string | number;
 
 export interface Threshold {
   signal: Signal;
-  value: Amount;
+  value: ThresholdValue;
   /** The grace period of a soft threshold, in milliseconds; 0 for a hard threshold. */
-  grace: number;
+  gracePeriod: number;
   /** The amount to reclaim beyond `value` before the threshold clears. */
-  minReclaim?: Amount;
+  minReclaim?: ThresholdValue;
 }
 
 export interface ThresholdSettings {
@@ -53,17 +53,17 @@ const parsePercentage = (text: string): number | undefined => {
   return percent / 100;
 };
 
-function threshold(name: string, text: string, grace: number): Threshold[] {
+function threshold(name: string, text: string, gracePeriod: number): Threshold[] {
   const signal = signalOf(name);
   const fraction = parsePercentage(text);
   if (fraction === undefined) {
     if (compareQuantity(text, 0) <= 0) throw new Error(`eviction threshold ${signal} must be positive: ${text}`);
-    return [{ signal, value: canonicalQuantity(text), grace }];
+    return [{ signal, value: canonicalQuantity(text), gracePeriod }];
   }
   if (fraction < 0) throw new Error(`eviction percentage threshold ${signal} must be >= 0%: ${text}`);
   if (fraction > 1) throw new Error(`eviction percentage threshold ${signal} must be <= 100%: ${text}`);
   // 0% and 100% disable the threshold.
-  return fraction === 0 || fraction === 1 ? [] : [{ signal, value: fraction, grace }];
+  return fraction === 0 || fraction === 1 ? [] : [{ signal, value: fraction, gracePeriod }];
 }
 
 function graceOf(signal: string, periods: Readonly<Record<string, string>>): number {
@@ -97,7 +97,7 @@ export function thresholdsOf(settings: ThresholdSettings): Threshold[] {
 export const withAllocatable = (thresholds: readonly Threshold[]): Threshold[] => [
   ...thresholds,
   ...thresholds
-    .filter((t) => t.signal === "memory.available" && t.grace === 0)
+    .filter((t) => t.signal === "memory.available" && t.gracePeriod === 0)
     .map((t) => ({ ...t, signal: "allocatableMemory.available" as const })),
 ];
 
@@ -109,7 +109,7 @@ export interface Observation {
 export type Observations = Partial<Record<Signal, Observation>>;
 
 /** Resolves an amount to bytes or a count. */
-export const amountOf = (value: Amount, capacity: number): number =>
+export const resolveThresholdValue = (value: ThresholdValue, capacity: number): number =>
   typeof value === "number" ? Math.trunc(capacity * value) : toValue(value);
 
 /** Formats an amount for messages. */
@@ -119,49 +119,51 @@ export const formatAmount = (resource: string, amount: number): string =>
 function isMet({ signal, value, minReclaim }: Threshold, observations: Observations, withReclaim: boolean): boolean {
   const at = observations[signal];
   if (!at) return false;
-  const reclaim = withReclaim && minReclaim !== undefined ? amountOf(minReclaim, at.capacity) : 0;
-  return amountOf(value, at.capacity) + reclaim > at.available;
+  const reclaim = withReclaim && minReclaim !== undefined ? resolveThresholdValue(minReclaim, at.capacity) : 0;
+  return resolveThresholdValue(value, at.capacity) + reclaim > at.available;
 }
 
-const keyOf = ({ signal, value, grace }: Threshold) => `${signal}<${value}/${grace}`;
+const keyOf = ({ signal, value, gracePeriod }: Threshold) => `${signal}<${value}/${gracePeriod}`;
 
 /** The result of evaluating the thresholds. */
-export interface Verdict {
+export interface ThresholdEvaluation {
   conditions: coreV1.NodeConditionType[];
   /** Thresholds that require an eviction, memory first. */
-  due: Threshold[];
+  thresholdsMet: Threshold[];
 }
 
 /** Tracks the grace periods of thresholds and the transition periods of node conditions. */
-export class Pressure {
+export class PressureTracker {
   readonly #thresholds: readonly Threshold[];
-  readonly #transition: number;
+  readonly #transitionPeriod: number;
   /** When each threshold was first met. */
   #firstObservedAt = new Map<string, { threshold: Threshold; at: number }>();
-  #due: Threshold[] = [];
+  #thresholdsMet: Threshold[] = [];
   readonly #lastSeen = new Map<coreV1.NodeConditionType, number>();
 
   /** @param transition milliseconds for which a pressure condition stays true after its threshold was last met */
   constructor(thresholds: readonly Threshold[], transition: number) {
     this.#thresholds = thresholds;
-    this.#transition = transition;
+    this.#transitionPeriod = transition;
   }
 
-  synchronize(observations: Observations, now: number): Verdict {
-    const previouslyMet = new Set(this.#due.map(keyOf));
+  synchronize(observations: Observations, now: number): ThresholdEvaluation {
+    const previouslyMet = new Set(this.#thresholdsMet.map(keyOf));
     const met = this.#thresholds.filter(
       (t) => isMet(t, observations, false) || (previouslyMet.has(keyOf(t)) && isMet(t, observations, true)),
     );
     this.#firstObservedAt = new Map(met.map((t) => [keyOf(t), { threshold: t, at: this.#firstObservedAt.get(keyOf(t))?.at ?? now }]));
     for (const { signal } of met) this.#lastSeen.set(signals[signal].condition, now);
-    const conditions = [...this.#lastSeen].filter(([, at]) => now - at < this.#transition || at === now).map(([type]) => type);
-    this.#due = [...this.#firstObservedAt.values()].filter(({ threshold: t, at }) => now - at >= t.grace).map(({ threshold: t }) => t);
+    const conditions = [...this.#lastSeen].filter(([, at]) => now - at < this.#transitionPeriod || at === now).map(([type]) => type);
+    this.#thresholdsMet = [...this.#firstObservedAt.values()]
+      .filter(({ threshold: t, at }) => now - at >= t.gracePeriod)
+      .map(({ threshold: t }) => t);
     const isMemory = (t: Threshold) => signals[t.signal].resource === "memory";
-    return { conditions, due: [...this.#due.filter(isMemory), ...this.#due.filter((t) => !isMemory(t))] };
+    return { conditions, thresholdsMet: [...this.#thresholdsMet.filter(isMemory), ...this.#thresholdsMet.filter((t) => !isMemory(t))] };
   }
 
   /** Whether reclaiming resources has cleared all thresholds. */
-  isRelieved(observations: Observations): boolean {
+  areThresholdsCleared(observations: Observations): boolean {
     return !this.#thresholds.some((t) => isMet(t, observations, true));
   }
 }

@@ -7,7 +7,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Cri } from "../cri/client.ts";
 import { KubeletTestApi } from "../testing/api.ts";
 import { NodeAgent } from "./agent.ts";
-import { machine } from "./machine.ts";
+import { readMachineInfo } from "./machine.ts";
 
 const target = { ...nodes, name: "n1" };
 const cri = {
@@ -26,7 +26,7 @@ beforeEach(async () => {
     cri,
     events: { event() {} },
     log: logger("agent-test"),
-    machine: machine(),
+    machine: readMachineInfo(),
     name: "n1",
     ips: ["10.0.0.1"],
     findIP: () => address,
@@ -38,10 +38,10 @@ beforeEach(async () => {
     port: () => 10250,
     runtimeVersion: "test://1",
     allocatable: {},
-    pressure: () => [],
+    pressureConditions: () => [],
     devices: () => ({ capacity: {}, allocatable: {} }),
     volumesInUse: async () => [],
-    problems: () => [],
+    notReadyReasons: () => [],
   });
   await agent.start();
   await agent.update();
@@ -80,11 +80,11 @@ test("an unchanged node is not patched, whatever the order of its conditions", a
 test("a node stays ready while its runtime is slow, for half a minute", async () => {
   using _status = spyOn(cri.runtime, "status").mockImplementation(() => Promise.reject(new RpcError(Code.DeadlineExceeded, "too late")));
   await agent.update();
-  expect(agent.problems).toEqual([]);
+  expect(agent.notReadyReasons).toEqual([]);
   const now = performance.now.bind(performance);
   using _clock = spyOn(performance, "now").mockImplementation(() => now() + 31_000);
   await agent.update();
-  expect(agent.problems).toEqual([expect.stringContaining("container runtime is down")]);
+  expect(agent.notReadyReasons).toEqual([expect.stringContaining("container runtime is down")]);
 });
 
 test("the Node follows the machine's address", async () => {

@@ -9,8 +9,8 @@ import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { type Cri, isDeadlineExceeded, rpcMessage } from "../cri/client.ts";
-import { fileSystem, type Machine } from "./machine.ts";
+import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
+import { fileSystemCapacity, type Machine } from "./machine.ts";
 import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";
 
 const LEASE_NAMESPACE = "kube-node-lease";
@@ -20,7 +20,7 @@ const STATUS_PERIOD = 10_000;
 /** Milliseconds between reports of an unchanged status. */
 const REPORT_PERIOD = 300_000;
 /** Milliseconds to reuse the runtime's last status while Status calls time out, as upstream. A NotReady node loses its endpoints. */
-const MAX_RUNTIME_SILENCE = 30_000;
+const MAX_RUNTIME_STATUS_AGE = 30_000;
 const INITIAL_RETRY_DELAY = 20;
 const MAX_RETRY_DELAY = 2000;
 const MAX_IMAGES = 50;
@@ -51,11 +51,11 @@ export interface NodeAgentOptions {
   /** Resources of device plugins. */
   devices(): { capacity: Record<string, string>; allocatable: Record<string, string> };
   /** The active pressure conditions. */
-  pressure(): readonly coreV1.NodeConditionType[];
+  pressureConditions(): readonly coreV1.NodeConditionType[];
   /** Volumes that must not be detached. */
   volumesInUse(): Promise<readonly string[]>;
   /** Further reasons why the node is not ready. */
-  problems(): string[];
+  notReadyReasons(): string[];
 }
 
 const delay = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms).unref?.());
@@ -83,8 +83,8 @@ export class NodeAgent {
   }
 
   /** The reasons why the node is not ready. Empty once it is ready and the API server knows that. */
-  get problems(): string[] {
-    return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.problems()];
+  get notReadyReasons(): string[] {
+    return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.notReadyReasons()];
   }
 
   get node(): coreV1.Node | undefined {
@@ -92,17 +92,17 @@ export class NodeAgent {
   }
 
   /** The Node as last seen or, before registration, as it will be created. */
-  get known(): coreV1.Node {
+  get cachedNode(): coreV1.Node {
     return this.#node ?? nodeObject(this.#input());
   }
 
   /** Fetches the Node, or returns the last one seen if the API server does not respond. */
-  async fresh(): Promise<coreV1.Node> {
+  async fetchNode(): Promise<coreV1.Node> {
     try {
       return await this.#get();
     } catch (error) {
       this.#o.log.warn("Failed to get node from API server; using the cached copy", { node: this.#o.name, err: error });
-      return this.known;
+      return this.cachedNode;
     }
   }
 
@@ -161,8 +161,8 @@ export class NodeAgent {
       }));
       if (response.features) this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
     } catch (error) {
-      if (isDeadlineExceeded(error) && performance.now() - this.#lastRuntimeResponse < MAX_RUNTIME_SILENCE) return;
-      problems.push(`container runtime is down: ${rpcMessage(error)}`);
+      if (isDeadlineExceeded(error) && performance.now() - this.#lastRuntimeResponse < MAX_RUNTIME_STATUS_AGE) return;
+      problems.push(`container runtime is down: ${formatRpcError(error)}`);
     }
     this.#runtimeProblems = problems;
   }
@@ -180,7 +180,7 @@ export class NodeAgent {
         .sort((a, b) => b.sizeBytes - a.sizeBytes)
         .slice(0, MAX_IMAGES);
     } catch (error) {
-      this.#o.log.warn("Failed to list images for the node status", { err: rpcMessage(error) });
+      this.#o.log.warn("Failed to list images for the node status", { err: formatRpcError(error) });
     }
   }
 
@@ -198,15 +198,15 @@ export class NodeAgent {
       allocatable: { ...this.#o.allocatable, ...this.#o.devices().allocatable },
       devices: this.#o.devices().capacity,
       port: this.#o.port(),
-      storage: fileSystem(this.#o.rootDir).total,
+      storage: fileSystemCapacity(this.#o.rootDir).total,
       runtimeVersion: this.#o.runtimeVersion,
       declaredFeatures: this.#o.declaredFeatures,
       runtimeHandlers: this.#handlers,
       ...(this.#features ? { features: this.#features } : {}),
       images: this.#images,
       volumesInUse: this.#volumesInUse,
-      problems: [...this.#runtimeProblems, ...this.#o.problems()],
-      pressure: this.#o.pressure(),
+      notReadyReasons: [...this.#runtimeProblems, ...this.#o.notReadyReasons()],
+      pressureConditions: this.#o.pressureConditions(),
       now: Date.now(),
     };
   }
@@ -285,7 +285,7 @@ export class NodeAgent {
         this.#lastReport = performance.now();
       }
       await this.#updatePodCidr();
-      this.#ready = input.problems.length === 0;
+      this.#ready = input.notReadyReasons.length === 0;
       this.#recordReadyEvent(status);
     } catch (error) {
       if (isNotFound(error) && this.#o.register) return this.#register();

@@ -40,7 +40,7 @@ export function hugePagesIn(directory: string): HugePages {
   );
 }
 
-export function machine(version: KubernetesVersion = DEFAULT_VERSION): Machine {
+export function readMachineInfo(version: KubernetesVersion = DEFAULT_VERSION): Machine {
   const osRelease = read("/etc/os-release") ?? "";
   const machineID = read("/etc/machine-id") ?? read("/var/lib/dbus/machine-id") ?? "";
   const swap = Number(/^SwapTotal:\s+(\d+) kB/m.exec(read("/proc/meminfo") ?? "")?.[1] ?? 0) * 1024;
@@ -67,7 +67,7 @@ export function machine(version: KubernetesVersion = DEFAULT_VERSION): Machine {
 }
 
 /** Returns the capacity and free space of the file system that holds a path. */
-export function fileSystem(path: string): { total: number; available: number; inodes: number; inodesFree: number } {
+export function fileSystemCapacity(path: string): { total: number; available: number; inodes: number; inodesFree: number } {
   const s = statfsSync(path);
   return { total: s.blocks * s.bsize, available: s.bavail * s.bsize, inodes: s.files, inodesFree: s.ffree };
 }

@@ -9,10 +9,10 @@ test("allocatable excludes system-reserved, kube-reserved and hard eviction thre
     { memory: "512Mi", "ephemeral-storage": "1Gi" },
   ];
   const thresholds = [
-    { signal: "memory.available", value: "512Mi", grace: 0 },
-    { signal: "memory.available", value: "2Gi", grace: 1000 },
-    { signal: "nodefs.available", value: 0.1, grace: 0 },
-    { signal: "imagefs.available", value: 0.5, grace: 0 },
+    { signal: "memory.available", value: "512Mi", gracePeriod: 0 },
+    { signal: "memory.available", value: "2Gi", gracePeriod: 1000 },
+    { signal: "nodefs.available", value: 0.1, gracePeriod: 0 },
+    { signal: "imagefs.available", value: 0.5, gracePeriod: 0 },
   ] as const;
   expect(allocatable(capacity, given, thresholds)).toEqual({ cpu: "3500m", memory: "6Gi", "ephemeral-storage": "89Gi", pods: "110" });
 });

@@ -2,7 +2,7 @@
 
 import { addQuantity, compareQuantity, fromValue, subtractQuantity, toBytes } from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
-import { amountOf, type Threshold } from "../model/thresholds.ts";
+import { resolveThresholdValue, type Threshold } from "../model/thresholds.ts";
 
 export const reservable = ["cpu", "memory", "ephemeral-storage"] as const;
 type Reservable = (typeof reservable)[number];
@@ -45,10 +45,10 @@ export function allocatable(
   thresholds: readonly Threshold[],
 ): Record<string, string> {
   const result = unreservedCapacity(capacity, reserved);
-  for (const { signal, value, grace } of thresholds) {
+  for (const { signal, value, gracePeriod } of thresholds) {
     const name = resourceBySignal[signal];
-    if (!name || grace > 0) continue;
-    result[name] = minus(result, name, fromValue(amountOf(value, toBytes(capacity[name]!)), "BinarySI"));
+    if (!name || gracePeriod > 0) continue;
+    result[name] = minus(result, name, fromValue(resolveThresholdValue(value, toBytes(capacity[name]!)), "BinarySI"));
   }
   // Preallocated huge pages are not available as memory.
   for (const [name, bytes] of Object.entries(capacity))

@@ -29,9 +29,9 @@ export interface NodeInput {
   images: coreV1.ContainerImage[];
   volumesInUse: readonly string[];
   /** The reasons why the node is not ready. */
-  problems: string[];
+  notReadyReasons: string[];
   /** The active pressure conditions. */
-  pressure: readonly coreV1.NodeConditionType[];
+  pressureConditions: readonly coreV1.NodeConditionType[];
   now: number;
 }
 
@@ -65,18 +65,23 @@ function pressure(
 }
 
 export function conditions(input: NodeInput, before: readonly coreV1.NodeCondition[]): coreV1.NodeCondition[] {
-  const ready = input.problems.length === 0;
+  const ready = input.notReadyReasons.length === 0;
   const drafts: Draft[] = [
     pressure(
       "MemoryPressure",
-      input.pressure,
+      input.pressureConditions,
       ["KubeletHasInsufficientMemory", "KubeletHasSufficientMemory"],
       ["insufficient memory available", "sufficient memory available"],
     ),
-    pressure("DiskPressure", input.pressure, ["KubeletHasDiskPressure", "KubeletHasNoDiskPressure"], ["disk pressure", "no disk pressure"]),
+    pressure(
+      "DiskPressure",
+      input.pressureConditions,
+      ["KubeletHasDiskPressure", "KubeletHasNoDiskPressure"],
+      ["disk pressure", "no disk pressure"],
+    ),
     pressure(
       "PIDPressure",
-      input.pressure,
+      input.pressureConditions,
       ["KubeletHasInsufficientPID", "KubeletHasSufficientPID"],
       ["insufficient PID available", "sufficient PID available"],
     ),
@@ -84,7 +89,7 @@ export function conditions(input: NodeInput, before: readonly coreV1.NodeConditi
       type: "Ready",
       status: ready ? "True" : "False",
       reason: ready ? "KubeletReady" : "KubeletNotReady",
-      message: ready ? "kubelet is posting ready status" : input.problems.join(", "),
+      message: ready ? "kubelet is posting ready status" : input.notReadyReasons.join(", "),
     },
   ];
   const now = timestamp(input.now);

@@ -14,10 +14,10 @@ export interface CsiHostOptions {
   tokens: TokenManager;
   rootDir: string;
   nodeName: string;
-  changed(): void;
+  onVolumesInUseChanged(): void;
 }
 
-export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed }: CsiHostOptions): CsiHost {
+export function csiHost({ transport, drivers, tokens, rootDir, nodeName, onVolumesInUseChanged }: CsiHostOptions): CsiHost {
   const orUndefined = <T>(get: Promise<T>, isAbsent = isNotFound): Promise<T | undefined> =>
     get.catch((error: unknown) => {
       if (isAbsent(error)) return undefined;
@@ -26,14 +26,14 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed
   return {
     rootDir,
     nodeName,
-    changed,
+    onVolumesInUseChanged,
     driver: (name) => drivers.get(name),
-    object: (name) => orUndefined(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
+    driverObject: (name) => orUndefined(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
     // A node may read only its own VolumeAttachments, so a missing one is also Forbidden.
     attachment: (name) =>
       orUndefined(transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }), (e) => isNotFound(e) || isForbidden(e)),
     secret: (namespace, name) => transport.get<coreV1.Secret>({ ...secrets, namespace, name }),
-    token: (pod, { audience, expirationSeconds }) => tokens.issue(pod, { audience, expirationSeconds, path: "" }),
+    token: (pod, { audience, expirationSeconds }) => tokens.getWithExpiration(pod, { audience, expirationSeconds, path: "" }),
     refreshVolumeLimit: (name) => drivers.refreshVolumeLimit(name),
     patchClaimStatus: ({ metadata: { namespace, name } }, status) =>
       transport.patch({ ...persistentVolumeClaims, namespace, name: name!, subresource: "status" }, "merge", { status }),

@@ -23,7 +23,7 @@ import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { TokenManager } from "../config/tokens.ts";
 import { KubeletTestApi } from "../testing/api.ts";
-import { staged } from "../volumes/csi-data.ts";
+import { listStagedVolumes } from "../volumes/csi-data.ts";
 import { attachmentName } from "../volumes/csi-names.ts";
 import { VolumeManager } from "../volumes/manager.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
@@ -52,7 +52,7 @@ function volumeManager(): VolumeManager {
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: (namespace, name) => resource(api, persistentVolumeClaims, namespace).get(name),
     persistentVolume: (name) => resource(api, persistentVolumes).get(name),
-    csi: csiHost({ transport: api, drivers, tokens, rootDir, nodeName: "n1", changed: () => {} }),
+    csi: csiHost({ transport: api, drivers, tokens, rootDir, nodeName: "n1", onVolumesInUseChanged: () => {} }),
   });
 }
 
@@ -65,7 +65,7 @@ beforeAll(async () => {
   mkdirSync(rootDir);
   await resource(api, nodes).create({ metadata: { name: "n1" }, spec: {} });
   driver = await TestCsiDriver.start(join(dir, "driver"));
-  driver.make("v1", 1n << 30n);
+  driver.addVolume("v1", 1n << 30n);
   await registry.start();
   expect(await driver.register(registryDir(rootDir))).toBe("");
   const spec: storageV1.CSIDriverSpec = { podInfoOnMount: true, fsGroupPolicy: "File", volumeLifecycleModes: ["Persistent", "Ephemeral"] };
@@ -186,7 +186,7 @@ for (const [call, code, undone] of [
     driver.calls.length = 0;
     await volumeManager().tearDown("unlucky", false);
     expect(driver.calls).toEqual([...undone]);
-    expect(await staged(rootDir)).toEqual([]);
+    expect(await listStagedVolumes(rootDir)).toEqual([]);
   });
 
 test.skipIf(lacks("root"))("a failed unstage is retried", async () => {
@@ -195,7 +195,7 @@ test.skipIf(lacks("root"))("a failed unstage is retried", async () => {
   await expect(volumeManager().tearDown("last", false)).rejects.toThrow("busy");
   await volumeManager().tearDown("last", false);
   expect(driver.volumes.get("v1")?.staged.size).toBe(0);
-  expect(await staged(rootDir)).toEqual([]);
+  expect(await listStagedVolumes(rootDir)).toEqual([]);
 });
 
 test.skipIf(lacks("root"))("the volume limit is refreshed at the driver's period, and after the limit was exceeded", async () => {

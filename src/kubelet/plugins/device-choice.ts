@@ -16,7 +16,12 @@ export interface Candidates {
 }
 
 /** @param allocations all allocations of one resource */
-export function candidates(pod: coreV1.Pod, own: Allocation, healthy: ReadonlySet<string>, allocations: readonly Allocation[]): Candidates {
+export function candidateDevices(
+  pod: coreV1.Pod,
+  own: Allocation,
+  healthy: ReadonlySet<string>,
+  allocations: readonly Allocation[],
+): Candidates {
   const { shared = [], others = [] } = Object.groupBy(allocations, (other) =>
     other === own || (other.pod === own.pod && runSequentially(pod.spec, other.container, own.container)) ? "shared" : "others",
   );

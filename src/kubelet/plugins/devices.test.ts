@@ -8,7 +8,7 @@ import { container, makePod, runtimePod } from "../../pod/testing.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
 import { createRpcServer, type RpcListener, service } from "../../rpc/server.ts";
-import { Devices, devicesDir } from "./devices.ts";
+import { DeviceManager, devicesDir } from "./devices.ts";
 
 setDefaultTimeout(20_000);
 const RESOURCE = "example.com/lamp";
@@ -16,8 +16,13 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-devices-"));
 const active = new Set(["a", "b"]);
 let allocateCalls = 0;
 let changes = Promise.withResolvers<void>();
-const newManager = (): Devices =>
-  new Devices({ rootDir: dir, isActive: (uid) => active.has(uid), changed: () => changes.resolve(), log: logger("devices-test") });
+const newManager = (): DeviceManager =>
+  new DeviceManager({
+    rootDir: dir,
+    isActive: (uid) => active.has(uid),
+    onDevicesChanged: () => changes.resolve(),
+    log: logger("devices-test"),
+  });
 const devices = newManager();
 /** The device lists that the plugin sends. */
 let sendDevices: (healths: string[]) => void;
@@ -80,8 +85,8 @@ test("a device belongs to one container until its pod has ended, and the same is
   await expect(devices.allocate(...podRequesting("c", 1))).rejects.toThrow(
     `requested number of devices unavailable for ${RESOURCE}. Requested: 1, Available: 0`,
   );
-  expect(devices.heldBy("b", "c")).toEqual([{ resource: RESOURCE, id: "lamp1", node: 1 }]);
-  expect(devices.healthy().map(({ id }) => id)).toEqual(["lamp0", "lamp1"]);
+  expect(devices.allocatedTo("b", "c")).toEqual([{ resource: RESOURCE, id: "lamp1", node: 1 }]);
+  expect(devices.healthyDevices().map(({ id }) => id)).toEqual(["lamp0", "lamp1"]);
   active.delete("a");
   expect((await devices.allocate(...podRequesting("c", 1)))?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
 });
@@ -93,7 +98,7 @@ test("containers reuse the devices of init containers, but not those of sidecars
   active.add("e");
   await expect(admit("Always")).rejects.toThrow("Requested: 1, Available: 0");
   await admit();
-  expect(["init", "c"].map((name) => devices.heldBy("e", name)[0]?.id)).toEqual(["lamp0", "lamp0"]);
+  expect(["init", "c"].map((name) => devices.allocatedTo("e", name)[0]?.id)).toEqual(["lamp0", "lamp0"]);
   active.delete("e");
 });
 
@@ -127,7 +132,7 @@ test("an extended resource needs no plugin, unless a plugin provided it before",
 test("recovered devices are allocatable again, and those of a stopped plugin are not", async () => {
   await change(() => sendDevices(["Healthy", "Healthy", "Healthy"]));
   expect(devices.resources().allocatable).toEqual({ [RESOURCE]: "3" });
-  expect(devices.byNodes()).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });
+  expect(devices.countsByNumaNode()).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });
   active.clear();
   expect((await devices.allocate(...podRequesting("d", 1), [1]))?.ids).toEqual({ [RESOURCE]: ["lamp1"] });
   await change(() => listener.close());

@@ -15,33 +15,33 @@ import { ContainerAllocateResponseSchema, DevicePlugin, Registration } from "../
 import { fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import type { RpcListener } from "../../rpc/server.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { type Allocation, readCheckpoint, writeCheckpoint } from "./device-checkpoint.ts";
-import { candidates } from "./device-choice.ts";
+import { candidateDevices } from "./device-choice.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
 
 /** A plugin's Allocate response for one container. */
 export type AllocateResponse = MessageInitShape<typeof ContainerAllocateResponseSchema>;
 
-export interface DeviceGrant {
+export interface DeviceRunOptions {
   responses: AllocateResponse[];
   ids: DeviceIds;
 }
 
-export interface PlacedDevice {
+export interface DeviceInstance {
   resource: string;
   id: string;
   /** The NUMA node, if the plugin reports one. */
   node: number | undefined;
 }
 
-export interface DevicesOptions {
+export interface DeviceManagerOptions {
   rootDir: string;
   /** Whether a pod still holds its devices. */
   isActive(pod: string): boolean;
   /** Called when the node's devices change. */
-  changed(): void;
+  onDevicesChanged(): void;
   log: Logger;
 }
 
@@ -72,8 +72,8 @@ const GRACE_PERIOD = 300_000;
 
 export const devicesDir = (rootDir: string) => join(rootDir, "device-plugins");
 
-export class Devices implements PluginHandler {
-  readonly #o: DevicesOptions;
+export class DeviceManager implements PluginHandler {
+  readonly #o: DeviceManagerOptions;
   readonly #dir: string;
   readonly #plugins = new Map<string, Plugin>();
   /** Resources whose plugin is down, each with the timer of its grace period. */
@@ -86,7 +86,7 @@ export class Devices implements PluginHandler {
   #listener: RpcListener | undefined;
   #stopped = false;
 
-  constructor(options: DevicesOptions) {
+  constructor(options: DeviceManagerOptions) {
     this.#o = options;
     this.#dir = devicesDir(options.rootDir);
   }
@@ -105,7 +105,7 @@ export class Devices implements PluginHandler {
     const expire = (): void => {
       this.#stoppedPlugins.delete(resource);
       this.#plugins.get(resource)?.devices.clear();
-      this.#o.changed();
+      this.#o.onDevicesChanged();
       try {
         this.#save();
       } catch (error) {
@@ -204,16 +204,16 @@ export class Devices implements PluginHandler {
         this.#stoppedPlugins.delete(name);
         // Checkpoint the resources before the node advertises them.
         if (isNew) this.#save();
-        this.#o.changed();
+        this.#o.onDevicesChanged();
       }
     } catch (error) {
-      this.#o.log.info("ListAndWatch ended unexpectedly for device plugin", { resource: name, err: rpcMessage(error) });
+      this.#o.log.info("ListAndWatch ended unexpectedly for device plugin", { resource: name, err: formatRpcError(error) });
     }
     if (this.#stopped || this.#plugins.get(name) !== plugin) return;
     this.#awaitPlugin(name);
     // The devices are unhealthy until the plugin reconnects.
     for (const id of plugin.devices.keys()) plugin.devices.set(id, false);
-    this.#o.changed();
+    this.#o.onDevicesChanged();
   }
 
   resources(): { capacity: Record<string, string>; allocatable: Record<string, string> } {
@@ -226,7 +226,7 @@ export class Devices implements PluginHandler {
   }
 
   /** Counts healthy devices per NUMA node, for resources whose devices all report their topology. */
-  byNodes(): Record<string, Record<number, number>> {
+  countsByNumaNode(): Record<string, Record<number, number>> {
     const withTopology = [...this.#plugins].filter(([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size);
     return Object.fromEntries(
       withTopology.map(([name, { devices, nodes }]) => {
@@ -237,7 +237,7 @@ export class Devices implements PluginHandler {
     );
   }
 
-  healthy(): PlacedDevice[] {
+  healthyDevices(): DeviceInstance[] {
     return [...this.#plugins].flatMap(([resource, { devices }]) =>
       [...devices].filter(([, isHealthy]) => isHealthy).map(([id]) => this.#withNumaNode(resource, id)),
     );
@@ -249,18 +249,18 @@ export class Devices implements PluginHandler {
   }
 
   /** Returns a container's allocated devices, even before it is created. */
-  heldBy(pod: string, container: string): PlacedDevice[] {
+  allocatedTo(pod: string, container: string): DeviceInstance[] {
     return this.#allocations
       .filter((a) => a.pod === pod && a.container === container)
       .flatMap(({ resource, ids }) => ids.map((id) => this.#withNumaNode(resource, id)));
   }
 
-  #withNumaNode(resource: string, id: string): PlacedDevice {
+  #withNumaNode(resource: string, id: string): DeviceInstance {
     return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
   }
 
   /** Whether a device plugin provides this resource. Other extended resources are only counted, and have no devices to allocate. */
-  manages(resource: string): boolean {
+  isDevicePluginResource(resource: string): boolean {
     return this.#plugins.has(resource) || this.#stoppedPlugins.has(resource) || this.#allocations.some((a) => a.resource === resource);
   }
 
@@ -272,7 +272,9 @@ export class Devices implements PluginHandler {
 
   #requestsOf(pod: coreV1.Pod, { name, resources }: coreV1.Container): Request[] {
     return Object.entries(resources?.limits ?? {})
-      .filter(([resource, quantity]) => this.manages(resource) && !isBackedByResourceClaim(pod, resource) && toValue(quantity) > 0)
+      .filter(
+        ([resource, quantity]) => this.isDevicePluginResource(resource) && !isBackedByResourceClaim(pod, resource) && toValue(quantity) > 0,
+      )
       .map(([resource, quantity]) => ({
         pod,
         count: toValue(quantity),
@@ -308,7 +310,7 @@ export class Devices implements PluginHandler {
    * unavailable.
    * @param nodes the preferred NUMA nodes; devices of other nodes are used if these have too few
    */
-  async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceGrant | undefined> {
+  async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceRunOptions | undefined> {
     const ids: Record<string, string[]> = {};
     const responses: AllocateResponse[] = [];
     for (const request of this.#requestsOf(pod, container)) {
@@ -346,7 +348,7 @@ export class Devices implements PluginHandler {
     if (healthy.size === 0) throw new Error(`no healthy devices present; cannot allocate unhealthy devices ${resource}`);
     this.#releaseInactive();
     const allocations = this.#allocations.filter((a) => a.resource === resource);
-    const { reusable, free } = candidates(pod, allocation, healthy, allocations);
+    const { reusable, free } = candidateDevices(pod, allocation, healthy, allocations);
     const needed = count - reusable.length;
     if (needed <= 0) return reusable.slice(0, count);
     if (free.length < needed)

@@ -6,7 +6,7 @@ import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 
 export interface PluginInfo {
@@ -24,7 +24,7 @@ export interface PluginHandler {
   register(plugin: PluginInfo): Promise<void>;
   unregister(name: string): Promise<void>;
   /** Called when one instance of a plugin is gone. `unregister` is called after the last instance is gone. */
-  gone?(name: string, endpoint: string): void;
+  unregisterEndpoint?(name: string, endpoint: string): void;
 }
 
 export interface PluginRegistryOptions {
@@ -91,7 +91,7 @@ export class PluginRegistry {
     else
       this.#scanning = this.#scan()
         .catch((error: unknown) =>
-          this.#o.log.warn("Failed to scan the plugin registration directory", { path: this.#dir, err: rpcMessage(error) }),
+          this.#o.log.warn("Failed to scan the plugin registration directory", { path: this.#dir, err: formatRpcError(error) }),
         )
         .finally(() => {
           this.#scanning = undefined;
@@ -113,7 +113,7 @@ export class PluginRegistry {
     for (const [path, { identity, type, name, endpoint }] of this.#registered) {
       if (sockets.get(path) === identity) continue;
       this.#registered.delete(path);
-      if (type && name && endpoint) this.#o.handlers[type]!.gone?.(name, endpoint);
+      if (type && name && endpoint) this.#o.handlers[type]!.unregisterEndpoint?.(name, endpoint);
       // The same plugin may have registered again through another socket.
       const hasOtherSocket = [...this.#registered.values()].some((k) => k.type === type && k.name === name);
       if (type && name && !hasOtherSocket) await this.#o.handlers[type]!.unregister(name);
@@ -149,9 +149,9 @@ export class PluginRegistry {
         supportedVersions: versions,
       } = await client.getInfo({}, { timeout: REGISTRATION_TIMEOUT });
       const { paths } = this.#o;
-      const endpoint = (paths?.actual(reportedEndpoint) ?? reportedEndpoint) || path;
+      const endpoint = (paths?.toPerNodePath(reportedEndpoint) ?? reportedEndpoint) || path;
       // A plugin that reports a socket under /var/lib/kubelet sees the kubelet's root at that path, so translate the paths sent to it.
-      const pathFor = paths?.mappingOf(reportedEndpoint) && ((actual: string) => paths.usual(actual));
+      const pathFor = paths?.mappingOf(reportedEndpoint) && ((hostPath: string) => paths.toWellKnownPath(hostPath));
       const handler = Object.hasOwn(this.#o.handlers, type) ? this.#o.handlers[type]! : undefined;
       let failure: string | undefined;
       try {
@@ -162,20 +162,20 @@ export class PluginRegistry {
         await handler.register({ name, endpoint, versions, pathFor });
         this.#o.log.info("Registered plugin", { type, plugin: name });
       } catch (error) {
-        failure = rpcMessage(error);
+        failure = formatRpcError(error);
         this.#o.log.warn("Failed to register plugin", { type, plugin: name, err: failure });
       }
       // The plugin stays registered even if the notification fails.
       await client
         .notifyRegistrationStatus({ pluginRegistered: failure === undefined, error: failure ?? "" }, { timeout: REGISTRATION_TIMEOUT })
         .catch((error: unknown) =>
-          this.#o.log.warn("Failed to send the registration status to plugin", { plugin: name, err: rpcMessage(error) }),
+          this.#o.log.warn("Failed to send the registration status to plugin", { plugin: name, err: formatRpcError(error) }),
         );
       if (failure === undefined) return { type, name, endpoint };
       return handler ? undefined : {};
     } catch (error) {
       // The socket is stale, or its plugin is not listening yet.
-      this.#o.log.info("Failed to get plugin info from socket", { socket: path, err: rpcMessage(error) }, 2);
+      this.#o.log.info("Failed to get plugin info from socket", { socket: path, err: formatRpcError(error) }, 2);
       return undefined;
     } finally {
       await channel.close();

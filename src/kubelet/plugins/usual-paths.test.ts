@@ -23,7 +23,7 @@ test("a CSI driver is given paths below the directory that it registered with, h
   await resource(api, nodes).create({ metadata: { name: "n1" }, spec: {} });
   const drivers = new CsiDrivers(api, "n1");
   stack.defer(() => drivers.close());
-  const paths = new NodePaths([{ usual: "/var/lib/kubelet", actual: rootDir }]);
+  const paths = new NodePaths([{ wellKnownPath: "/var/lib/kubelet", perNodePath: rootDir }]);
   const registry = new PluginRegistry({ rootDir, paths, handlers: { CSIPlugin: drivers }, log: logger("test") });
   stack.defer(() => registry.stop());
   await registry.start();

@@ -2,8 +2,8 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
-import { rpcMessage } from "../cri/client.ts";
-import { type ImageFound, WaitError } from "../images/manager.ts";
+import { formatRpcError } from "../cri/client.ts";
+import { type ResolvedImage, WaitError } from "../images/manager.ts";
 
 /** The retry backoff, in milliseconds, for start failures that do not specify their own retry delay. */
 const retryBackoff = { initial: 500, max: 10_000 };
@@ -17,11 +17,11 @@ export class StartAttempts {
   /** The waiting reason of each container, by container name. */
   readonly reasons = new Map<string, WaitReason>();
   readonly #retryAt = new Map<string, number>();
-  readonly #images = new Map<string, { image: string; found: Promise<ImageFound> }>();
+  readonly #images = new Map<string, { image: string; found: Promise<ResolvedImage> }>();
   #retries = 0;
 
   /** Caches a container's image lookup across syncs. */
-  image(container: coreV1.Container, ensure: () => Promise<ImageFound>): Promise<ImageFound> {
+  image(container: coreV1.Container, ensure: () => Promise<ResolvedImage>): Promise<ResolvedImage> {
     const image = container.image ?? "";
     const known = this.#images.get(container.name);
     if (known?.image === image) return known.found;
@@ -31,7 +31,7 @@ export class StartAttempts {
     return found;
   }
 
-  started(container: coreV1.Container): void {
+  recordSuccess(container: coreV1.Container): void {
     this.#images.delete(container.name);
     this.#retryAt.delete(container.name);
     this.reasons.delete(container.name);
@@ -39,21 +39,21 @@ export class StartAttempts {
   }
 
   /** Records a failure, and returns its reason and the retry delay in milliseconds. */
-  failed(container: coreV1.Container, error: unknown): { reason: string; after: number } {
+  recordFailure(container: coreV1.Container, error: unknown): { reason: string; retryAfter: number } {
     this.#images.delete(container.name);
     const wait = error instanceof WaitError ? error : undefined;
     const reason = wait?.reason ?? "CreateContainerError";
-    this.reasons.set(container.name, { reason, message: wait?.message ?? rpcMessage(error) });
-    let after = wait?.retryAfter ?? backoffDelay(retryBackoff, this.#retries);
-    if (reason === "ErrImagePull") after = Math.min(SHOW_BACKOFF_AFTER, after);
-    else if (isBackoff(reason)) after = Math.min(after, REPEAT_BACKOFF * (1 + Math.random() / 2));
+    this.reasons.set(container.name, { reason, message: wait?.message ?? formatRpcError(error) });
+    let retryAfter = wait?.retryAfter ?? backoffDelay(retryBackoff, this.#retries);
+    if (reason === "ErrImagePull") retryAfter = Math.min(SHOW_BACKOFF_AFTER, retryAfter);
+    else if (isBackoff(reason)) retryAfter = Math.min(retryAfter, REPEAT_BACKOFF * (1 + Math.random() / 2));
     else if (wait?.retryAfter === undefined) this.#retries++;
-    this.#retryAt.set(container.name, performance.now() + after);
-    return { reason, after };
+    this.#retryAt.set(container.name, performance.now() + retryAfter);
+    return { reason, retryAfter };
   }
 
   /** Milliseconds until a container may be tried again. 0 or less means now. */
-  left(container: coreV1.Container): number {
+  remainingBackoff(container: coreV1.Container): number {
     return (this.#retryAt.get(container.name) ?? 0) - performance.now();
   }
 

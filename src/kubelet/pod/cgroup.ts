@@ -25,7 +25,7 @@ export interface PodLimits {
   /** The node's huge page capacity. */
   hugePages: HugePages;
   /** A pod with exclusive CPUs has no CPU quota. */
-  hasOwnCpus(pod: coreV1.Pod): boolean;
+  hasExclusiveCpus(pod: coreV1.Pod): boolean;
 }
 
 export class PodCgroups {
@@ -59,7 +59,7 @@ export class PodCgroups {
   }
 
   /** Counts the current CPU request of a running pod toward the weight of its QoS class. */
-  async account({ metadata, spec, status }: coreV1.Pod): Promise<void> {
+  async updateQosShares({ metadata, spec, status }: coreV1.Pod): Promise<void> {
     if (podQos({ spec, status }) !== "Burstable") return;
     const request = podRequests(spec).get("cpu") ?? 0;
     if (this.#burstable.get(metadata.uid!) === request) return;
@@ -84,19 +84,19 @@ export class PodCgroups {
 
   /**
    * Updates the cgroup of a resized pod.
-   * @param which "more" applies only the increases, because a pod's limits must be raised before its containers' limits
+   * @param which "increases" only raises limits, because a pod's limits must be raised before its containers' limits
    */
-  resize(pod: coreV1.Pod, which: "more" | "all"): Promise<void> {
+  resize(pod: coreV1.Pod, which: "increases" | "all"): Promise<void> {
     const path = podCgroup(this.#layout, pod);
     return this.#set(path, () => (which === "all" ? this.#limitsOf(pod) : raisedLimits(path, this.#limitsOf(pod))));
   }
 
   #limitsOf(pod: coreV1.Pod): CgroupLimits {
     const { cpuRequest, cpuLimit, memoryLimit } = podTotals(pod.spec);
-    const { pids, cpuPeriod, hugePages, hasOwnCpus } = this.#limits;
+    const { pids, cpuPeriod, hugePages, hasExclusiveCpus } = this.#limits;
     return {
       cpuShares: cpuShares(cpuRequest),
-      cpuQuota: cpuLimit && !hasOwnCpus(pod) ? cpuQuota(cpuLimit, cpuPeriod) : undefined,
+      cpuQuota: cpuLimit && !hasExclusiveCpus(pod) ? cpuQuota(cpuLimit, cpuPeriod) : undefined,
       cpuPeriod: cpuLimit && cpuPeriod !== DEFAULT_CPU_PERIOD ? cpuPeriod : undefined,
       memory: memoryLimit || undefined,
       pids: pids > 0 ? pids : undefined,

@@ -1,5 +1,5 @@
 import { isLive, type RuntimePod } from "../../pod/runtime-pod.ts";
-import { isRpcNotFound, rpcMessage } from "../cri/client.ts";
+import { formatRpcError, isRpcNotFound } from "../cri/client.ts";
 import type { PodContext } from "./context.ts";
 
 /** How many instances of each container are kept: the newest, and the previous one for its log. */
@@ -21,18 +21,18 @@ export function findGarbage(rt: RuntimePod): { containers: string[]; sandboxes: 
 }
 
 /** Removes a pod's dead containers and sandboxes in the background. The next sync retries failures. */
-export function collect(ctx: PodContext, rt: RuntimePod): void {
+export function collectGarbage(ctx: PodContext, rt: RuntimePod): void {
   const { runtime } = ctx.cri;
   const remove = async (id: string, removal: () => Promise<unknown>) => {
-    if (ctx.collecting.has(id)) return;
-    ctx.collecting.add(id);
+    if (ctx.removalsInFlight.has(id)) return;
+    ctx.removalsInFlight.add(id);
     try {
       await removal();
     } catch (error) {
       if (!isRpcNotFound(error))
-        ctx.log.warn("Failed to remove dead container", { pod: `${rt.namespace}/${rt.name}`, err: rpcMessage(error) });
+        ctx.log.warn("Failed to remove dead container", { pod: `${rt.namespace}/${rt.name}`, err: formatRpcError(error) });
     } finally {
-      ctx.collecting.delete(id);
+      ctx.removalsInFlight.delete(id);
     }
   };
   const { containers, sandboxes } = findGarbage(rt);

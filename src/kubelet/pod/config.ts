@@ -15,13 +15,13 @@ import { type CgroupLayout, podCgroup } from "../model/cgroup-names.ts";
 import { memoryControls, type NodeMemory } from "../model/memory.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import type { ContainerConfig, MountConfig, SandboxConfig } from "../model/runtime-config.ts";
-import type { DeviceGrant } from "../plugins/devices.ts";
+import type { DeviceRunOptions } from "../plugins/devices.ts";
 import { type DnsConfig, kernelHostname } from "./dns.ts";
 import { containerSecurity, sandboxSecurity } from "./security.ts";
-import type { Enforcement } from "./unenforced.ts";
-import type { PodUsers, UserNamespace } from "./user-namespaces.ts";
+import type { EnforcementSupport } from "./unenforced.ts";
+import type { UserNamespace, UserNamespaceManager } from "./user-namespaces.ts";
 
-export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
+export interface NodeConfig extends NodeMemory, CgroupLayout, EnforcementSupport {
   rootDir: string;
   podLogsDir: string;
   paths?: NodePaths | undefined;
@@ -34,7 +34,7 @@ export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   /** The CFS quota period, in microseconds. */
   cpuPeriod?: number;
   gates: FeatureGates;
-  users: Pick<PodUsers, "of">;
+  userNamespaces: Pick<UserNamespaceManager, "getOrCreateMappings">;
   /** Supplemental groups that the pod's PersistentVolumes ask for. */
   volumeGroups?(pod: coreV1.Pod): readonly number[];
 }
@@ -58,7 +58,7 @@ function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_C
   };
 }
 
-export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeFacts): SandboxConfig {
+export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeConfig): SandboxConfig {
   const ports = longRunningContainers(pod.spec).flatMap((c) => c.ports ?? []);
   // The sandbox's resources exclude the pod overhead, because a VM-based runtime adds the overhead itself when it sizes the VM.
   const { overhead: overheadSpec, ...spec } = pod.spec;
@@ -78,7 +78,7 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
     annotations: sandboxAnnotations(pod, node.rootDir),
     linux: {
       cgroupParent: podCgroup(node, pod),
-      securityContext: sandboxSecurity(pod.spec, node.users.of(pod), node.volumeGroups?.(pod)),
+      securityContext: sandboxSecurity(pod.spec, node.userNamespaces.getOrCreateMappings(pod), node.volumeGroups?.(pod)),
       sysctls: podSysctls(pod.spec, node.defaultSysctls),
       resources: sandboxResources(podRequests(spec), reportedLimits(spec, node.gates), node.cpuPeriod),
       overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
@@ -90,7 +90,7 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
 export function linuxResources(
   pod: coreV1.Pod,
   container: coreV1.Container,
-  node: NodeMemory & Pick<NodeFacts, "hasController" | "cpuPeriod">,
+  node: NodeMemory & Pick<NodeConfig, "hasController" | "cpuPeriod">,
 ) {
   const resources = {
     ...containerResources(pod, container, node.memory, node.cpuPeriod),
@@ -101,7 +101,7 @@ export function linuxResources(
   return { ...resources, ...memoryControls(pod, container, resources.memoryLimitInBytes, node) };
 }
 
-export interface ContainerParts {
+export interface RunContainerOptions {
   /** The image as the runtime knows it. */
   imageRef: string;
   restartCount: number;
@@ -109,11 +109,11 @@ export interface ContainerParts {
   mounts: MountConfig[];
   imageUser: ImageUser;
   /** The container's raw block volumes. */
-  blocks?: { containerPath: string; hostPath: string; permissions: string }[];
+  blockDevices?: { containerPath: string; hostPath: string; permissions: string }[];
   /** Allocations from device plugins. */
-  devices?: DeviceGrant;
+  devices?: DeviceRunOptions;
   /** CDI device names from ResourceClaims. */
-  claimed?: readonly string[];
+  claimCdiDevices?: readonly string[];
   /** The container whose process namespace a debug container joins. */
   targetId?: string;
 }
@@ -124,7 +124,12 @@ const withIdMappings = (users: UserNamespace | undefined, mounts: MountConfig[])
     ? mounts.map((mount) => (mount.image ? mount : ({ ...mount, uidMappings: users.uids, gidMappings: users.gids } as MountConfig)))
     : mounts;
 
-export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, parts: ContainerParts, node: NodeFacts): ContainerConfig {
+export function containerConfig(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  parts: RunContainerOptions,
+  node: NodeConfig,
+): ContainerConfig {
   const deviceResponses = parts.devices?.responses ?? [];
   const env = new Map([...deviceResponses.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env]);
   const lookup = (name: string) => env.get(name);
@@ -132,9 +137,9 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
   for (const [name, value] of parts.env) budget.spend(name.length + value.length);
   const stopSignalName = node.gates.enabled("ContainerStopSignals") ? container.lifecycle?.stopSignal : undefined;
   const signal = stopSignalName?.replace("+", "PLUS").replace(/MAX-/, "MAXMINUS");
-  const users = node.users.of(pod);
+  const users = node.userNamespaces.getOrCreateMappings(pod);
   const { targetId } = parts;
-  const actual = (path: string) => node.paths?.actual(path) ?? path;
+  const toPerNodePath = (path: string) => node.paths?.toPerNodePath(path) ?? path;
   return {
     metadata: { name: container.name, attempt: parts.restartCount },
     image: { image: parts.imageRef, userSpecifiedImage: container.image ?? "" },
@@ -145,22 +150,22 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     mounts: [
       ...withIdMappings(users, parts.mounts),
       ...deviceResponses.flatMap((g) =>
-        (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: actual(m.hostPath ?? ""), readonly: m.readOnly })),
+        (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: toPerNodePath(m.hostPath ?? ""), readonly: m.readOnly })),
       ),
     ],
     devices: [
-      ...(parts.blocks ?? []),
+      ...(parts.blockDevices ?? []),
       ...deviceResponses.flatMap((g) =>
         (g.devices ?? []).map(({ containerPath, hostPath, permissions }) => ({
           containerPath,
-          hostPath: actual(hostPath ?? ""),
+          hostPath: toPerNodePath(hostPath ?? ""),
           permissions,
         })),
       ),
     ],
     CDIDevices: [
       ...deviceResponses.flatMap((g) => (g.cdiDevices ?? []).map(({ name }) => ({ name }))),
-      ...(parts.claimed ?? []).map((name) => ({ name })),
+      ...(parts.claimCdiDevices ?? []).map((name) => ({ name })),
     ],
     labels: containerLabels(pod, container),
     annotations: {

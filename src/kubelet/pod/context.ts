@@ -14,13 +14,13 @@ import type { Cri } from "../cri/client.ts";
 import type { Pleg } from "../cri/pleg.ts";
 import type { ImageManager, RecordEvent } from "../images/manager.ts";
 import type { StartCounts } from "../model/start-counts.ts";
-import type { Devices } from "../plugins/devices.ts";
+import type { DeviceManager } from "../plugins/devices.ts";
 import type { ProbeManager } from "../probes/manager.ts";
 import type { TopologyManager } from "../topology/manager.ts";
 import type { VolumeManager } from "../volumes/manager.ts";
 import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import type { PodCgroups } from "./cgroup.ts";
-import type { NodeFacts } from "./config.ts";
+import type { NodeConfig } from "./config.ts";
 import type { DnsSettings } from "./dns.ts";
 import type { StatusManager } from "./status-manager.ts";
 
@@ -34,7 +34,7 @@ export interface PodContext {
   objects: ObjectCache;
   probes: ProbeManager;
   cgroups: PodCgroups;
-  devices: Pick<Devices, "admit" | "allocate">;
+  devices: Pick<DeviceManager, "admit" | "allocate">;
   /** Set only if a CPU, memory or topology manager policy is enabled. */
   topology?: TopologyManager;
   claims: Pick<ClaimManager, "prepare" | "isPrepared" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile">;
@@ -44,11 +44,11 @@ export interface PodContext {
   transport: ApiTransport;
   events: EventSink;
   /** Dead containers and sandboxes that are being removed. */
-  collecting: Set<string>;
+  removalsInFlight: Set<string>;
   /** The CrashLoopBackOff state. */
   backoff: Backoff;
-  starts: StartCounts;
-  node: NodeFacts;
+  startCounts: StartCounts;
+  node: NodeConfig;
   dns(): DnsSettings;
   version?: KubernetesVersion;
   hostIPs: string[];
@@ -61,7 +61,7 @@ export interface PodContext {
   runtimeClass(name: string): Promise<nodeV1.RuntimeClass>;
   secret(pod: coreV1.Pod, name: string): Promise<coreV1.Secret>;
   /** Called with a new sandbox's IPs. Containers start when it resolves. */
-  connected(pod: coreV1.Pod, addresses: readonly string[]): Promise<void>;
+  onSandboxNetworkReady(pod: coreV1.Pod, addresses: readonly string[]): Promise<void>;
   log: Logger;
 }
 

@@ -36,7 +36,7 @@ export function parseResolvConf(text: string): DnsConfig {
  */
 const resolvConfPaths = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
 
-export const onlyLocal = ({ servers }: DnsConfig): boolean =>
+export const hasOnlyLoopbackServers = ({ servers }: DnsConfig): boolean =>
   servers.length > 0 && servers.every((ip) => /^(::ffff:)?127\./.test(ip) || ip === "::1");
 
 /** The resolver configuration that pods inherit. `read` gives a file's text, or undefined where there is none. */
@@ -46,7 +46,9 @@ export function inheritedDns(read: (path: string) => string | undefined): DnsCon
     return text === undefined ? [] : [parseResolvConf(text)];
   });
   const [first = { servers: [], searches: [], options: [] }] = found;
-  return onlyLocal(first) ? (found.find((config) => config.servers.length > 0 && !onlyLocal(config)) ?? first) : first;
+  return hasOnlyLoopbackServers(first)
+    ? (found.find((config) => config.servers.length > 0 && !hasOnlyLoopbackServers(config)) ?? first)
+    : first;
 }
 
 const unique = (items: string[]) => [...new Set(items)];

@@ -11,7 +11,7 @@ export class GracePeriod {
   }
 
   /** The remaining seconds, or 0 if the period has expired. */
-  get left(): number {
+  get remainingSeconds(): number {
     return Math.max(0, this.#end - performance.now()) / 1000;
   }
 
@@ -23,21 +23,21 @@ export class GracePeriod {
   }
 
   /** Calls the listener when the period is shortened. Returns an unsubscribe function. */
-  onShorter(listener: () => void): () => void {
+  onShortened(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   /** Awaits `work`, or returns false when the period expires. The work is not canceled. */
-  async during(work: Promise<unknown>): Promise<boolean> {
+  async waitFor(work: Promise<unknown>): Promise<boolean> {
     const expired = Promise.withResolvers<false>();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const arm = () => {
       clearTimeout(timer);
-      timer = setTimeout(() => expired.resolve(false), Math.min(this.left * 1000, 2 ** 31 - 1));
+      timer = setTimeout(() => expired.resolve(false), Math.min(this.remainingSeconds * 1000, 2 ** 31 - 1));
     };
     arm();
-    const unsubscribe = this.onShorter(arm);
+    const unsubscribe = this.onShortened(arm);
     try {
       return await Promise.race([work.then(() => true), expired.promise]);
     } finally {

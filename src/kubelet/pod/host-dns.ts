@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { readText } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
-import { type DnsConfig, inheritedDns, onlyLocal, parseResolvConf } from "./dns.ts";
+import { type DnsConfig, hasOnlyLoopbackServers, inheritedDns, parseResolvConf } from "./dns.ts";
 
 /** @param resolvConf the file to read; undefined for the machine's default */
 export function hostDns(resolvConf: string | undefined, log: Logger): () => DnsConfig {
@@ -13,11 +13,11 @@ export function hostDns(resolvConf: string | undefined, log: Logger): () => DnsC
       if (resolvConf === "") return { servers: [], searches: [], options: [] };
       if (resolvConf !== undefined) return parseResolvConf(readFileSync(resolvConf, "utf8"));
       const dns = inheritedDns(readText);
-      if (onlyLocal(dns) && !warned)
+      if (hasOnlyLoopbackServers(dns) && !warned)
         log.warn("The node's DNS servers are unreachable from pods; pods with dnsPolicy Default cannot resolve names", {
           servers: dns.servers.join(", "),
         });
-      warned = onlyLocal(dns);
+      warned = hasOnlyLoopbackServers(dns);
       return dns;
     } catch (error) {
       log.warn("Failed to read the node's resolv.conf; pods inherit no DNS servers from it", { err: error });

@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers, sidecarsOf } from "../../api/rules/pods.ts";
 import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
-import { ignoreNotFound, rpcMessage } from "../cri/client.ts";
+import { formatRpcError, ignoreNotFound } from "../cri/client.ts";
 import { type PodContext, recorder } from "./context.ts";
 import type { GracePeriod } from "./grace.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
@@ -25,7 +25,7 @@ export function gracePeriod(pod: coreV1.Pod): number {
 
 const findSpec = (pod: coreV1.Pod, name: string): coreV1.Container | undefined => allContainers(pod.spec).find((c) => c.name === name);
 
-export interface Kill {
+export interface KillContainerOptions {
   pod: coreV1.Pod;
   container: RuntimeContainer;
   grace: GracePeriod;
@@ -33,22 +33,22 @@ export interface Kill {
   message?: string;
   podIP?: string;
   /** The stop signal is sent only after this resolves. */
-  before?: Promise<unknown>;
+  stopAfter?: Promise<unknown>;
 }
 
 /** Like Promise.all, but rejects only after all operations have settled, so that a retry never overlaps a running operation. */
-export async function allDone(operations: readonly Promise<unknown>[]): Promise<void> {
+export async function allSettledOrThrow(operations: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(operations);
   await Promise.all(operations);
 }
 
 /** Stops one container and waits until it has exited. */
-export async function killContainer(ctx: KillContext, kill: Kill): Promise<void> {
+export async function killContainer(ctx: KillContext, kill: KillContainerOptions): Promise<void> {
   const { pod, container, grace } = kill;
   const spec = findSpec(pod, container.name) ?? { name: container.name };
   const record = recorder(ctx, pod, spec);
   record("Normal", "Killing", kill.message ?? `Stopping container ${container.name}`);
-  const ended = new AbortController();
+  const hookAbort = new AbortController();
   try {
     const hook = spec.lifecycle?.preStop;
     if (hook && container.state === "running") {
@@ -60,22 +60,22 @@ export async function killContainer(ctx: KillContext, kill: Kill): Promise<void>
         podIP,
         version: ctx.version,
         record,
-        signal: ended.signal,
+        signal: hookAbort.signal,
       };
       const run = runHook(hook, input).catch((error: unknown) => {
         if (!(error instanceof HookError)) throw error;
-        if (ended.signal.aborted) return;
+        if (hookAbort.signal.aborted) return;
         // The event omits the error, because the hook's output may contain secrets.
         record("Warning", "FailedPreStopHook", "PreStopHook failed");
         ctx.log.warn("PreStop hook failed", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, container: spec.name, err: error });
       });
-      await grace.during(run);
+      await grace.waitFor(run);
     }
-    if (kill.before) await grace.during(kill.before);
+    if (kill.stopAfter) await grace.waitFor(kill.stopAfter);
     if (ctx.handlesStopSignal && !(await ctx.handlesStopSignal(container.id))) await stop(ctx, container.id, 0);
     else await stopWithin(ctx, container.id, grace);
   } finally {
-    ended.abort();
+    hookAbort.abort();
   }
 }
 
@@ -85,10 +85,10 @@ async function stop(ctx: KillContext, containerId: string, seconds: number): Pro
 
 /** Stops a container within the remaining grace period, which may be shortened meanwhile. */
 async function stopWithin(ctx: KillContext, containerId: string, grace: GracePeriod): Promise<void> {
-  const stopWithRemainingGrace = () => stop(ctx, containerId, Math.max(MINIMUM_GRACE, grace.left));
-  const unsubscribe = grace.onShorter(() => {
+  const stopWithRemainingGrace = () => stop(ctx, containerId, Math.max(MINIMUM_GRACE, grace.remainingSeconds));
+  const unsubscribe = grace.onShortened(() => {
     stopWithRemainingGrace().catch((error: unknown) =>
-      ctx.log.warn("Failed to stop container with the shortened grace period", { containerId, err: rpcMessage(error) }),
+      ctx.log.warn("Failed to stop container with the shortened grace period", { containerId, err: formatRpcError(error) }),
     );
   });
   try {
@@ -103,14 +103,15 @@ export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: Runt
   const sidecars = sidecarsOf(pod.spec).map((c) => c.name);
   const live = rt.containers.filter(isLive);
   const podIP = rt.sandboxes[0]?.ips[0];
-  const kill = (container: RuntimeContainer, before?: Promise<unknown>) => killContainer(ctx, { pod, container, grace, podIP, before });
+  const kill = (container: RuntimeContainer, stopAfter?: Promise<unknown>) =>
+    killContainer(ctx, { pod, container, grace, podIP, stopAfter });
   const kills = live.filter((c) => !sidecars.includes(c.name)).map((c) => kill(c));
   // A sidecar's preStop hook runs immediately, but its stop signal waits until all containers that started after it have exited.
   for (const name of [...sidecars].reverse()) {
     const before = Promise.allSettled([...kills]);
     kills.push(...live.filter((c) => c.name === name).map((c) => kill(c, before)));
   }
-  await allDone(kills);
+  await allSettledOrThrow(kills);
 }
 
 /** Stops all of a pod's containers, then all its sandboxes. Even a NotReady sandbox, such as after a reboot, may still hold its IP. */
@@ -119,7 +120,7 @@ export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod,
     await killContainers(ctx, pod, rt, grace);
   } finally {
     // This also kills a container that the runtime failed to stop.
-    await allDone(rt.sandboxes.map(({ id }) => ctx.cri.runtime.stopPodSandbox({ podSandboxId: id }).catch(ignoreNotFound)));
+    await allSettledOrThrow(rt.sandboxes.map(({ id }) => ctx.cri.runtime.stopPodSandbox({ podSandboxId: id }).catch(ignoreNotFound)));
   }
 }
 

@@ -4,10 +4,10 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
-import { type Cri, rpcMessage } from "../cri/client.ts";
+import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";
-import { BrokenAnswer, hostPort, httpGet, NoAnswer } from "../probes/http-get.ts";
+import { HttpBodyReadError, HttpRequestError, hostPort, httpGet } from "../probes/http-get.ts";
 
 /** Thrown when a lifecycle hook fails. The message names the hook and the cause. */
 export class HookError extends Error {
@@ -45,7 +45,7 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
   };
   try {
     await httpGet(target).catch(async (error: unknown) => {
-      if (!(error instanceof NoAnswer && error.withoutTls)) throw error;
+      if (!(error instanceof HttpRequestError && error.isPlaintextResponse)) throw error;
       const httpHeaders = action.httpHeaders?.filter((h) => h.name.toLowerCase() !== "authorization");
       await httpGet({ ...target, action: { ...action, scheme: "HTTP", httpHeaders } });
       const where = hostPort(target.host, target.port);
@@ -53,7 +53,7 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
       record("Warning", "LifecycleHTTPFallback", message);
     });
   } catch (error) {
-    if (!(error instanceof BrokenAnswer)) throw error;
+    if (!(error instanceof HttpBodyReadError)) throw error;
   }
 }
 
@@ -80,6 +80,6 @@ export async function runHook(handler: coreV1.LifecycleHandler, input: HookInput
     const kind = kinds.find((k) => handler[k]);
     const what = kind === "exec" ? JSON.stringify(handler.exec!.command ?? []) : kind === "httpGet" ? handler.httpGet!.path || "/" : "";
     const title = kind ? titles[kind] : "Lifecycle hook";
-    throw new HookError(`${title}${what ? ` (${what})` : ""} failed - error: ${rpcMessage(error)}`, { cause: error });
+    throw new HookError(`${title}${what ? ` (${what})` : ""} failed - error: ${formatRpcError(error)}`, { cause: error });
   }
 }

@@ -6,13 +6,13 @@ test("a failure to list pod directories is logged and is not fatal", async () =>
   const { promise: said, resolve } = Promise.withResolvers<string>();
   const manager = new PodManager({
     context: {
-      pleg: { all: new Map() },
+      pleg: { pods: new Map() },
       claims: { reconcile: async () => {} },
-      volumes: { known: () => Promise.reject(new Error("too many open files")) },
+      volumes: { podUidsOnDisk: () => Promise.reject(new Error("too many open files")) },
     },
     log: { ...logger("kubelet"), error: (message: string, error: unknown) => resolve(`${message}: ${error}`) },
   } as unknown as PodManagerOptions);
-  manager.synced();
+  manager.markSynced();
   try {
     expect(await said).toBe("Failed to clean up orphaned pod directories: Error: too many open files");
   } finally {

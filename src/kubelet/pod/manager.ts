@@ -8,7 +8,7 @@ import { Allocations, resizeMessage } from "../../pod/allocations.ts";
 import { isStaticPod } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { GracePeriod } from "./grace.ts";
 import { gracePeriod, killPod, removePod } from "./killer.ts";
@@ -20,8 +20,8 @@ export interface PodManagerOptions {
   rootDir: string;
   /** The inputs of admission. */
   admission: Omit<AdmissionContext, "node">;
-  /** `known` returns the cached Node, and `fresh` fetches it from the API server. */
-  node: { readonly known: coreV1.Node; fresh(): Promise<coreV1.Node> };
+  /** `podUidsOnDisk` returns the cached Node, and `fetchNode` fetches it from the API server. */
+  node: { readonly cachedNode: coreV1.Node; fetchNode(): Promise<coreV1.Node> };
   log: Logger;
 }
 
@@ -64,7 +64,7 @@ export class PodManager {
   }
 
   /** The pods that hold node resources. */
-  get active(): coreV1.Pod[] {
+  get activePods(): coreV1.Pod[] {
     return [...this.#workers.values()].filter((w) => w.active && !this.#awaitingAdmission.includes(w)).map((w) => w.pod);
   }
 
@@ -79,8 +79,8 @@ export class PodManager {
   }
 
   /** Resolves when the pod's containers, volumes and cgroup are gone. */
-  async cleaned(pod: coreV1.Pod): Promise<void> {
-    await this.#workers.get(pod.metadata.uid!)?.cleaned;
+  async waitForCleanup(pod: coreV1.Pod): Promise<void> {
+    await this.#workers.get(pod.metadata.uid!)?.cleanupDone;
   }
 
   /** Finds a pod by name, with its newest status. */
@@ -98,7 +98,7 @@ export class PodManager {
     const worker = this.#workers.get(uid);
     this.#changed();
     if (worker) {
-      this.#o.context.statuses.observed(pod);
+      this.#o.context.statuses.observeApiStatus(pod);
       this.#allocateResources(worker, pod);
       return this.#retryResizes(uid);
     }
@@ -131,7 +131,7 @@ export class PodManager {
       pod: allocatedPod,
       pending,
       resized,
-    } = this.#allocations.allocate(pod, this.#otherActivePods(worker), { ...admission, node: node.known });
+    } = this.#allocations.allocate(pod, this.#otherActivePods(worker), { ...admission, node: node.cachedNode });
     worker.pendingResize = pending;
     if (pending) {
       const pendingGeneration = this.#pendingResizes.get(worker.uid)?.metadata.generation;
@@ -142,7 +142,7 @@ export class PodManager {
           resizeMessage(pending.reason, pod, pending.message, context.node.gates),
         );
       this.#pendingResizes.set(worker.uid, pod);
-      if (this.#schedulerPreempts && this.#allocations.shouldRequestReevaluation(pod, pending)) worker.disputesEvaluation = true;
+      if (this.#schedulerPreempts && this.#allocations.shouldRequestReevaluation(pod, pending)) worker.needsResizeReevaluation = true;
     } else this.#pendingResizes.delete(worker.uid);
     if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, context.node.gates));
     worker.update(allocatedPod);
@@ -175,20 +175,20 @@ export class PodManager {
 
   /** Whether the pod was admitted before the kubelet restarted. */
   #wasAdmitted(pod: coreV1.Pod): boolean {
-    return pod.status?.startTime !== undefined || this.#o.context.pleg.all.has(pod.metadata.uid!);
+    return pod.status?.startTime !== undefined || this.#o.context.pleg.pods.has(pod.metadata.uid!);
   }
 
   #deferAdmission(worker: PodWorker): void {
-    worker.hold();
+    worker.pause();
     this.#awaitingAdmission.push(worker);
   }
 
   #admit(worker: PodWorker, node?: coreV1.Node): void {
-    const failure = this.#admissionFailure(worker, node ?? this.#o.node.known);
+    const failure = this.#admissionFailure(worker, node ?? this.#o.node.cachedNode);
     // Retry admission with a freshly fetched Node, because the cached Node may be older than the version that the scheduler saw.
     if (failure && dependsOnNode(failure) && !node) {
       this.#deferAdmission(worker);
-      void this.#o.node.fresh().then((fresh) => {
+      void this.#o.node.fetchNode().then((fresh) => {
         this.#awaitingAdmission = this.#awaitingAdmission.filter((w) => w !== worker);
         this.#admit(worker, fresh);
       });
@@ -198,24 +198,24 @@ export class PodManager {
     const { devices, topology } = this.#o.context;
     const isNew = !failure && worker.active && !pod.metadata.deletionTimestamp && !this.#wasAdmitted(pod);
     const allocated = isNew ? devices.admit(pod, (container) => topology?.deviceNodes(pod, container)) : undefined;
-    if (!allocated) return this.#release(worker, failure);
-    worker.hold();
+    if (!allocated) return this.#finishAdmission(worker, failure);
+    worker.pause();
     void allocated.then(
-      () => this.#release(worker),
+      () => this.#finishAdmission(worker),
       (error: unknown) =>
-        this.#release(worker, {
+        this.#finishAdmission(worker, {
           reason: "UnexpectedAdmissionError",
-          message: `Allocate failed due to ${rpcMessage(error)}, which is unexpected`,
+          message: `Allocate failed due to ${formatRpcError(error)}, which is unexpected`,
         }),
     );
   }
 
-  #release(worker: PodWorker, failure?: AdmissionFailure): void {
+  #finishAdmission(worker: PodWorker, failure?: AdmissionFailure): void {
     if (failure) {
       recorder(this.#o.context, worker.pod)("Warning", failure.reason, failure.message);
       worker.reject(failure.reason, `Pod was rejected: ${failure.message}`);
     }
-    worker.release();
+    worker.resume();
   }
 
   #admissionFailure(worker: PodWorker, node: coreV1.Node): AdmissionFailure | undefined {
@@ -257,7 +257,7 @@ export class PodManager {
   }
 
   /** Called once all desired pods are known, so that orphans can be removed. */
-  synced(): void {
+  markSynced(): void {
     if (this.#synced) return;
     this.#synced = true;
     const created = (w: PodWorker) => Date.parse(w.pod.metadata.creationTimestamp ?? "") || 0;
@@ -282,8 +282,8 @@ export class PodManager {
 
   async #removeOrphans(): Promise<void> {
     const { pleg } = this.#o.context;
-    await Promise.all([...pleg.all.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#removeOrphan(rt)));
-    await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.all.keys()]));
+    await Promise.all([...pleg.pods.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#removeOrphan(rt)));
+    await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.pods.keys()]));
     try {
       await this.#removeOrphanedDirs();
     } catch (error) {
@@ -293,8 +293,8 @@ export class PodManager {
 
   async #removeOrphanedDirs(): Promise<void> {
     const { pleg, volumes } = this.#o.context;
-    for (const uid of await volumes.known()) {
-      if (this.#workers.has(uid) || pleg.all.has(uid)) continue;
+    for (const uid of await volumes.podUidsOnDisk()) {
+      if (this.#workers.has(uid) || pleg.pods.has(uid)) continue;
       await removeOrphaned(this.#o.context, uid).catch((error: unknown) =>
         this.#o.log.error("Failed to remove orphaned pod directory", error, { uid }),
       );
@@ -317,7 +317,7 @@ export class PodManager {
       await context.claims.unprepare(rt.uid);
       await removeOrphaned(context, rt.uid);
     } catch (error) {
-      log.warn("Failed to remove orphaned pod", { uid: rt.uid, err: rpcMessage(error) });
+      log.warn("Failed to remove orphaned pod", { uid: rt.uid, err: formatRpcError(error) });
     } finally {
       this.#removingOrphans.delete(rt.uid);
     }

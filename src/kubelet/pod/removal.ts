@@ -18,9 +18,9 @@ export async function cleanUp(ctx: PodContext, pod: coreV1.Pod, keepData: boolea
 }
 
 /** Deletes the pod from the API after its final status is written. */
-export async function deleteObject(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
+export async function deletePodFromApi(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   const uid = pod.metadata.uid!;
-  await ctx.statuses.flushed(uid);
+  await ctx.statuses.waitForFlush(uid);
   try {
     await ctx.transport.delete(
       { ...pods, namespace: pod.metadata.namespace!, name: pod.metadata.name! },
@@ -32,7 +32,7 @@ export async function deleteObject(ctx: PodContext, pod: coreV1.Pod): Promise<vo
 }
 
 /** Removes containers, volumes' data and logs, and forgets the pod. */
-export async function removeRemains(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
+export async function purgePod(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   const uid = pod.metadata.uid!;
   // Remove the logs first: after a crash, the kubelet finds leftover pods by their sandbox and directory.
   await removeTree(podLogDirectory(ctx.node.podLogsDir, pod));

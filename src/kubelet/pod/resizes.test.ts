@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { PodActions } from "../../pod/actions.ts";
 import type { RuntimeContainer, RuntimePod } from "../../pod/runtime-pod.ts";
-import { Resizes } from "./resizes.ts";
+import { ResizeActuator } from "./resizes.ts";
 
 const cpu = (limit: string): coreV1.ResourceRequirements => ({ limits: { cpu: limit }, requests: { cpu: limit } });
 const running = (name: string, resources?: coreV1.ResourceRequirements) => ({ id: `id-${name}`, name, state: "running", resources });
@@ -22,11 +22,11 @@ function node() {
     node: { memory: 2 ** 30, swap: 0, hugePages: {}, hasCgroupFile: () => false, hasController: () => true },
     events: { event() {} },
   };
-  return { done, ctx: ctx as unknown as Parameters<Resizes["actuate"]>[0] };
+  return { done, ctx: ctx as unknown as Parameters<ResizeActuator["actuate"]>[0] };
 }
 
 test("a running container is resized once, between the updates of the pod's cgroup", async () => {
-  const resizes = new Resizes();
+  const resizes = new ResizeActuator();
   const { done, ctx } = node();
   const rt = runtime(running("a", cpu("100m")), running("b", cpu("100m")));
   const wanted = pod({ name: "a", resources: cpu("200m") }, { name: "b", resources: cpu("100m") });
@@ -40,7 +40,7 @@ test("a running container is resized once, between the updates of the pod's cgro
 });
 
 test("the pod's cgroup is resized before a container restarts with more resources", async () => {
-  const resizes = new Resizes();
+  const resizes = new ResizeActuator();
   const { done, ctx } = node();
   await resizes.actuate(ctx, pod({ name: "a", resources: cpu("100m") }), runtime(running("a", cpu("100m"))));
   expect(done).toEqual([]);
@@ -52,7 +52,7 @@ test("the pod's cgroup is resized before a container restarts with more resource
 });
 
 test("a container without recorded resources is assumed to match the spec", async () => {
-  const resizes = new Resizes();
+  const resizes = new ResizeActuator();
   const { done, ctx } = node();
   const rt = runtime(running("a"));
   expect(await resizes.actuate(ctx, pod({ name: "a", resources: cpu("100m") }), rt)).toBe(false);
@@ -64,7 +64,7 @@ test("RestartContainer restarts a container only for the named resource", () => 
   const resizePolicy: coreV1.ContainerResizePolicy[] = [{ resourceName: "cpu", restartPolicy: "RestartContainer" }];
   const restarts = (resources: coreV1.ResourceRequirements) => {
     const actions = { killPod: false, containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions;
-    new Resizes().addRestarts(actions, pod({ name: "a", resizePolicy, resources }), runtime(running("a", cpu("100m"))));
+    new ResizeActuator().addRestarts(actions, pod({ name: "a", resizePolicy, resources }), runtime(running("a", cpu("100m"))));
     return [actions.containersToKill.map((k) => (k.container as RuntimeContainer).name), actions.containers.map((c) => c.name)];
   };
   expect(restarts(cpu("200m"))).toEqual([["a"], ["a"]]);
@@ -72,7 +72,7 @@ test("RestartContainer restarts a container only for the named resource", () => 
 });
 
 test("a resize that restarts a container is in progress until the next one exists", () => {
-  const resizes = new Resizes();
+  const resizes = new ResizeActuator();
   const wanted = pod({ name: "a", resources: cpu("200m"), resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }] });
   const old = running("a", cpu("100m"));
   resizes.addRestarts({ containersToKill: [], containers: [], initContainers: [] } as unknown as PodActions, wanted, runtime(old));
@@ -81,7 +81,7 @@ test("a resize that restarts a container is in progress until the next one exist
 });
 
 test("a pod-level limit is applied to the containers that have none of their own, and to a running init container", async () => {
-  const resizes = new Resizes();
+  const resizes = new ResizeActuator();
   const { done, ctx } = node();
   const limited = (limit: string, init = "100m"): coreV1.Pod => ({
     metadata: { name: "p", uid: "u" },
@@ -106,8 +106,8 @@ test("volumes shrink before the cgroups change and grow after, and one that cann
     { name: "down", from: 2, to: 1 },
   ];
   let isFull = true;
-  const resizes = new Resizes({
-    due: () => due,
+  const resizes = new ResizeActuator({
+    pendingResizes: () => due,
     resize(_, { name }) {
       if (isFull) throw new Error("too full");
       done.push(name);

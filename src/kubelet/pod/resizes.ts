@@ -9,7 +9,7 @@ import { ActuatedResources, type Resize } from "../../pod/actuated.ts";
 import { resizeMessage } from "../../pod/allocations.ts";
 import { podTotals } from "../../pod/resources.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
 import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import { linuxResources } from "./config.ts";
@@ -17,21 +17,21 @@ import { type PodContext, recorder } from "./context.ts";
 
 type ResizeContext = Pick<PodContext, "cri" | "cgroups" | "node" | "events">;
 
-export class Resizes extends ActuatedResources {
+export class ResizeActuator extends ActuatedResources {
   /** True while the containers may already have their new resources, but the pod's cgroup does not. */
   #isApplying = false;
 
-  readonly #volumes: Pick<MemoryVolumes, "due" | "resize"> | undefined;
+  readonly #volumes: Pick<MemoryVolumes, "pendingResizes" | "resize"> | undefined;
 
   /** Without `volumes`, memory-backed volumes keep their size. */
-  constructor(volumes?: Pick<MemoryVolumes, "due" | "resize">) {
+  constructor(volumes?: Pick<MemoryVolumes, "pendingResizes" | "resize">) {
     super();
     this.#volumes = volumes;
   }
 
   /** Whether a container or a volume does not yet have the resources that the pod was granted. */
   override isResizeInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
-    return Boolean(this.#volumes?.due(pod).length) || this.#isApplying || super.isResizeInProgress(pod, rt);
+    return Boolean(this.#volumes?.pendingResizes(pod).length) || this.#isApplying || super.isResizeInProgress(pod, rt);
   }
 
   /** The error of the last attempt, if it failed. */
@@ -48,7 +48,7 @@ export class Resizes extends ActuatedResources {
       this.failure = undefined;
       return changed || before !== undefined;
     } catch (error) {
-      this.failure = rpcMessage(error);
+      this.failure = formatRpcError(error);
       if (this.failure !== before) recorder(ctx, pod)("Warning", "ResizeError", resizeMessage("error", pod, this.failure, ctx.node.gates));
       return true;
     } finally {
@@ -57,13 +57,13 @@ export class Resizes extends ActuatedResources {
   }
 
   /** Throws if memory usage exceeds a new limit, which the kernel would reject or enforce with an OOM kill. */
-  async #checkMemory(ctx: ResizeContext, pod: coreV1.Pod, due: readonly Resize[]): Promise<void> {
+  async #checkMemory(ctx: ResizeContext, pod: coreV1.Pod, resizes: readonly Resize[]): Promise<void> {
     const [podLimit, podLimitBefore] = [pod.spec, this.podSpec!].map((spec) => podTotals(spec).memoryLimit);
     const isLowered = pod.spec.resources && podLimit && podLimit < (podLimitBefore ?? Number.POSITIVE_INFINITY);
     const podUsed = isLowered ? Number(cgroupUsage(podCgroup(ctx.node, pod))?.memory ?? 0) : 0;
     if (podLimit && podUsed >= podLimit)
       throw new Error(`cannot decrease memory limits: attempting to set pod memory limit (${podLimit}) below current usage (${podUsed})`);
-    for (const { container, spec, before, after } of due) {
+    for (const { container, spec, before, after } of resizes) {
       const [limit, old] = [after, before].map((r) => toBytes(r.limits?.memory ?? "0"));
       if (!limit || (old && limit >= old)) continue;
       const { stats } = await ctx.cri.runtime.containerStats({ containerId: container.id });
@@ -76,18 +76,18 @@ export class Resizes extends ActuatedResources {
   }
 
   async #actuate(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
-    const due = this.unappliedResizes(pod, rt);
+    const resizes = this.unappliedResizes(pod, rt);
     this.podSpec ??= pod.spec;
     const isPodLevel = !deepEqual(this.podSpec.resources, pod.spec.resources);
-    const volumes = this.#volumes?.due(pod) ?? [];
-    const isResize = due.length > 0 || isPodLevel || volumes.length > 0;
+    const volumes = this.#volumes?.pendingResizes(pod) ?? [];
+    const isResize = resizes.length > 0 || isPodLevel || volumes.length > 0;
     if (!isResize && !this.needsPodCgroupUpdate(pod)) return false;
-    this.#isApplying = due.length > 0;
-    await this.#checkMemory(ctx, pod, due);
+    this.#isApplying = resizes.length > 0;
+    await this.#checkMemory(ctx, pod, resizes);
     // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume never exceeds the pod's memory limit.
     for (const volume of volumes) if (volume.to < volume.from) this.#volumes!.resize(pod, volume);
-    await ctx.cgroups.resize(pod, "more");
-    for (const { container, spec } of due) {
+    await ctx.cgroups.resize(pod, "increases");
+    for (const { container, spec } of resizes) {
       const linux = linuxResources(pod, spec, ctx.node);
       await ctx.cri.runtime.updateContainerResources({ containerId: container.id, linux });
       this.markApplied(pod, container, spec);

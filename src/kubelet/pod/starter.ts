@@ -11,9 +11,9 @@ import { makeEnvironmentVariables } from "../../pod/env.ts";
 import { crashLoopWait, nextRestartCount } from "../../pod/restarts.ts";
 import { findContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { utf8 } from "../../pod/utf8.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
-import { type ImageFound, WaitError } from "../images/manager.ts";
+import { type ResolvedImage, WaitError } from "../images/manager.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
 import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
@@ -24,7 +24,7 @@ import { hostsFile } from "./hosts-file.ts";
 import { gracePeriod, killContainer } from "./killer.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
 import { serviceEnv } from "./service-env.ts";
-import { unenforced } from "./unenforced.ts";
+import { unenforcedSettingEvents } from "./unenforced.ts";
 
 export interface Sandbox {
   id: string;
@@ -50,7 +50,7 @@ export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: num
     for (const warning of warnings) recorder(ctx, pod)("Warning", "DNSConfigForming", warning);
     return sandboxConfig(pod, attempt, config, ctx.node);
   } catch (error) {
-    recorder(ctx, pod)("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${rpcMessage(error)}`);
+    recorder(ctx, pod)("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${formatRpcError(error)}`);
     throw error;
   }
 }
@@ -79,7 +79,7 @@ export async function checkNetworkReady(ctx: PodContext, pod: coreV1.Pod): Promi
 /** Records an event and throws on failure. */
 export async function prepareClaims(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   await ctx.claims.prepare(pod).catch((error: unknown) => {
-    recorder(ctx, pod)("Warning", "FailedPrepareDynamicResources", `Failed to prepare dynamic resources: ${rpcMessage(error)}`);
+    recorder(ctx, pod)("Warning", "FailedPrepareDynamicResources", `Failed to prepare dynamic resources: ${formatRpcError(error)}`);
     throw error;
   });
 }
@@ -87,7 +87,7 @@ export async function prepareClaims(ctx: PodContext, pod: coreV1.Pod): Promise<v
 /** Runs a sandbox and returns its ID. Records an event and throws on failure. */
 export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: SandboxConfig): Promise<string> {
   const record = recorder(ctx, pod);
-  ctx.starts.add(pod.spec, "tried");
+  ctx.startCounts.add(pod.spec, "attempted");
   try {
     // The pod directory lets the kubelet find the logs and cgroup if it crashes before the sandbox exists.
     await mkdir(ctx.volumes.podDir(pod.metadata.uid!), { recursive: true, mode: 0o750 });
@@ -95,11 +95,11 @@ export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: Sa
     await checkUserNamespaceSupport(ctx, pod, handler);
     await ctx.cgroups.create(pod);
     const { podSandboxId } = await ctx.cri.runtime.runPodSandbox({ config, runtimeHandler: handler });
-    for (const event of unenforced(pod, ctx.node)) record(...event);
+    for (const event of unenforcedSettingEvents(pod, ctx.node)) record(...event);
     return podSandboxId;
   } catch (error) {
-    ctx.starts.add(pod.spec, "failed");
-    record("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${rpcMessage(error)}`);
+    ctx.startCounts.add(pod.spec, "failed");
+    record("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${formatRpcError(error)}`);
     throw error;
   }
 }
@@ -128,7 +128,7 @@ export async function ensureImage(
   container: coreV1.Container,
   sandbox: SandboxConfig,
   signal: AbortSignal,
-): Promise<ImageFound> {
+): Promise<ResolvedImage> {
   return ctx.images.ensure({
     pod,
     container,
@@ -182,7 +182,7 @@ export interface StartInput {
   pod: coreV1.Pod;
   container: coreV1.Container;
   sandbox: Sandbox;
-  image: ImageFound;
+  image: ResolvedImage;
   rt: RuntimePod;
   /** Ends the wait for the postStart hook. */
   signal: AbortSignal;
@@ -263,7 +263,7 @@ interface ConfigInput extends StartInput {
   images: Awaited<ReturnType<typeof mountedImages>>;
 }
 
-async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFound, restartCount: number, targetId: string | undefined) {
+async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedImage, restartCount: number, targetId: string | undefined) {
   const { pod, container, sandbox } = input;
   const podIPs = pod.spec.hostNetwork ? ctx.hostIPs : sandbox.ips;
   const env = await makeEnvironmentVariables(pod, container, {
@@ -274,7 +274,7 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFoun
     allocatable: ctx.allocatable(),
     services: serviceEnv(await ctx.services(pod), pod.metadata.namespace ?? "", pod.spec.enableServiceLinks ?? true),
   });
-  await ctx.volumes.checkServers(pod, container);
+  await ctx.volumes.checkMountsResponsive(pod, container);
   const mounts = await containerMounts({
     pod,
     container,
@@ -289,14 +289,14 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFoun
     throw error instanceof ConfigError ? error : new ConfigError(error instanceof Error ? error.message : String(error), { cause: error });
   });
   const devices = await ctx.devices.allocate(pod, container, ctx.topology?.deviceNodes(pod, container.name));
-  const blocks = (container.volumeDevices ?? []).map(({ name, devicePath }) => {
+  const blockDevices = (container.volumeDevices ?? []).map(({ name, devicePath }) => {
     const { path, readOnly } = ctx.volumes.volume(pod, name);
     return { containerPath: devicePath, hostPath: path, permissions: readOnly ? "r" : "mrw" };
   });
   const parts = {
-    blocks,
+    blockDevices,
     ...(devices ? { devices } : {}),
-    claimed: ctx.claims.devicesOf(pod, container),
+    claimCdiDevices: ctx.claims.devicesOf(pod, container),
     imageRef: image.ref,
     imageUser: image.user,
     restartCount,

@@ -24,11 +24,11 @@ export interface PodStarterOptions {
   attempts: StartAttempts;
   volumes: PodVolumes;
   /** Called when the status may have changed. */
-  publish(): void;
+  publishStatus(): void;
   /** Schedules another sync. */
-  wakeIn(ms: number): void;
+  scheduleSync(ms: number): void;
   /** Schedules a sync for the next volume refresh. */
-  wakeForVolumes(): void;
+  scheduleVolumeRefresh(): void;
 }
 
 export class PodStarter {
@@ -42,7 +42,7 @@ export class PodStarter {
   async start(pod: coreV1.Pod, toStart: coreV1.Container[], actions: PodActions, rt: RuntimePod, signal: AbortSignal): Promise<boolean> {
     const { ctx, attempts, volumes } = this.#o;
     await unlessAborted(volumes.setUp(pod, signal), signal);
-    this.#o.wakeForVolumes();
+    this.#o.scheduleVolumeRefresh();
     const candidates = toStart.filter((c) => !this.#isBackingOff(c));
     if (candidates.length === 0 && !actions.createSandbox) return false;
     if (actions.createSandbox) await checkNetworkReady(ctx, pod);
@@ -54,23 +54,23 @@ export class PodStarter {
     const images = new Map(rt.containers.length === 0 ? candidates.map((c) => [c.name, pull(c)]) : []);
     const sandbox = await this.#sandbox(pod, actions, config, rt);
     if (signal.aborted) return true;
-    if (actions.createSandbox) this.#o.publish();
+    if (actions.createSandbox) this.#o.publishStatus();
     // checkCrashLoop advances the restart backoff, so it runs only now: a volume or sandbox failure must not lengthen the backoff.
-    const due = candidates.filter((c) => this.#try(pod, c, () => checkCrashLoop(ctx, pod, c, rt, Date.now())));
-    for (const c of due) if (!images.has(c.name)) images.set(c.name, pull(c));
-    if (due.length > 0) await writeHosts(ctx, pod, sandbox.ips);
+    const startable = candidates.filter((c) => this.#passesCheck(pod, c, () => checkCrashLoop(ctx, pod, c, rt, Date.now())));
+    for (const c of startable) if (!images.has(c.name)) images.set(c.name, pull(c));
+    if (startable.length > 0) await writeHosts(ctx, pod, sandbox.ips);
     let started = actions.createSandbox;
-    for (const container of due) {
+    for (const container of startable) {
       if (signal.aborted) return true;
       try {
         const image = await unlessAborted(images.get(container.name)!, signal);
         await startContainer(ctx, { pod, container, sandbox, image, rt, signal });
-        attempts.started(container);
+        attempts.recordSuccess(container);
         started = true;
       } catch (error) {
         if (signal.aborted) return true;
-        this.#failed(pod, container, error);
-        if (actions.createSandbox && pod.spec.hostUsers === false) ctx.starts.userNamespaced.failed++;
+        this.#recordFailure(pod, container, error);
+        if (actions.createSandbox && pod.spec.hostUsers === false) ctx.startCounts.userNamespaced.failed++;
         if (error instanceof WaitError && (error.reason === "RunContainerError" || error.reason === "PostStartHookError")) started = true;
         // The next init container must wait for this one.
         if (actions.initContainers.includes(container)) break;
@@ -87,31 +87,31 @@ export class PodStarter {
     const found = rt.sandboxes.find((s) => s.id === id);
     if (!found) throw new Error(`sandbox ${id} not found after it was created`);
     if (actions.createSandbox && !pod.spec.hostNetwork && found.ips.length === 0) throw new Error(`sandbox ${id} has no IP address`);
-    if (actions.createSandbox && !pod.spec.hostNetwork) await ctx.connected(pod, found.ips);
+    if (actions.createSandbox && !pod.spec.hostNetwork) await ctx.onSandboxNetworkReady(pod, found.ips);
     return { id, config, ips: found.ips };
   }
 
-  #try(pod: coreV1.Pod, container: coreV1.Container, check: () => void): boolean {
+  #passesCheck(pod: coreV1.Pod, container: coreV1.Container, check: () => void): boolean {
     try {
       check();
       return true;
     } catch (error) {
-      this.#failed(pod, container, error);
+      this.#recordFailure(pod, container, error);
       return false;
     }
   }
 
-  #failed(pod: coreV1.Pod, container: coreV1.Container, error: unknown): void {
-    const { reason, after } = this.#o.attempts.failed(container, error);
+  #recordFailure(pod: coreV1.Pod, container: coreV1.Container, error: unknown): void {
+    const { reason, retryAfter } = this.#o.attempts.recordFailure(container, error);
     if (reason === "ErrImagePull" || reason === "ImagePullBackOff")
       recorder(this.#o.ctx, pod, container)("Warning", "Failed", `Error: ${reason}`);
-    this.#o.wakeIn(after);
+    this.#o.scheduleSync(retryAfter);
   }
 
   /** Whether it is too soon to try a container again. */
   #isBackingOff(container: coreV1.Container): boolean {
-    const left = this.#o.attempts.left(container);
-    if (left > 0) this.#o.wakeIn(left);
+    const left = this.#o.attempts.remainingBackoff(container);
+    if (left > 0) this.#o.scheduleSync(left);
     return left > 0;
   }
 }

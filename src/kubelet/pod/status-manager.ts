@@ -18,12 +18,12 @@ interface Entry {
   name: string;
   spec: coreV1.PodSpec;
   /** The status that the API server is known to have. */
-  sent: coreV1.PodStatus;
-  wanted?: coreV1.PodStatus;
+  apiStatus: coreV1.PodStatus;
+  pendingStatus?: coreV1.PodStatus;
   /** Whether the next patch removes the pod condition in which the scheduler recorded its evaluation of a deferred resize. */
-  dropsEvaluation?: boolean;
+  clearResizeEvaluation?: boolean;
   writing?: Promise<void>;
-  gone: boolean;
+  isRemoved: boolean;
 }
 
 export class StatusManager {
@@ -38,50 +38,57 @@ export class StatusManager {
   }
 
   /** Queues a status without waiting. */
-  set(pod: coreV1.Pod, status: coreV1.PodStatus, dropsEvaluation = false): void {
+  set(pod: coreV1.Pod, status: coreV1.PodStatus, clearResizeEvaluation = false): void {
     const uid = pod.metadata.uid!;
     let entry = this.#entries.get(uid);
     if (!entry) {
       entry = this.#entry(pod, isStaticPod(pod) ? undefined : uid);
       this.#entries.set(uid, entry);
     }
-    entry.wanted = status;
-    entry.dropsEvaluation ||= dropsEvaluation;
+    entry.pendingStatus = status;
+    entry.clearResizeEvaluation ||= clearResizeEvaluation;
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
 
   /** Called when a mirror pod is created or deleted. */
-  mirrored(pod: coreV1.Pod, mirror: coreV1.Pod | undefined): void {
+  setMirrorPod(pod: coreV1.Pod, mirror: coreV1.Pod | undefined): void {
     const entry = this.#entries.get(pod.metadata.uid!) ?? this.#entry(pod, undefined);
     this.#entries.set(pod.metadata.uid!, entry);
     if (entry.uid === mirror?.metadata.uid) return;
     entry.uid = mirror?.metadata.uid;
-    entry.wanted ??= entry.sent;
-    entry.sent = mirror?.status ?? {};
+    entry.pendingStatus ??= entry.apiStatus;
+    entry.apiStatus = mirror?.status ?? {};
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
 
   #entry(pod: coreV1.Pod, uid: string | undefined): Entry {
-    return { uid, namespace: pod.metadata.namespace!, name: pod.metadata.name!, spec: pod.spec, sent: pod.status ?? {}, gone: false };
+    return {
+      uid,
+      namespace: pod.metadata.namespace!,
+      name: pod.metadata.name!,
+      spec: pod.spec,
+      apiStatus: pod.status ?? {},
+      isRemoved: false,
+    };
   }
 
   /** Records the status that the API server now has for a pod. If another client overwrote the kubelet's status, writes it again. */
-  observed(pod: coreV1.Pod): void {
+  observeApiStatus(pod: coreV1.Pod): void {
     const entry = this.#entries.get(pod.metadata.uid!);
     if (!entry || entry.writing) return;
-    const last = entry.wanted ?? entry.sent;
-    entry.sent = pod.status ?? {};
-    if (statusPatch(entry.sent, last)) this.set(pod, last);
+    const last = entry.pendingStatus ?? entry.apiStatus;
+    entry.apiStatus = pod.status ?? {};
+    if (statusPatch(entry.apiStatus, last)) this.set(pod, last);
   }
 
   /** Resolves when the newest status is written, or the pod is gone. */
-  async flushed(uid: string): Promise<void> {
+  async waitForFlush(uid: string): Promise<void> {
     for (let entry = this.#entries.get(uid); entry?.writing; entry = this.#entries.get(uid)) await entry.writing;
   }
 
   forget(uid: string): void {
     const entry = this.#entries.get(uid);
-    if (entry) entry.gone = true;
+    if (entry) entry.isRemoved = true;
     this.#entries.delete(uid);
   }
 
@@ -107,12 +114,12 @@ export class StatusManager {
     await Promise.resolve();
     const backoff = new Backoff({ initial: 50, max: 10_000, factor: 2, jitter: 0.5 });
     try {
-      while (entry.wanted && entry.uid && !entry.gone && !this.#stop.signal.aborted) {
-        const wanted = entry.wanted;
-        const allowed = preserveTerminatedStates(entry.spec, entry.sent, wanted);
-        const { dropsEvaluation } = entry;
-        entry.dropsEvaluation = false;
-        const patch = statusPatch(entry.sent, allowed, dropsEvaluation);
+      while (entry.pendingStatus && entry.uid && !entry.isRemoved && !this.#stop.signal.aborted) {
+        const pendingStatus = entry.pendingStatus;
+        const allowed = preserveTerminatedStates(entry.spec, entry.apiStatus, pendingStatus);
+        const { clearResizeEvaluation } = entry;
+        entry.clearResizeEvaluation = false;
+        const patch = statusPatch(entry.apiStatus, allowed, clearResizeEvaluation);
         if (patch) {
           try {
             await this.#transport.patch({ ...pods, namespace: entry.namespace, name: entry.name, subresource: "status" }, "strategic", {
@@ -122,15 +129,15 @@ export class StatusManager {
           } catch (error) {
             // The pod was deleted, or replaced by another of the same name.
             if (isNotFound(error) || ((isConflict(error) || isForbidden(error)) && (await this.#replaced(entry)))) return;
-            entry.dropsEvaluation ||= dropsEvaluation;
+            entry.clearResizeEvaluation ||= clearResizeEvaluation;
             this.#log.warn("Failed to update status for pod", { pod: `${entry.namespace}/${entry.name}`, err: error });
             await new Promise((resolve) => setTimeout(resolve, backoff.next()));
             continue;
           }
           backoff.reset();
         }
-        entry.sent = allowed;
-        if (entry.wanted === wanted) entry.wanted = undefined;
+        entry.apiStatus = allowed;
+        if (entry.pendingStatus === pendingStatus) entry.pendingStatus = undefined;
       }
     } finally {
       entry.writing = undefined;

@@ -1,7 +1,7 @@
 // Finds the pod settings that this node cannot enforce. The pod still runs, and an event reports them.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 
-export interface Enforcement {
+export interface EnforcementSupport {
   hasController(name: string): boolean;
   /** "unused": the machine has SELinux, and the runtime labels no containers. */
   selinux: "absent" | "unused" | "used";
@@ -9,7 +9,7 @@ export interface Enforcement {
 
 export type PodEvent = [type: "Normal" | "Warning", reason: string, message: string];
 
-export function unenforced({ spec }: coreV1.Pod, node: Enforcement): PodEvent[] {
+export function unenforcedSettingEvents({ spec }: coreV1.Pod, node: EnforcementSupport): PodEvent[] {
   const parts = [spec, ...spec.containers, ...(spec.initContainers ?? [])];
   const events: PodEvent[] = [];
   for (const name of ["cpu", "memory"]) {

@@ -3,18 +3,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makePod } from "../../pod/testing.ts";
-import { PodUsers } from "./user-namespaces.ts";
+import { UserNamespaceManager } from "./user-namespaces.ts";
 
 test("each user-namespaced pod gets a unique ID range that survives a restart", () => {
   const rootDir = mkdtempSync(join(tmpdir(), "kubun-users-"));
   try {
-    const users = new PodUsers(rootDir);
+    const users = new UserNamespaceManager(rootDir);
     const pods = Array.from({ length: 20 }, (_, i) => makePod({ hostUsers: false }, { uid: `u${i}` }));
-    const first = pods.map((pod) => users.of(pod)!.uids![0]!.hostId!);
+    const first = pods.map((pod) => users.getOrCreateMappings(pod)!.uids![0]!.hostId!);
     expect(new Set(first).size).toBe(pods.length);
     expect(first.every((id) => id >= 2 ** 20 && id % 65_536 === 0)).toBe(true);
-    expect(pods.map((pod) => new PodUsers(rootDir).of(pod)!.gids![0]!.hostId!)).toEqual(first);
-    expect(users.of(makePod())).toBeUndefined();
+    expect(pods.map((pod) => new UserNamespaceManager(rootDir).getOrCreateMappings(pod)!.gids![0]!.hostId!)).toEqual(first);
+    expect(users.getOrCreateMappings(makePod())).toBeUndefined();
   } finally {
     rmSync(rootDir, { recursive: true, force: true });
   }

@@ -27,7 +27,7 @@ const IDS_PER_POD = 65_536;
 const MIN_RANGE_INDEX = 16;
 const MAX_RANGE_INDEX = 32_768;
 
-export class PodUsers {
+export class UserNamespaceManager {
   readonly #rootDir: string;
 
   constructor(rootDir: string) {
@@ -35,7 +35,7 @@ export class PodUsers {
   }
 
   /** Returns the pod's ID mappings, which last as long as its directory; undefined if it uses host users. */
-  of(pod: coreV1.Pod): UserNamespace | undefined {
+  getOrCreateMappings(pod: coreV1.Pod): UserNamespace | undefined {
     if (pod.spec.hostUsers !== false) return undefined;
     const uid = pod.metadata.uid!;
     const { uidMappings: uids, gidMappings: gids } = this.#readRecord(uid) ?? this.#allocate(uid);

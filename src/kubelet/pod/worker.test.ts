@@ -30,7 +30,7 @@ function flakyNode() {
     probes: { sync() {}, remove() {}, started: () => false, ready: () => false },
     statuses: { forget() {} },
     volumes: { tearDown: (_: string, keep: boolean) => step(`tearDown, ${keep ? "keeping" : "removing"}`) },
-    cgroups: { account: async () => {}, remove: async () => {} },
+    cgroups: { updateQosShares: async () => {}, remove: async () => {} },
     claims: { unprepare: () => step("unprepare") },
     objects: { release() {} },
     backoff: { resetByPrefix() {} },
@@ -76,7 +76,7 @@ test("tokens that expired during a suspend are renewed within a minute of the re
     renewed.push(Date.now());
     until = Date.now() + 48 * 60_000;
   };
-  Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt }, volumes: { renewal: () => until, refresh } });
+  Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt }, volumes: { nextRenewalTime: () => until, refresh } });
   Object.assign(context.statuses, { set() {} });
   Object.assign(context.probes, probeResults());
   const pod = makePod({
@@ -90,7 +90,7 @@ test("tokens that expired during a suspend are renewed within a minute of the re
   jest.useFakeTimers();
   const worker = new PodWorker(context, pod, () => {});
   try {
-    worker.wake();
+    worker.requestSync();
     await settled();
     renewed.length = 0;
     // Advance the wall clock but not the timers, as a suspend does.
@@ -125,7 +125,7 @@ test("a container that is being replaced is shown as ended only if that takes lo
   jest.useFakeTimers();
   const worker = new PodWorker(context, makePod({ containers: [{ name: "a", image: "img:2" }] }), () => {});
   try {
-    worker.wake();
+    worker.requestSync();
     await stopping.promise;
     rt = runtimePod([sandbox()], [exited("a", 0)]);
     worker.runtimeChanged();
@@ -148,12 +148,12 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
   Object.assign(context, {
     pleg: { get: () => rt, refresh: async () => rt },
     images: { ensure: nothing },
-    starts: { add() {} },
-    volumes: { podDir: () => dir, renewal() {} },
+    startCounts: { add() {} },
+    volumes: { podDir: () => dir, nextRenewalTime() {} },
     claims: { prepare: nothing },
-    cgroups: { account: nothing, create: nothing },
+    cgroups: { updateQosShares: nothing, create: nothing },
     statuses: { set() {} },
-    node: { ...context.node, users: { of() {} } },
+    node: { ...context.node, userNamespaces: { getOrCreateMappings() {} } },
   });
   Object.assign(context.cri.runtime, {
     stopPodSandbox: async ({ podSandboxId }: { podSandboxId: string }) => stopped.push(podSandboxId),
@@ -162,7 +162,7 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
   });
   const worker = new PodWorker(context, makePod(), () => {});
   try {
-    worker.wake();
+    worker.requestSync();
     expect(await stoppedAtCreation.promise).toEqual(["s1", "s0"]);
   } finally {
     await worker.stop();

@@ -15,16 +15,16 @@ import { isLive, type RuntimeContainer } from "../../pod/runtime-pod.ts";
 import { isKubeletCondition, podStatus } from "../../pod/status.ts";
 import { nonKubeletFields } from "../../pod/status-patch.ts";
 import { formatPod } from "../../pod/title.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
 import { StartAttempts } from "./attempts.ts";
-import { collect } from "./collect.ts";
+import { collectGarbage } from "./collect.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { GracePeriod } from "./grace.ts";
-import { allDone, gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
-import { cleanUp, deleteObject, removeRemains } from "./removal.ts";
-import { Resizes } from "./resizes.ts";
+import { allSettledOrThrow, gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
+import { cleanUp, deletePodFromApi, purgePod } from "./removal.ts";
+import { ResizeActuator } from "./resizes.ts";
 import { supportsRecursiveReadOnly } from "./starter.ts";
 import { PodStarter } from "./starts.ts";
 import { PodVolumes, VolumesNotReady } from "./volumes.ts";
@@ -49,11 +49,11 @@ export class PodWorker {
   readonly uid: string;
   readonly #ctx: PodContext;
   readonly #attempts = new StartAttempts();
-  readonly #resizes: Resizes;
+  readonly #resizes: ResizeActuator;
   readonly #volumes: PodVolumes;
   readonly #starter: PodStarter;
-  readonly #done: (uid: string) => void;
-  readonly #published: (() => void) | undefined;
+  readonly #onRemoved: (uid: string) => void;
+  readonly #onStatusPublished: (() => void) | undefined;
   readonly #cleaned = Promise.withResolvers<void>();
   #pod: coreV1.Pod;
   #status: coreV1.PodStatus | undefined;
@@ -70,10 +70,10 @@ export class PodWorker {
   #dirty = false;
   #running: Promise<void> | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #nextWakeAt = Number.POSITIVE_INFINITY;
+  #nextSyncAt = Number.POSITIVE_INFINITY;
   readonly #retry = new Backoff(retryBackoff);
   #stopped = false;
-  #onHold = false;
+  #isPaused = false;
   readonly #firstSeen = performance.now();
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
@@ -87,24 +87,24 @@ export class PodWorker {
   /** Why a resize is pending. */
   pendingResize: PendingResize | undefined;
   /** If true, the next status update asks the scheduler to evaluate the deferred resize again. */
-  disputesEvaluation = false;
+  needsResizeReevaluation = false;
 
   /** `done` is called when the pod is completely removed, and `published` when it has a new status. */
   constructor(ctx: PodContext, pod: coreV1.Pod, done: (uid: string) => void, published?: () => void) {
     this.#ctx = ctx;
     this.#pod = pod;
     this.uid = pod.metadata.uid!;
-    this.#done = done;
-    this.#published = published;
-    this.#resizes = new Resizes(ctx.memoryVolumes);
+    this.#onRemoved = done;
+    this.#onStatusPublished = published;
+    this.#resizes = new ResizeActuator(ctx.memoryVolumes);
     this.#volumes = new PodVolumes(ctx);
     this.#starter = new PodStarter({
       ctx,
       attempts: this.#attempts,
       volumes: this.#volumes,
-      publish: () => this.publish(),
-      wakeIn: (ms) => this.#wakeIn(ms),
-      wakeForVolumes: () => this.#wakeForVolumes(),
+      publishStatus: () => this.publishStatus(),
+      scheduleSync: (ms) => this.#scheduleSync(ms),
+      scheduleVolumeRefresh: () => this.#scheduleVolumeRefresh(),
     });
   }
 
@@ -131,14 +131,14 @@ export class PodWorker {
       // A later deletion may shorten the grace period.
       for (const grace of this.#gracePeriods) grace.shorten(gracePeriod(pod));
     }
-    this.wake();
+    this.requestSync();
   }
 
   /** Handles the removal of the pod from the API server or of its static manifest. */
   remove(): void {
     this.#removed = true;
     this.#abort.abort();
-    this.wake();
+    this.requestSync();
   }
 
   /** Terminates the pod on the kubelet's initiative. Its phase becomes Failed. */
@@ -146,7 +146,7 @@ export class PodWorker {
     this.#termination ??= why;
     this.#abort.abort();
     if (this.#termination.grace !== undefined) for (const grace of this.#gracePeriods) grace.shorten(this.#termination.grace);
-    this.wake();
+    this.requestSync();
   }
 
   /** Fails the pod's admission. Nothing is started. */
@@ -166,7 +166,7 @@ export class PodWorker {
   }
 
   /** Resolves when the pod's containers, volumes and cgroup are gone. */
-  get cleaned(): Promise<void> {
+  get cleanupDone(): Promise<void> {
     return this.#cleaned.promise;
   }
 
@@ -175,22 +175,22 @@ export class PodWorker {
     this.#volumes.invalidate();
     this.#attempts.resetConfigErrors();
     this.#retry.reset();
-    this.wake();
+    this.requestSync();
   }
 
-  /** Pauses the worker until `release`. */
-  hold(): void {
-    this.#onHold = true;
+  /** Pauses the worker until `resume`. */
+  pause(): void {
+    this.#isPaused = true;
   }
 
-  release(): void {
-    this.#onHold = false;
-    this.wake();
+  resume(): void {
+    this.#isPaused = false;
+    this.requestSync();
   }
 
   /** Requests a sync, now or after the current one. */
-  wake(): void {
-    if (this.#stopped || this.#onHold) return;
+  requestSync(): void {
+    if (this.#stopped || this.#isPaused) return;
     this.#dirty = true;
     this.#running ??= this.#run();
   }
@@ -208,21 +208,21 @@ export class PodWorker {
   /** Publishes a runtime change immediately, even during a long sync. */
   runtimeChanged(): void {
     // Publish no status while the pod awaits admission, because a startTime in the status marks a pod as admitted.
-    if (this.#onHold) return;
-    if (this.#isReplacing) this.#replacingTimer ??= setTimeout(() => this.#replaced(), REPLACEMENT_STATUS_DELAY);
-    else this.publish();
-    this.wake();
+    if (this.#isPaused) return;
+    if (this.#isReplacing) this.#replacingTimer ??= setTimeout(() => this.#finishReplacement(), REPLACEMENT_STATUS_DELAY);
+    else this.publishStatus();
+    this.requestSync();
   }
 
-  #replaced(): void {
+  #finishReplacement(): void {
     clearTimeout(this.#replacingTimer);
     this.#replacingTimer = undefined;
     this.#isReplacing = false;
-    if (!this.#stopped) this.publish();
+    if (!this.#stopped) this.publishStatus();
   }
 
   /** Computes the pod's status from the current runtime state, and queues it for the API server. */
-  publish(): coreV1.PodStatus {
+  publishStatus(): coreV1.PodStatus {
     if (this.#isFinal) return this.#status!;
     const { probes, pleg, statuses } = this.#ctx;
     const rt = pleg.get(this.uid);
@@ -258,15 +258,15 @@ export class PodWorker {
     if (pod.status?.phase === "Pending" && status.phase === "Running")
       metrics.podStart.observe((performance.now() - this.#firstSeen) / 1000);
     this.#status = status;
-    this.#published?.();
-    if (!this.#removed) statuses.set(this.#pod, status, this.#dropsEvaluation(isActive));
-    this.disputesEvaluation = false;
+    this.#onStatusPublished?.();
+    if (!this.#removed) statuses.set(this.#pod, status, this.#shouldClearResizeEvaluation(isActive));
+    this.needsResizeReevaluation = false;
     return status;
   }
 
-  #dropsEvaluation(isActive: boolean): boolean {
+  #shouldClearResizeEvaluation(isActive: boolean): boolean {
     if (!resizeEvaluationOf(this.#pod) || !this.#ctx.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")) return false;
-    return this.disputesEvaluation || !isActive || this.pendingResize?.reason !== "Deferred";
+    return this.needsResizeReevaluation || !isActive || this.pendingResize?.reason !== "Deferred";
   }
 
   /** The pod with the last status computed here, and with other writers' fields and conditions from the API server. */
@@ -284,7 +284,7 @@ export class PodWorker {
     try {
       while (this.#dirty && !this.#stopped) {
         this.#dirty = false;
-        this.#nextWakeAt = Number.POSITIVE_INFINITY;
+        this.#nextSyncAt = Number.POSITIVE_INFINITY;
         try {
           await this.#sync();
           this.#retry.reset();
@@ -295,8 +295,8 @@ export class PodWorker {
           if (error instanceof VolumesNotReady)
             this.#ctx.log.info("Waiting for the volumes of a pod", { pod: formatPod(this.#pod), err: error.message });
           else if (!this.#abort.signal.aborted || this.#stage !== "running")
-            this.#ctx.log.error("Error syncing pod, skipping", rpcMessage(error), { pod: formatPod(this.#pod) });
-          this.#wakeIn(this.#retry.next());
+            this.#ctx.log.error("Error syncing pod, skipping", formatRpcError(error), { pod: formatPod(this.#pod) });
+          this.#scheduleSync(this.#retry.next());
         }
       }
     } finally {
@@ -304,18 +304,18 @@ export class PodWorker {
     }
   }
 
-  #wakeIn(ms: number): void {
+  #scheduleSync(ms: number): void {
     // Use the monotonic clock.
     const due = performance.now() + ms;
-    if (due >= this.#nextWakeAt) return;
-    this.#nextWakeAt = due;
+    if (due >= this.#nextSyncAt) return;
+    this.#nextSyncAt = due;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.wake(), ms);
+    this.#timer = setTimeout(() => this.requestSync(), ms);
   }
 
   /** Schedules a sync for a wall-clock deadline in `left` ms. The wait is capped, because timers ignore suspends and clock changes. */
-  #wakeByClock(left: number): void {
-    this.#wakeIn(Math.min(left, CLOCK_PERIOD));
+  #scheduleSyncForDeadline(left: number): void {
+    this.#scheduleSync(Math.min(left, CLOCK_PERIOD));
   }
 
   #next(): Step {
@@ -329,7 +329,7 @@ export class PodWorker {
       this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(this.#ctx, this.#pod).catch(() => undefined);
     if (this.#stage === "running" || this.#stage === "terminating") {
       this.#checkDeadline();
-      this.publish();
+      this.publishStatus();
     }
     for (;;) {
       const { stage, effects, next } = this.#next();
@@ -340,7 +340,7 @@ export class PodWorker {
       if (next === "cleaned") this.#cleaned.resolve();
       if (next === "finished") {
         clearTimeout(this.#timer);
-        this.#done(this.uid);
+        this.#onRemoved(this.uid);
       }
     }
   }
@@ -351,27 +351,27 @@ export class PodWorker {
       case "sync":
         if (this.#abort.signal.aborted) this.#abort = new AbortController();
         try {
-          await ctx.cgroups.account(pod);
+          await ctx.cgroups.updateQosShares(pod);
           const labels = { operation_type: this.#syncType };
           this.#syncType = "sync";
           return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));
         } finally {
           this.#replacingContainers = [];
-          if (this.#isReplacing) this.#replaced();
+          if (this.#isReplacing) this.#finishReplacement();
         }
       case "killPod":
         return this.#stopContainers();
       case "publishFinalStatus":
-        this.publish();
+        this.publishStatus();
         this.#isFinal = true;
         return ctx.probes.remove(this.uid);
       case "cleanUp":
       case "cleanUpKeepingData":
         return cleanUp(ctx, pod, effect !== "cleanUp");
       case "deleteFromApi":
-        return deleteObject(ctx, pod);
+        return deletePodFromApi(ctx, pod);
       case "removeLocalState":
-        return removeRemains(ctx, pod);
+        return purgePod(ctx, pod);
     }
   }
 
@@ -385,7 +385,7 @@ export class PodWorker {
   #checkDeadline(): void {
     const left = timeUntilActiveDeadline(this.#pod, this.status, Date.now());
     if (left === undefined) return;
-    if (left > 0) return this.#wakeByClock(left);
+    if (left > 0) return this.#scheduleSyncForDeadline(left);
     const message = "Pod was active on the node longer than the specified deadline";
     if (!this.#termination) recorder(this.#ctx, this.#pod)("Normal", "DeadlineExceeded", message);
     this.#termination ??= { reason: "DeadlineExceeded", message };
@@ -408,7 +408,7 @@ export class PodWorker {
         rt = await ctx.pleg.refresh(this.uid);
       }
       if (!actions.createSandbox) {
-        this.publish();
+        this.publishStatus();
         if (acted || this.#next().stage === "terminating") this.#dirty = true;
         return;
       }
@@ -417,13 +417,13 @@ export class PodWorker {
       this.#replacingContainers = actions.containers
         .map(({ name }) => name)
         .filter((name) => actions.containersToKill.some((k) => k.container.name === name));
-      await allDone(actions.containersToKill.map((k) => this.#killOne(pod, k)));
+      await allSettledOrThrow(actions.containersToKill.map((k) => this.#killOne(pod, k)));
       rt = await ctx.pleg.refresh(this.uid);
       acted = true;
     }
 
-    if (!actions.killPod && (await this.#resizes.actuate(ctx, pod, rt))) this.publish();
-    if (this.#resizes.failure) this.#wakeIn(retryBackoff.max);
+    if (!actions.killPod && (await this.#resizes.actuate(ctx, pod, rt))) this.publishStatus();
+    if (this.#resizes.failure) this.#scheduleSync(retryBackoff.max);
     const toStart: coreV1.Container[] = [
       ...(actions.ephemeralContainers as coreV1.Container[]),
       ...actions.initContainers,
@@ -431,31 +431,31 @@ export class PodWorker {
     ];
     if (toStart.length === 0 && !actions.createSandbox) {
       await this.#volumes.refresh(pod);
-      this.#wakeForVolumes();
-      collect(ctx, rt);
+      this.#scheduleVolumeRefresh();
+      collectGarbage(ctx, rt);
       if (acted) this.#dirty = true;
       return;
     }
     acted = (await this.#starter.start(pod, toStart, actions, rt, signal)) || acted;
     if (this.#stopped) return;
     await ctx.pleg.refresh(this.uid);
-    if (expectsExit(pod, toStart)) ctx.pleg.expect(this.uid);
+    if (expectsExit(pod, toStart)) ctx.pleg.pollForExit(this.uid);
     // Sync again to see containers that exited meanwhile.
     if (acted) this.#dirty = true;
-    this.publish();
-    collect(ctx, ctx.pleg.get(this.uid));
+    this.publishStatus();
+    collectGarbage(ctx, ctx.pleg.get(this.uid));
   }
 
   async #reset(pod: coreV1.Pod, containers: readonly RuntimeContainer[]): Promise<void> {
     const wait = this.#lastReset + MIN_RESET_INTERVAL - performance.now();
-    if (wait > 0) return this.#wakeIn(wait);
+    if (wait > 0) return this.#scheduleSync(wait);
     this.#lastReset = performance.now();
     await resetContainers(this.#ctx, pod, containers);
     await this.#ctx.pleg.refresh(this.uid);
     this.#dirty = true;
   }
 
-  /** Tracks the grace period during `containersToKill`, so that a deletion can shorten it. */
+  /** Tracks the grace period while `kill` runs, so that a deletion can shorten it. */
   async #kill(seconds: number, kill: (grace: GracePeriod) => Promise<void>): Promise<void> {
     const grace = new GracePeriod(seconds);
     this.#gracePeriods.add(grace);
@@ -473,13 +473,13 @@ export class PodWorker {
     return this.#kill(seconds, (grace) => killContainer(this.#ctx, { pod, container: k.container, grace, message: k.message, podIP }));
   }
 
-  #wakeForVolumes(): void {
-    if (this.#volumes.isStale) this.#wakeIn(retryBackoff.max);
-    const at = this.#ctx.volumes.renewal(this.uid);
+  #scheduleVolumeRefresh(): void {
+    if (this.#volumes.isStale) this.#scheduleSync(retryBackoff.max);
+    const at = this.#ctx.volumes.nextRenewalTime(this.uid);
     if (at === undefined) return;
     const left = at - Date.now();
     if (left <= 0) this.#volumes.invalidate();
-    this.#wakeByClock(Math.max(1000, left));
+    this.#scheduleSyncForDeadline(Math.max(1000, left));
   }
 
   async #stopContainers(): Promise<void> {
@@ -487,7 +487,7 @@ export class PodWorker {
     const before = await ctx.pleg.refresh(this.uid);
     const seconds = Math.min(gracePeriod(this.#pod), this.#termination?.grace ?? Number.POSITIVE_INFINITY);
     await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch((error: unknown) => {
-      recorder(ctx, this.#pod)("Warning", "FailedKillPod", `error killing pod: ${rpcMessage(error)}`);
+      recorder(ctx, this.#pod)("Warning", "FailedKillPod", `error killing pod: ${formatRpcError(error)}`);
       throw error;
     });
     const after = await ctx.pleg.refresh(this.uid);

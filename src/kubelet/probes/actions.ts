@@ -6,9 +6,9 @@ import type { KubernetesVersion } from "../../api/version.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { type Cri, rpcMessage } from "../cri/client.ts";
-import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";
-import type { Outcome } from "./outcome.ts";
+import { type Cri, formatRpcError } from "../cri/client.ts";
+import { HttpBodyReadError, HttpRequestError, hostPort, httpGet, isConnectionRefused } from "./http-get.ts";
+import type { ProbeOutcome } from "./outcome.ts";
 
 /** Resolves a port number or the name of a container port. Throws if it is invalid. */
 export function resolvePort(port: number | string, container: coreV1.Container): number {
@@ -29,7 +29,7 @@ async function http(
   action: coreV1.HTTPGetAction,
   { container, podIP, version, allowsH2c }: ProbeTarget,
   timeout: number,
-): Promise<Outcome> {
+): Promise<ProbeOutcome> {
   const target = { action, version, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "probe" as const };
   try {
     const { status, body } = await httpGet({
@@ -41,16 +41,16 @@ async function http(
     if (status >= 300) return { ok: true, warning: true, output: `Probe terminated redirects, Response body: ${body}` };
     return { ok: true, output: body };
   } catch (error) {
-    if (error instanceof BrokenAnswer) return { ok: false, output: error.message, errored: "failure" };
-    if (!(error instanceof NoAnswer)) throw error;
+    if (error instanceof HttpBodyReadError) return { ok: false, output: error.message, errored: "failure" };
+    if (!(error instanceof HttpRequestError)) throw error;
     return { ok: false, output: error.message, ...(error.refused ? { refused: true } : {}) };
   }
 }
 
-function tcp(host: string, port: number, timeout: number): Promise<Outcome> {
+function tcp(host: string, port: number, timeout: number): Promise<ProbeOutcome> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, lookup });
-    const end = (outcome: Outcome) => {
+    const end = (outcome: ProbeOutcome) => {
       clearTimeout(timer);
       socket.destroy();
       resolve(outcome);
@@ -61,14 +61,14 @@ function tcp(host: string, port: number, timeout: number): Promise<Outcome> {
     socket.once("error", (error) =>
       end({
         ok: false,
-        output: `dial tcp ${at}: ${isRefused(error) ? "connect: connection refused" : error.message}`,
-        refused: isRefused(error),
+        output: `dial tcp ${at}: ${isConnectionRefused(error) ? "connect: connection refused" : error.message}`,
+        refused: isConnectionRefused(error),
       }),
     );
   });
 }
 
-async function exec(cri: Cri, containerId: string, command: string[], timeout: number): Promise<Outcome> {
+async function exec(cri: Cri, containerId: string, command: string[], timeout: number): Promise<ProbeOutcome> {
   try {
     const response = await cri.runtime.execSync(
       { containerId, cmd: command, timeout: BigInt(Math.ceil(timeout / 1000)) },
@@ -79,7 +79,7 @@ async function exec(cri: Cri, containerId: string, command: string[], timeout: n
   } catch (error) {
     if (error instanceof RpcError && error.code === Code.DeadlineExceeded)
       return { ok: false, output: `command timed out: ${JSON.stringify(command.join(" "))} timed out after ${timeout / 1000}s` };
-    return { ok: false, output: rpcMessage(error), errored: "unknown" };
+    return { ok: false, output: formatRpcError(error), errored: "unknown" };
   }
 }
 
@@ -93,7 +93,7 @@ export interface ProbeTarget {
   allowsH2c?: boolean;
 }
 
-async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
+async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeOutcome> {
   const timeout = Math.min(probe.timeoutSeconds || 1, Math.floor(MAX_TIMER_DELAY / 1000)) * 1000;
   try {
     if (probe.exec) return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
@@ -111,7 +111,7 @@ async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcom
 }
 
 /** Runs a probe, retrying on errors. Errors are returned in the outcome, never thrown. */
-export async function runProbe(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
+export async function runProbe(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeOutcome> {
   for (let i = 1; ; i++) {
     const outcome = await runOnce(probe, target);
     if (!outcome.errored || i === TRIES) return outcome;

@@ -2,10 +2,10 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import type { Outcome } from "./outcome.ts";
+import type { ProbeOutcome } from "./outcome.ts";
 
 /** Calls a server's gRPC health check. `timeout` is in milliseconds. */
-export async function grpcHealth(host: string, { port, service = "", mode }: coreV1.GRPCAction, timeout: number): Promise<Outcome> {
+export async function grpcHealth(host: string, { port, service = "", mode }: coreV1.GRPCAction, timeout: number): Promise<ProbeOutcome> {
   // As for HTTPS probes, the certificate is not verified.
   const channel = connect({ host, port }, mode === "TLS" ? { tls: { insecureSkipVerify: true } } : {});
   try {

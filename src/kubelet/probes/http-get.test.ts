@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { freePort } from "../../testing/ports.ts";
 import { until } from "../../testing/until.ts";
-import { BrokenAnswer, httpGet, NoAnswer } from "./http-get.ts";
+import { HttpBodyReadError, HttpRequestError, httpGet } from "./http-get.ts";
 
 const servers: Server[] = [];
 afterAll(() => {
@@ -82,21 +82,23 @@ describe("the response", () => {
     // On a busy machine the timeout may come before the headers.
     const late = (timeout: number): Promise<unknown> =>
       ask(hangs.port, {}, { signal: AbortSignal.timeout(timeout) }).catch((error) =>
-        error instanceof NoAnswer && timeout < 10_000 ? late(2 * timeout) : Promise.reject(error),
+        error instanceof HttpRequestError && timeout < 10_000 ? late(2 * timeout) : Promise.reject(error),
       );
     await expect(late(50)).rejects.toThrow(
-      new BrokenAnswer("context deadline exceeded (Client.Timeout or context cancellation while reading body)"),
+      new HttpBodyReadError("context deadline exceeded (Client.Timeout or context cancellation while reading body)"),
     );
-    await expect(ask(ends.port)).rejects.toThrow(new BrokenAnswer("unexpected EOF"));
+    await expect(ask(ends.port)).rejects.toThrow(new HttpBodyReadError("unexpected EOF"));
   });
 
   test("is reported with Go's message if it never arrives", async () => {
     const silent = await raw("", "hangs");
     const late = ask(silent.port, {}, { signal: AbortSignal.timeout(50) });
     const url = `Get "http://127.0.0.1:${silent.port}/"`;
-    await expect(late).rejects.toThrow(new NoAnswer(`${url}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)`));
+    await expect(late).rejects.toThrow(
+      new HttpRequestError(`${url}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)`),
+    );
     const closed = await raw("");
-    await expect(ask(closed.port)).rejects.toThrow(new NoAnswer(`Get "http://127.0.0.1:${closed.port}/": EOF`));
+    await expect(ask(closed.port)).rejects.toThrow(new HttpRequestError(`Get "http://127.0.0.1:${closed.port}/": EOF`));
     const tls = ask(closed.port, { scheme: "HTTPS" });
     await expect(tls).rejects.toThrow(`Get "https://127.0.0.1:${closed.port}/": `);
   });
@@ -174,9 +176,9 @@ describe("HTTP/2 without TLS", () => {
     const silent = ask(port, { path: "/silent" }, { h2c: true, signal: timeout.signal }).catch((error: unknown) => error);
     await until("the request", () => seen.length > 0);
     timeout.abort();
-    expect(await silent).toMatchObject({ name: "NoAnswer", message: expect.stringContaining("context deadline exceeded") });
+    expect(await silent).toMatchObject({ name: "HttpRequestError", message: expect.stringContaining("context deadline exceeded") });
     await until("the connection to close", () => open() === 0);
     await expect(ask(freePort(), {}, { h2c: true })).rejects.toMatchObject({ refused: true });
-    await expect(ask((await raw("HTTP/1.1 400 Bad Request\r\n\r\n")).port, {}, { h2c: true })).rejects.toBeInstanceOf(NoAnswer);
+    await expect(ask((await raw("HTTP/1.1 400 Bad Request\r\n\r\n")).port, {}, { h2c: true })).rejects.toBeInstanceOf(HttpRequestError);
   });
 });

@@ -22,27 +22,27 @@ export interface HttpResult {
 }
 
 /** No response arrived. The message matches Go's. */
-export class NoAnswer extends Error {
-  override name = "NoAnswer";
+export class HttpRequestError extends Error {
+  override name = "HttpRequestError";
   /** The connection was refused. */
   readonly refused: boolean;
   /** Whether the server answered an HTTPS request in plain text. */
-  readonly withoutTls: boolean;
+  readonly isPlaintextResponse: boolean;
   constructor(message: string, cause?: unknown) {
     super(message, { cause });
-    this.refused = isRefused(cause);
-    this.withoutTls = codeOf(cause) === NOT_TLS;
+    this.refused = isConnectionRefused(cause);
+    this.isPlaintextResponse = codeOf(cause) === NOT_TLS;
   }
 }
 
 /** The response body was incomplete. */
-export class BrokenAnswer extends Error {
-  override name = "BrokenAnswer";
+export class HttpBodyReadError extends Error {
+  override name = "HttpBodyReadError";
 }
 
 const NOT_TLS = "ERR_SSL_WRONG_VERSION_NUMBER";
 const codeOf = (error: unknown) => (error as { code?: string } | undefined)?.code;
-export const isRefused = (error: unknown): boolean => codeOf(error) === "ECONNREFUSED";
+export const isConnectionRefused = (error: unknown): boolean => codeOf(error) === "ECONNREFUSED";
 export const hostPort = (host: string, port: number): string => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
 
 /** Canonicalizes a header name as Go does, such as X-Api-Key. */
@@ -85,7 +85,7 @@ const urlOf = ({ tls, host, port, path }: Address) => `${tls ? "https" : "http"}
 
 function reason(error: unknown, { host, port }: Address): string {
   const { name, code, message } = error as Error & { code?: string };
-  if (isRefused(error)) return `dial tcp ${hostPort(host, port)}: connect: connection refused`;
+  if (isConnectionRefused(error)) return `dial tcp ${hostPort(host, port)}: connect: connection refused`;
   if (name === "AbortError" || name === "TimeoutError" || code === "ETIMEDOUT")
     return "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
   if (code === "EHOSTUNREACH") return `dial tcp ${hostPort(host, port)}: connect: no route to host`;
@@ -106,7 +106,7 @@ async function send(address: Address, headers: Record<string, string | string[]>
       request.end();
     });
   } catch (error) {
-    throw new NoAnswer(`Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`, error);
+    throw new HttpRequestError(`Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`, error);
   }
 }
 
@@ -122,7 +122,7 @@ async function read(response: Response, signal: AbortSignal | undefined): Promis
     }
   } catch (error) {
     const timeoutMessage = "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
-    throw new BrokenAnswer(signal?.aborted ? timeoutMessage : "unexpected EOF", { cause: error });
+    throw new HttpBodyReadError(signal?.aborted ? timeoutMessage : "unexpected EOF", { cause: error });
   }
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
@@ -133,7 +133,7 @@ function follow(location: string, from: Address): Address | undefined {
   try {
     next = new URL(location, urlOf(from));
   } catch (error) {
-    throw new NoAnswer(`Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
+    throw new HttpRequestError(`Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
   }
   if (next.hostname.replace(/^\[|\]$/g, "") !== from.host.toLowerCase()) return undefined;
   const tls = next.protocol === "https:";
@@ -153,7 +153,7 @@ export interface HttpGet {
   signal?: AbortSignal;
 }
 
-/** Sends the request and follows redirects on the same host. Throws NoAnswer or BrokenAnswer. */
+/** Sends the request and follows redirects on the same host. Throws HttpRequestError or HttpBodyReadError. */
 export async function httpGet(request: HttpGet): Promise<HttpResult> {
   const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);
@@ -165,7 +165,7 @@ export async function httpGet(request: HttpGet): Promise<HttpResult> {
     const next = location === undefined ? undefined : follow(location, address);
     if (next === undefined) return { status, body: await read(response, signal) };
     response.destroy();
-    if (i >= MAX_REDIRECTS) throw new NoAnswer(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
+    if (i >= MAX_REDIRECTS) throw new HttpRequestError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
     headers.Referer = urlOf(address);
     address = next;
   }

@@ -10,14 +10,14 @@ import type { ProbeResults } from "../../pod/probe-results.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import type { ProbeTarget } from "./actions.ts";
 import { ProbeCounter, type ProbeResult } from "./counter.ts";
-import type { Outcome } from "./outcome.ts";
+import type { ProbeOutcome } from "./outcome.ts";
 
 export type ProbeType = "Startup" | "Readiness" | "Liveness";
 
 export interface ProbeManagerOptions {
-  run(probe: coreV1.Probe, target: Omit<ProbeTarget, "cri">): Promise<Outcome>;
+  run(probe: coreV1.Probe, target: Omit<ProbeTarget, "cri">): Promise<ProbeOutcome>;
   /** Called when a probe result of the pod changes. */
-  changed(podUid: string): void;
+  onResultChanged(podUid: string): void;
   /** Records a Warning event for a container. */
   warn(pod: coreV1.Pod, container: coreV1.Container, reason: "Unhealthy" | "ProbeWarning", message: string): void;
   /** Whether probe durations are also recorded as Prometheus native histograms. */
@@ -36,7 +36,7 @@ const specs: Record<ProbeType, (c: coreV1.Container) => coreV1.Probe | undefined
   Liveness: (c) => c.livenessProbe,
 };
 
-interface Subject {
+interface ProbedContainer {
   pod: coreV1.Pod;
   container: coreV1.Container;
   runtime: RuntimeContainer;
@@ -53,7 +53,7 @@ class Worker {
   readonly #manager: ProbeManagerOptions;
   readonly #probe: coreV1.Probe;
   readonly #mayRun: () => boolean;
-  #subject: Subject;
+  #subject: ProbedContainer;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
   #busy = false;
@@ -63,7 +63,7 @@ class Worker {
   constructor(
     type: ProbeType,
     probe: coreV1.Probe,
-    subject: Subject,
+    subject: ProbedContainer,
     initial: ProbeResult,
     manager: ProbeManagerOptions,
     mayRun: () => boolean,
@@ -77,19 +77,19 @@ class Worker {
     this.counter = new ProbeCounter({ success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 }, initial);
     const age = Math.max(0, Date.now() - subject.runtime.startedAt);
     this.#nextRunAt = performance.now() - age + (probe.initialDelaySeconds ?? 0) * 1000;
-    this.kick();
+    this.schedule();
   }
 
-  get subject(): Subject {
+  get subject(): ProbedContainer {
     return this.#subject;
   }
 
-  set subject(subject: Subject) {
+  set subject(subject: ProbedContainer) {
     this.#subject = subject;
   }
 
   /** Runs the probe as soon as possible. */
-  kick(): void {
+  schedule(): void {
     if (this.#busy || this.#stopped) return;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => void this.#run(), Math.min(MAX_TIMER_DELAY, Math.max(0, this.#nextRunAt - performance.now())));
@@ -105,7 +105,7 @@ class Worker {
   }
 
   async #run(): Promise<void> {
-    // This worker is kicked again when the startup probe succeeds.
+    // This worker is scheduled again when the startup probe succeeds.
     if (!this.#mayRun()) return;
     const startedAt = performance.now();
     this.#busy = true;
@@ -121,7 +121,7 @@ class Worker {
     if (isRefusedDuringStartup && this.#refusedRetryDelay < this.#period) {
       this.#nextRunAt = performance.now() + this.#refusedRetryDelay;
       this.#refusedRetryDelay = Math.min(this.#refusedRetryDelay * 1.3, 250);
-      return this.kick();
+      return this.schedule();
     }
     this.#lastCountedAt = startedAt;
     this.#refusedRetryDelay = REFUSED_RETRY_DELAY;
@@ -131,7 +131,7 @@ class Worker {
     if (outcome.errored) {
       const message = `${this.type} probe errored and resulted in ${outcome.errored} state: ${outcome.output}`;
       this.#manager.warn(pod, container, "Unhealthy", message);
-      return this.kick();
+      return this.schedule();
     }
     if (outcome.warning) this.#manager.warn(pod, container, "ProbeWarning", `${this.type} probe warning: ${outcome.output}`);
     if (!outcome.ok) this.#manager.warn(pod, container, "Unhealthy", `${this.type} probe failed: ${outcome.output}`);
@@ -141,8 +141,8 @@ class Worker {
     // Stop probing a container that is about to be killed.
     if (failed || (this.type === "Startup" && reachedThreshold && outcome.ok)) this.stop();
     if (failed) this.failed = true;
-    if (reachedThreshold && (before !== this.counter.result || failed)) this.#manager.changed(pod.metadata.uid!);
-    this.kick();
+    if (reachedThreshold && (before !== this.counter.result || failed)) this.#manager.onResultChanged(pod.metadata.uid!);
+    this.schedule();
   }
 
   /** The start time of the last probe that counted toward the thresholds. */
@@ -184,7 +184,7 @@ export class ProbeManager implements ProbeResults {
   }
 
   /** The probe workers of all running containers. */
-  get all(): Pick<Worker, "type" | "results" | "subject" | "duration">[] {
+  get workers(): Pick<Worker, "type" | "results" | "subject" | "duration">[] {
     return [...this.#entries.values()].flatMap(({ workers }) => [...workers.values()]);
   }
 
@@ -210,7 +210,7 @@ export class ProbeManager implements ProbeResults {
     }
   }
 
-  #ensure(subject: Subject): void {
+  #ensure(subject: ProbedContainer): void {
     const { pod, container, runtime } = subject;
     const known = this.#entries.get(runtime.id);
     if (known) {
@@ -236,14 +236,14 @@ export class ProbeManager implements ProbeResults {
     }
   }
 
-  /** Returns worker options whose `changed` also wakes the container's workers, so that they run once the startup probe succeeds. */
+  /** Returns worker options whose `onResultChanged` also wakes the container's workers, so that they run once the startup probe succeeds. */
   #workerOptions(id: string): ProbeManagerOptions {
     return {
       ...this.#options,
       run: (probe, target) => this.#options.run(probe, target),
-      changed: (uid) => {
-        for (const w of this.#entries.get(id)?.workers.values() ?? []) w.kick();
-        this.#options.changed(uid);
+      onResultChanged: (uid) => {
+        for (const w of this.#entries.get(id)?.workers.values() ?? []) w.schedule();
+        this.#options.onResultChanged(uid);
       },
     };
   }

@@ -1,4 +1,4 @@
-export interface Outcome {
+export interface ProbeOutcome {
   ok: boolean;
   /** The event message. */
   output: string;

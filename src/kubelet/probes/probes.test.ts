@@ -10,7 +10,7 @@ import { eventually } from "../testing/node.ts";
 import { runProbe } from "./actions.ts";
 import { ProbeCounter } from "./counter.ts";
 import { ProbeManager } from "./manager.ts";
-import type { Outcome } from "./outcome.ts";
+import type { ProbeOutcome } from "./outcome.ts";
 
 describe("a probe's result", () => {
   const run = (outcomes: string, success: number, failure: number, initial: "success" | "failure") => {
@@ -47,7 +47,7 @@ describe("probe actions", () => {
     });
   });
   afterAll(() => server.stop(true));
-  const probe = (p: coreV1.Probe): Promise<Outcome> =>
+  const probe = (p: coreV1.Probe): Promise<ProbeOutcome> =>
     runProbe(p, {
       cri: {} as Cri,
       container: { name: "c", ports: [{ name: "web", containerPort: server.port! }] },
@@ -125,7 +125,7 @@ describe("probe actions", () => {
 });
 
 describe("the probe manager", () => {
-  const setUp = (probes: Partial<coreV1.Container>, answer: () => Outcome) => {
+  const setUp = (probes: Partial<coreV1.Container>, answer: () => ProbeOutcome) => {
     const unhealthy: string[] = [];
     let runs = 0;
     let changes = 0;
@@ -134,7 +134,7 @@ describe("the probe manager", () => {
         runs++;
         return answer();
       },
-      changed: () => changes++,
+      onResultChanged: () => changes++,
       warn: (_, __, reason, message) => unhealthy.push(`${reason}: ${message}`),
     });
     const pod = makePod({ containers: [{ name: "a", image: "img:1", ...probes }] });
@@ -215,7 +215,7 @@ describe("the probe manager", () => {
   });
 
   test("a container that was ready before the kubelet started stays ready", () => {
-    const manager = new ProbeManager({ run: () => new Promise(() => {}), changed: () => {}, warn: () => {} });
+    const manager = new ProbeManager({ run: () => new Promise(() => {}), onResultChanged: () => {}, warn: () => {} });
     const status = { name: "a", ready: true, started: true, restartCount: 0, image: "", imageID: "", containerID: "containerd://a-0" };
     const pod = {
       ...makePod({ containers: [{ name: "a", image: "img:1", readinessProbe: { exec: {} }, startupProbe: { exec: {} } }] }),

@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { RuntimeContainer } from "../../pod/runtime-pod.ts";
 import type { ExecSession, RemoteCommand, Sink, Upgrade } from "../../rpc/remotecommand/mod.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import { parseLogLines } from "../cri/log-format.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
@@ -53,7 +53,7 @@ async function runtimeAttach({ context, uid, container }: AttachInput): Promise<
   } catch (error) {
     const rt = await context.pleg.refresh(uid);
     if (rt.containers.find((c) => c.id === container.id)?.state !== "running") return undefined;
-    throw new HttpError(500, rpcMessage(error), { cause: error });
+    throw new HttpError(500, formatRpcError(error), { cause: error });
   }
 }
 
@@ -85,7 +85,7 @@ class Attachment {
         this.#attached = false;
         this.#wake();
         // The stream usually ends because the container exited.
-        this.#input.context.pleg.expect(this.#input.uid);
+        this.#input.context.pleg.pollForExit(this.#input.uid);
       });
     }
     try {
@@ -116,7 +116,7 @@ class Attachment {
       else this.#flushNewlines();
     }
     this.#idle = false;
-    for (const [sink, output] of this.#sinksAndOutputs()) if (output.ended !== false) sink?.write(output.release());
+    for (const [sink, output] of this.#sinksAndOutputs()) if (output.endsWithNewline !== false) sink?.write(output.takePendingNewline());
   }
 
   #sinksAndOutputs(): [Sink | undefined, AttachedOutput][] {
@@ -128,7 +128,7 @@ class Attachment {
 
   async #sendLines(lines: Buffer): Promise<void> {
     const parts: Record<"stdout" | "stderr", Buffer[]> = { stdout: [], stderr: [] };
-    for (const line of parseLogLines(lines)) parts[line.stream].push(this.#outputs[line.stream].line(line));
+    for (const line of parseLogLines(lines)) parts[line.stream].push(this.#outputs[line.stream].appendLogLine(line));
     for (const stream of ["stdout", "stderr"] as const) {
       const data = Buffer.concat(parts[stream]);
       if (data.length > 0) await this.#session[stream]?.write(data);
@@ -140,14 +140,15 @@ class Attachment {
     if (!this.#idle) return;
     let hasUnconfirmedNewline = false;
     for (const [sink, output] of this.#sinksAndOutputs()) {
-      if (output.hasPendingNewline && output.ended === true) sink?.write(output.release());
-      else if (output.hasPendingNewline && output.ended === undefined) hasUnconfirmedNewline = true;
+      if (output.hasPendingNewline && output.endsWithNewline === true) sink?.write(output.takePendingNewline());
+      else if (output.hasPendingNewline && output.endsWithNewline === undefined) hasUnconfirmedNewline = true;
     }
     if (!hasUnconfirmedNewline || this.#timer) return;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       if (!this.#idle) return;
-      for (const [sink, output] of this.#sinksAndOutputs()) if (output.ended === undefined) sink?.write(output.release());
+      for (const [sink, output] of this.#sinksAndOutputs())
+        if (output.endsWithNewline === undefined) sink?.write(output.takePendingNewline());
     }, NEWLINE_DELAY);
   }
 
@@ -158,7 +159,9 @@ class Attachment {
       this.#exitSeenAt = Date.now();
       setTimeout(() => this.#wake(), DRAIN_TIME);
     }
-    return Date.now() - this.#exitSeenAt < DRAIN_TIME && (this.#attached || this.#sinksAndOutputs().some(([, output]) => output.behind));
+    return (
+      Date.now() - this.#exitSeenAt < DRAIN_TIME && (this.#attached || this.#sinksAndOutputs().some(([, output]) => output.isLogBehind))
+    );
   }
 
   #wake(): void {
@@ -194,7 +197,7 @@ class Attachment {
 
   async #watch(stream: AsyncIterable<Uint8Array>, output: AttachedOutput): Promise<void> {
     for await (const data of stream) {
-      output.seen(data);
+      output.recordAttachOutput(data);
       this.#flushNewlines();
       // The log already has this output, or will in a moment.
       this.#wake();

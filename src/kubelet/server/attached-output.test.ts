@@ -7,8 +7,12 @@ const bytes = (text: string) => Buffer.from(text);
 
 test("a line's newline is sent with the output that follows it", () => {
   const output = new AttachedOutput();
-  expect([output.line(line("a")), output.line(line("b", true)), output.line(line("c"))].map(String)).toEqual(["a", "\nb", "c"]);
-  expect([output.hasPendingNewline, String(output.release()), String(output.release())]).toEqual([true, "\n", ""]);
+  expect([output.appendLogLine(line("a")), output.appendLogLine(line("b", true)), output.appendLogLine(line("c"))].map(String)).toEqual([
+    "a",
+    "\nb",
+    "c",
+  ]);
+  expect([output.hasPendingNewline, String(output.takePendingNewline()), String(output.takePendingNewline())]).toEqual([true, "\n", ""]);
 });
 
 test("the attach stream shows whether the last line had a newline", () => {
@@ -28,9 +32,9 @@ test("the attach stream shows whether the last line had a newline", () => {
   ];
   for (const [seen, log, ended, behind] of cases) {
     const output = new AttachedOutput();
-    for (const l of log) output.line(l);
-    for (const s of seen) output.seen(bytes(s));
+    for (const l of log) output.appendLogLine(l);
+    for (const s of seen) output.recordAttachOutput(bytes(s));
     const what = `${JSON.stringify(seen)} of ${log.map((l) => l.content)}`.slice(0, 60);
-    expect([what, output.ended, output.behind]).toEqual([what, ended, behind]);
+    expect([what, output.endsWithNewline, output.isLogBehind]).toEqual([what, ended, behind]);
   }
 });

@@ -23,7 +23,7 @@ export class AttachedOutput {
   #hasPendingNewline = false;
 
   /** Returns the output for a log line, holding back its newline. */
-  line({ content, partial }: LogLine): Buffer {
+  appendLogLine({ content, partial }: LogLine): Buffer {
     const out = this.#hasPendingNewline ? Buffer.concat([newline, content]) : content;
     this.#hasPendingNewline = !partial;
     this.#logTail = tailOf(this.#logTail, out);
@@ -31,7 +31,7 @@ export class AttachedOutput {
   }
 
   /** Records output from the attach stream. */
-  seen(data: Uint8Array): void {
+  recordAttachOutput(data: Uint8Array): void {
     if (data.length > 0) this.#attachTail = tailOf(this.#attachTail, data);
   }
 
@@ -41,19 +41,23 @@ export class AttachedOutput {
   }
 
   /** Whether the last line ended with a newline; undefined if unknown. */
-  get ended(): boolean | undefined {
+  get endsWithNewline(): boolean | undefined {
     if (this.#attachTail.length === 0) return undefined;
     if (endsWith(tailOf(this.#logTail, newline), this.#attachTail)) return true;
     return endsWith(this.#logTail, this.#attachTail) ? false : undefined;
   }
 
   /** Whether the log lags behind the attach stream. */
-  get behind(): boolean {
-    return this.#attachTail.length > 0 && !endsWith(this.#logTail, this.#attachTail) && !(this.#hasPendingNewline && this.ended === true);
+  get isLogBehind(): boolean {
+    return (
+      this.#attachTail.length > 0 &&
+      !endsWith(this.#logTail, this.#attachTail) &&
+      !(this.#hasPendingNewline && this.endsWithNewline === true)
+    );
   }
 
   /** Returns and clears the pending newline. */
-  release(): Buffer {
+  takePendingNewline(): Buffer {
     if (!this.#hasPendingNewline) return nothing;
     this.#hasPendingNewline = false;
     this.#logTail = tailOf(this.#logTail, newline);

@@ -8,12 +8,12 @@ import { containerResources } from "../../pod/resources.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
 import type { PodContext } from "../pod/context.ts";
 import { cgroupDisks, type Disk, nodeDisks } from "../stats/disk-io.ts";
-import { type Interface, type InterfaceCounters, interfacesOf, podNetwork } from "../stats/network.ts";
+import { type InterfaceCounters, type InterfaceStats, interfacesOf, podNetwork } from "../stats/network.ts";
 import { type Pressure, pressureOf } from "../stats/pressure.ts";
-import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, type Usage } from "../stats/usage.ts";
+import { type ContainerUsage, containerUsages, nodeUsage, readCgroupUsage, type Usage } from "../stats/usage.ts";
 
 /** The stats of one cgroup: the root, kubepods, a pod's or a container's. */
-interface Group {
+interface CgroupStats {
   labels: Labels;
   usage: Usage & Partial<Pick<ContainerUsage, "rootfs" | "startedAt" | "pressure">>;
   limits?: ReturnType<typeof containerResources>;
@@ -24,14 +24,20 @@ interface Group {
   network?: { labels: Labels; links: readonly Link[] };
 }
 
-type Link = Interface & Partial<InterfaceCounters>;
+type Link = InterfaceStats & Partial<InterfaceCounters>;
 
 /** A placeholder image label. cAdvisor reports pod network metrics on the pause container, which queries select with `image!=""`. */
 const SANDBOX_IMAGE = "pod-sandbox";
 
-type Row<T> = [name: string, type: "gauge" | "counter", help: string, read: (of: T) => number | bigint | undefined, more?: Labels];
+type MetricDefinition<T> = [
+  name: string,
+  type: "gauge" | "counter",
+  help: string,
+  read: (of: T) => number | bigint | undefined,
+  more?: Labels,
+];
 
-const cgroupMetrics: Row<Group>[] = [
+const cgroupMetrics: MetricDefinition<CgroupStats>[] = [
   ["container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.", (g) => g.usage.cpu, { cpu: "total" }],
   ["container_cpu_cfs_periods_total", "counter", "Number of elapsed enforcement period intervals.", (g) => g.throttling?.periods],
   ["container_cpu_cfs_throttled_periods_total", "counter", "Number of throttled period intervals.", (g) => g.throttling?.throttled],
@@ -62,7 +68,7 @@ const cgroupMetrics: Row<Group>[] = [
   ["container_last_seen", "gauge", "Last time a container was seen by the exporter.", (g) => seconds(g.usage.time)],
 ];
 
-const networkMetrics: Row<Link>[] = [
+const networkMetrics: MetricDefinition<Link>[] = [
   ["container_network_receive_bytes_total", "counter", "Cumulative count of bytes received.", (link) => link.rxBytes],
   ["container_network_receive_errors_total", "counter", "Cumulative count of errors while receiving.", (link) => link.rxErrors],
   ["container_network_transmit_bytes_total", "counter", "Cumulative count of bytes transmitted.", (link) => link.txBytes],
@@ -78,7 +84,7 @@ const networkMetrics: Row<Link>[] = [
   ],
 ];
 
-const diskMetrics: Row<Disk>[] = [
+const diskMetrics: MetricDefinition<Disk>[] = [
   ["container_fs_reads_total", "counter", "Cumulative count of reads from a block device.", (disk) => disk.reads],
   ["container_fs_reads_bytes_total", "counter", "Cumulative count of bytes read from a block device.", (disk) => disk.readBytes],
   ["container_fs_writes_total", "counter", "Cumulative count of writes to a block device.", (disk) => disk.writes],
@@ -92,7 +98,7 @@ const pressureMetrics = (["cpu", "memory", "io"] as const).flatMap((resource) =>
       ["waiting", "some", "some tasks"],
     ] as const
   ).map(
-    ([name, kind, who]): Row<Pressure> => [
+    ([name, kind, who]): MetricDefinition<Pressure> => [
       `container_pressure_${resource}_${name}_seconds_total`,
       "counter",
       `Total time in seconds in which ${who} of the container could ${kind === "some" ? "not " : ""}make progress for lack of ${resource}.`,
@@ -114,11 +120,11 @@ const labelsOf = (id: string, extraLabels: Labels = {}): Labels => ({
   ...extraLabels,
 });
 
-function containerGroup(context: PodContext, pod: coreV1.Pod, reportedUsage: ContainerUsage, disks: readonly Disk[]): Group {
+function containerGroup(context: PodContext, pod: coreV1.Pod, reportedUsage: ContainerUsage, disks: readonly Disk[]): CgroupStats {
   const { id: name, container, image, namespace } = reportedUsage;
   // Falls back to CRI stats if the runtime names its cgroups differently.
   const path = containerCgroup(podCgroup(context.node, pod), name);
-  const cgroupUsage = groupUsage(path);
+  const cgroupUsage = readCgroupUsage(path);
   const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === container);
   const limits = spec && containerResources(pod, spec, context.node.memory, context.node.cpuPeriod);
   return {
@@ -131,7 +137,7 @@ function containerGroup(context: PodContext, pod: coreV1.Pod, reportedUsage: Con
   };
 }
 
-async function networkOf(context: PodContext, pod: coreV1.Pod, labels: Labels): Promise<Group["network"]> {
+async function networkOf(context: PodContext, pod: coreV1.Pod, labels: Labels): Promise<CgroupStats["network"]> {
   const [sandbox] = context.pleg.get(pod.metadata.uid!).sandboxes;
   const reported = (await podNetwork(context, pod))?.interfaces;
   if (!reported || !sandbox) return undefined;
@@ -148,9 +154,9 @@ async function podGroups(
   pod: coreV1.Pod,
   containers: readonly ContainerUsage[],
   disks: readonly Disk[],
-): Promise<Group[]> {
+): Promise<CgroupStats[]> {
   const path = podCgroup(context.node, pod);
-  const usage = groupUsage(path);
+  const usage = readCgroupUsage(path);
   const labels = labelsOf(path, { namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" });
   const podGroup = usage && { labels, usage, oomKills: Number(oomKills(path)), disks: cgroupDisks(path, disks) };
   const podLevel = podGroup ? [{ ...podGroup, network: await networkOf(context, pod, labels) }] : [];
@@ -158,7 +164,7 @@ async function podGroups(
 }
 
 /** One metric for each row, with a sample for each item that has a value. */
-function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels, T, Group])[]): string[] {
+function families<T>(rows: readonly MetricDefinition<T>[], items: readonly (readonly [Labels, T, CgroupStats])[]): string[] {
   return rows.map(([name, type, help, read, extraLabels]) => {
     const samples = items.flatMap(([labels, item, { usage }]): Sample[] => {
       const value = read(item);
@@ -171,9 +177,9 @@ function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels,
 export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1.Pod[]): Promise<string> {
   const containers = Map.groupBy(await containerUsages(context), (reportedUsage) => reportedUsage.podUid);
   const podsPath = podsCgroup(context.node);
-  const usage = groupUsage(podsPath);
+  const usage = readCgroupUsage(podsPath);
   const disks = nodeDisks();
-  const groups: Group[] = [
+  const groups: CgroupStats[] = [
     { labels: labelsOf("/"), usage: nodeUsage(), disks, network: { labels: labelsOf("/"), links: interfacesOf("self") } },
     ...(usage ? [{ labels: labelsOf(podsPath), usage }] : []),
     ...(await Promise.all(pods.map((pod) => podGroups(context, pod, containers.get(pod.metadata.uid!) ?? [], disks)))).flat(),

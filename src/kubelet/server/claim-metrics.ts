@@ -27,7 +27,7 @@ interface Source {
 export class ClaimMetrics {
   readonly #o: Source;
   #text: Promise<string> | undefined;
-  #at = 0;
+  #measuredAt = 0;
 
   constructor(source: Source) {
     this.#o = source;
@@ -35,8 +35,8 @@ export class ClaimMetrics {
 
   /** In Prometheus' format. */
   text(pods: readonly coreV1.Pod[], now = performance.now()): Promise<string> {
-    if (this.#text === undefined || now - this.#at >= PERIOD) {
-      this.#at = now;
+    if (this.#text === undefined || now - this.#measuredAt >= PERIOD) {
+      this.#measuredAt = now;
       this.#text = this.#measure(pods);
       this.#text.catch(() => {
         this.#text = undefined;

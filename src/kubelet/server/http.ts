@@ -44,12 +44,12 @@ const bytesOf = (chunk: Uint8Array | string) => (typeof chunk === "string" ? Buf
 
 export class Reply {
   /** Receives the remaining stream events. The body is not read. */
-  readonly rest: StreamListener;
+  readonly streamListener: StreamListener;
   readonly #exchange: Exchange;
   readonly #headOnly: boolean;
   readonly #abort = new AbortController();
   #drained = Promise.withResolvers<void>();
-  #begun = false;
+  #headersSent = false;
 
   constructor(exchange: Exchange, { method }: Pick<RequestHead, "method">) {
     this.#exchange = exchange;
@@ -58,7 +58,7 @@ export class Reply {
       this.#drained.resolve();
       this.#drained = Promise.withResolvers();
     };
-    this.rest = {
+    this.streamListener = {
       headers() {},
       data: (data) => exchange.consume(data.length),
       drain: wake,
@@ -74,12 +74,12 @@ export class Reply {
     return this.#abort.signal;
   }
 
-  get begun(): boolean {
-    return this.#begun;
+  get headersSent(): boolean {
+    return this.#headersSent;
   }
 
-  begin(status: number, type: string, length?: number): void {
-    this.#begun = true;
+  writeHead(status: number, type: string, length?: number): void {
+    this.#headersSent = true;
     const size = length === undefined ? [] : ["content-length", String(length)];
     this.#exchange.sendHeaders([":status", String(status), "content-type", type, ...size], this.#headOnly);
   }
@@ -97,7 +97,7 @@ export class Reply {
 
   text(status: number, body: string | Uint8Array, type = "text/plain; charset=utf-8"): void {
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
-    this.begin(status, type, bytes.length);
+    this.writeHead(status, type, bytes.length);
     if (!this.#headOnly) this.#exchange.sendData(bytes, true);
   }
 

@@ -38,7 +38,7 @@ test("a service that is not in the journal is read from its file or directory, a
   const write = async (chunk: Uint8Array | string) => {
     text += String(chunk);
   };
-  const reply = { signal: new AbortController().signal, begin() {}, end() {}, text() {}, write };
+  const reply = { signal: new AbortController().signal, writeHead() {}, end() {}, text() {}, write };
   await queryLogs(parse("query=kubun-first&query=kubun-second&query=..")!, reply, join(dir, "log"));
   expect(text).toBe("one\ntwo\n\nlog not found for ..\n");
   await expect(queryLogs(parse("query=/../outside")!, reply, join(dir, "log"))).rejects.toThrow("404");

@@ -88,17 +88,17 @@ type LogReply = Parameters<typeof systemLogs>[1];
 async function serviceFile(service: string, reply: LogReply, directory: string): Promise<void> {
   // The response has already begun, and other services may follow, so only a file's content is passed on.
   let isFile = false;
-  const part = {
+  const bodyOnlyReply = {
     signal: reply.signal,
     write: (chunk: Buffer) => reply.write(chunk),
-    begin() {
+    writeHead() {
       isFile = true;
     },
     end() {},
     text() {},
   };
   for (const path of [[service], [`${service}.log`], [service, `${service}.log`]]) {
-    await systemLogs(path, part, directory).catch((error: unknown) => {
+    await systemLogs(path, bodyOnlyReply, directory).catch((error: unknown) => {
       if (!(error instanceof HttpError)) throw error;
     });
     if (isFile) return;
@@ -113,7 +113,7 @@ export async function queryLogs({ services, file, options }: LogQuery, reply: Lo
     .split("\n");
   const inJournal = services.filter((name) => units.includes(`${name}.service`));
   const inFiles = services.filter((name) => !inJournal.includes(name));
-  reply.begin(200, "text/plain; charset=utf-8");
+  reply.writeHead(200, "text/plain; charset=utf-8");
   if (inJournal.length > 0) {
     const args = ["--utc", "--no-pager", "--output=short-precise", ...options, ...inJournal.map((name) => `--unit=${name}`)];
     for await (const chunk of journalctl(args, reply.signal)) await reply.write(chunk);

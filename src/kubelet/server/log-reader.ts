@@ -58,7 +58,7 @@ const POLL_INTERVAL = 4;
 class Waker {
   #wake: (() => void) | undefined;
   #pending = false;
-  #changed = Number.NEGATIVE_INFINITY;
+  #lastEventAt = Number.NEGATIVE_INFINITY;
   readonly #watcher: FSWatcher;
   readonly #unsubscribe: () => void;
 
@@ -68,7 +68,7 @@ class Waker {
       this.#wake?.();
     };
     this.#watcher = watchDirectory(dirname(source.path), () => {
-      this.#changed = performance.now();
+      this.#lastEventAt = performance.now();
       fire();
     });
     this.#unsubscribe = source.onChange(fire);
@@ -80,7 +80,7 @@ class Waker {
     if (!this.#pending)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        if (performance.now() - this.#changed < COALESCING_WINDOW) timer = setTimeout(resolve, POLL_INTERVAL);
+        if (performance.now() - this.#lastEventAt < COALESCING_WINDOW) timer = setTimeout(resolve, POLL_INTERVAL);
       });
     clearTimeout(timer);
     this.#wake = undefined;

@@ -43,22 +43,22 @@ export function containerForLogs(pod: coreV1.Pod, name: string, previous: boolea
   const status = [...(s?.containerStatuses ?? []), ...(s?.initContainerStatuses ?? []), ...(s?.ephemeralContainerStatuses ?? [])].find(
     (c) => c.name === name,
   );
-  const refuse = (text: string) => new HttpError(400, text);
-  if (!status) throw refuse(`container ${JSON.stringify(name)} in pod ${JSON.stringify(podName)} is not available`);
+  const badRequest = (text: string) => new HttpError(400, text);
+  if (!status) throw badRequest(`container ${JSON.stringify(name)} in pod ${JSON.stringify(podName)} is not available`);
   const { waiting, running, terminated } = status.state ?? {};
   const last = status.lastState?.terminated;
   const where = `container ${JSON.stringify(name)} in pod ${JSON.stringify(podName)}`;
   let id: string | undefined;
   if (previous) {
-    if (!last?.containerID) throw refuse(`previous terminated ${where} not found`);
+    if (!last?.containerID) throw badRequest(`previous terminated ${where} not found`);
     id = last.containerID;
   } else if (running) id = status.containerID;
   else if (terminated?.containerID) id = terminated.containerID;
   else if (last?.containerID) id = last.containerID;
-  else if (terminated || last) throw refuse(`${where} is terminated`);
-  else if (waiting?.reason === "ErrImagePull") throw refuse(`${where} is waiting to start: image can't be pulled`);
-  else if (waiting?.reason === "ImagePullBackOff") throw refuse(`${where} is waiting to start: trying and failing to pull image`);
-  else throw refuse(`${where} is waiting to start: ${waiting?.reason ?? "no logs yet"}`);
+  else if (terminated || last) throw badRequest(`${where} is terminated`);
+  else if (waiting?.reason === "ErrImagePull") throw badRequest(`${where} is waiting to start: image can't be pulled`);
+  else if (waiting?.reason === "ImagePullBackOff") throw badRequest(`${where} is waiting to start: trying and failing to pull image`);
+  else throw badRequest(`${where} is waiting to start: ${waiting?.reason ?? "no logs yet"}`);
   return id!.replace(/^.*:\/\//, "");
 }
 
@@ -71,7 +71,7 @@ export type ComponentLogs = (
 ) => AsyncIterable<string> | undefined;
 
 async function sendLines(lines: AsyncIterable<string>, { limitBytes }: LogOptions, reply: Reply): Promise<void> {
-  reply.begin(200, "text/plain");
+  reply.writeHead(200, "text/plain");
   let remaining = limitBytes ?? Number.POSITIVE_INFINITY;
   for await (const line of lines) {
     const bytes = Buffer.from(line).subarray(0, remaining);
@@ -105,7 +105,7 @@ export async function containerLogs(
   const path = find()?.logPath;
   if (!path) throw new HttpError(400, `unable to retrieve container logs for ${context.runtimeName}://${id}`);
   const source = { path, running: () => find()?.state === "running", onChange: (fn: () => void) => pods.onRuntimeChange(uid, fn) };
-  reply.begin(200, "text/plain");
+  reply.writeHead(200, "text/plain");
   try {
     for await (const chunk of readLog(source, options, reply.signal)) await reply.write(chunk);
   } catch (error) {

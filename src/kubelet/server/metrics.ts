@@ -27,11 +27,11 @@ function volumeCounts({ volumes }: PodContext): Sample[] {
 export function metricsText(context: PodContext, pods: PodManager, nodeName: string, { evictions, shutdown }: NodeMetrics): string {
   const states = new Map<string, number>();
   let running = 0;
-  for (const rt of context.pleg.all.values()) {
+  for (const rt of context.pleg.pods.values()) {
     if (rt.sandboxes.some((s) => s.ready)) running++;
     for (const c of rt.containers) states.set(c.state, (states.get(c.state) ?? 0) + 1);
   }
-  const { pods: all, userNamespaced } = context.starts;
+  const { pods: all, userNamespaced } = context.startCounts;
   return [
     metricFamily("kubelet_node_name", "The node's name. The count is always 1.", "gauge", [[{ node: nodeName }, 1]]),
     metricFamily("kubelet_running_pods", "Number of pods that have a running pod sandbox", "gauge", [[{}, running]]),
@@ -56,16 +56,20 @@ export function metricsText(context: PodContext, pods: PodManager, nodeName: str
     metricFamily("kubelet_graceful_shutdown_end_time_seconds", "Last graceful shutdown end time since unix epoch in seconds", "gauge", [
       [{}, shutdown.end],
     ]),
-    counter("kubelet_started_pods_total", "Attempts to start a pod's sandbox", all.tried),
+    counter("kubelet_started_pods_total", "Attempts to start a pod's sandbox", all.attempted),
     counter("kubelet_started_pods_errors_total", "Failed attempts to start a pod's sandbox", all.failed),
-    counter("kubelet_started_user_namespaced_pods_total", "Attempts to start a pod sandbox with a user namespace", userNamespaced.tried),
+    counter(
+      "kubelet_started_user_namespaced_pods_total",
+      "Attempts to start a pod sandbox with a user namespace",
+      userNamespaced.attempted,
+    ),
     counter(
       "kubelet_started_user_namespaced_pods_errors_total",
       "Failed attempts to start a pod sandbox with a user namespace, or its init containers",
       userNamespaced.failed,
     ),
     metricFamily("kubelet_pleg_last_seen_seconds", "Timestamp in seconds when PLEG was last seen active.", "gauge", [
-      [{}, context.pleg.lastList / 1000],
+      [{}, context.pleg.lastRelistTime / 1000],
     ]),
     metricFamily(
       "volume_manager_total_volumes",
@@ -143,7 +147,7 @@ export function probeMetrics({ probes, node }: PodContext): MetricSource {
   const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBuckets);
   // Read the classic buckets lazily, at scrape time, so that they agree with the native buckets, which the probe workers keep updating.
   const read = () =>
-    probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
+    probes.workers.flatMap(({ type, results, duration, subject: { pod, container } }) => {
       const { namespace = "", name = "", uid = "" } = pod.metadata;
       durations.add({ container: container.name, namespace, pod: name, probe_type: type }, duration);
       const labels = { container: container.name, namespace, pod: name, pod_uid: uid, probe_type: type };

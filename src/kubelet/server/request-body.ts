@@ -6,14 +6,14 @@ import { HttpError } from "./http.ts";
 /** The maximum size of a body, in bytes. */
 const MAX_BODY = 1 << 20;
 
-/** Buffers the body and forwards other events to `rest`. The returned function resolves to the parsed JSON or throws HttpError. */
-export function withJsonBody(exchange: Exchange, rest: StreamListener, hasEnded: boolean): [StreamListener, () => Promise<unknown>] {
+/** Buffers the body and forwards other events to `next`. The returned function resolves to the parsed JSON or throws HttpError. */
+export function withJsonBody(exchange: Exchange, next: StreamListener, hasEnded: boolean): [StreamListener, () => Promise<unknown>] {
   const chunks: Uint8Array[] = [];
   let size = 0;
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   if (hasEnded) end();
   const listener: StreamListener = {
-    ...rest,
+    ...next,
     headers: (_, isLast) => isLast && end(),
     data(data, isLast) {
       size += data.length;
@@ -22,7 +22,7 @@ export function withJsonBody(exchange: Exchange, rest: StreamListener, hasEnded:
       if (isLast) end();
     },
     failed(failure) {
-      rest.failed(failure);
+      next.failed(failure);
       end();
     },
   };

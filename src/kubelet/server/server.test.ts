@@ -42,7 +42,7 @@ beforeAll(async () => {
     nodeName: "node",
     settings: withDefaults(serverOptions, {}),
     configz: () => ({ maxPods: 110 }),
-    described: componentInfo("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
+    componentInfo: componentInfo("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
     healthError: () => undefined,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);

@@ -13,7 +13,7 @@ import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import { scrape } from "../../rpc/prometheus/scrape.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { summary } from "../stats/summary.ts";
@@ -25,20 +25,20 @@ import { withIdleTimeout } from "./idle-timeout.ts";
 import { type ComponentLogs, containerLogs } from "./logs.ts";
 import { metricsText, type NodeMetrics, probeMetrics, resourceMetrics } from "./metrics.ts";
 import { withJsonBody } from "./request-body.ts";
-import type { Serving } from "./serving.ts";
+import type { ServingOptions } from "./serving.ts";
 import type { ServerSettings } from "./settings.ts";
 import { runningContainer, serveStream } from "./streaming.ts";
 import { systemLogs } from "./system-logs.ts";
 
 export interface KubeletServerOptions {
-  serving: Serving;
+  serving: ServingOptions;
   settings: ServerSettings;
   context: PodContext;
   pods: PodManager;
   nodeName: string;
   configz(): Record<string, unknown>;
-  described: ComponentInfo;
-  requests: RestClientMetrics;
+  componentInfo: ComponentInfo;
+  restClientMetrics: RestClientMetrics;
   nativeHistograms?: readonly Histogram[] | undefined;
   /** Returns the eviction counts and shutdown times for the metrics. */
   nodeMetrics(): NodeMetrics;
@@ -46,7 +46,7 @@ export interface KubeletServerOptions {
   healthError(): string | undefined;
   /** Whether /logs/ takes queries. */
   logQuery?: boolean;
-  imageCalls?: ((method: string, args: unknown) => Promise<object>) | undefined;
+  handleImageRequest?: ((method: string, args: unknown) => Promise<object>) | undefined;
   componentLogs?: ComponentLogs | undefined;
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   log: Logger;
@@ -75,7 +75,7 @@ const routes: Record<string, Handler> = {
       kind: "PodList",
       apiVersion: "v1",
       metadata: {},
-      items: [...s.options.context.pleg.all.values()].map((rt) => ({
+      items: [...s.options.context.pleg.pods.values()].map((rt) => ({
         metadata: { name: rt.name, namespace: rt.namespace, uid: rt.uid },
         spec: { containers: rt.containers.filter((c) => c.state === "running").map((c) => ({ name: c.name, image: c.image })) },
         status: {},
@@ -95,9 +95,9 @@ const routes: Record<string, Handler> = {
       return reply.text(200, s.health.text(), METRICS_CONTENT_TYPE);
     }
     if (parts.length > 0) throw new HttpError(404, "404 page not found\n");
-    const { context, pods, nodeName, nodeMetrics, requests, nativeHistograms: native } = s.options;
-    const claims = await s.claims.text(pods.pods);
-    const text = () => metricsText(context, pods, nodeName, nodeMetrics()) + claims + requests.text();
+    const { context, pods, nodeName, nodeMetrics, restClientMetrics, nativeHistograms: native } = s.options;
+    const claims = await s.claimMetrics.text(pods.pods);
+    const text = () => metricsText(context, pods, nodeName, nodeMetrics()) + claims + restClientMetrics.text();
     const { type, body } = await scrape({ text, native }, headers.accept);
     reply.text(200, body, type);
   },
@@ -114,8 +114,8 @@ const routes: Record<string, Handler> = {
     return query ? queryLogs(query, reply) : systemLogs(parts, reply);
   },
   images: async (s, [method = ""], _, reply, body) => {
-    if (!s.options.imageCalls || !body) throw new HttpError(404, "404 page not found\n");
-    reply.json(await s.options.imageCalls(method, await body()));
+    if (!s.options.handleImageRequest || !body) throw new HttpError(404, "404 page not found\n");
+    reply.json(await s.options.handleImageRequest(method, await body()));
   },
   flows: async (s, _, query, reply) => {
     if (!s.options.listFlows) throw new HttpError(404, "404 page not found\n");
@@ -141,14 +141,14 @@ const TCP_KEEP_ALIVE = 180_000;
 
 export class KubeletServer {
   readonly options: KubeletServerOptions;
-  readonly claims: ClaimMetrics;
+  readonly claimMetrics: ClaimMetrics;
   readonly health = new HealthResults();
   readonly #authorizer: Authorizer;
   #listener: Http2Listener | undefined;
 
   private constructor(options: KubeletServerOptions) {
     this.options = options;
-    this.claims = new ClaimMetrics(options.context);
+    this.claimMetrics = new ClaimMetrics(options.context);
     this.#authorizer = new Authorizer(options.context.transport, options.nodeName, options.settings);
   }
 
@@ -163,7 +163,7 @@ export class KubeletServer {
         throw new Error(`the kubelet failed to listen on ${host}:${port}: ${(error as Error).message}`, { cause: error });
       await server.#listen(0);
     }
-    options.serving.listening?.([options.nodeName, ...options.context.hostIPs], server.#listener!);
+    options.serving.onListening?.([options.nodeName, ...options.context.hostIPs], server.#listener!);
     return server;
   }
 
@@ -213,7 +213,7 @@ export class KubeletServer {
     const head = requestHead(fields);
     const reply = new Reply(exchange, head);
     const hasBody = head.method === "POST" && head.url.startsWith("/images/");
-    const [listener, body] = hasBody ? withJsonBody(exchange, reply.rest, end) : [reply.rest];
+    const [listener, body] = hasBody ? withJsonBody(exchange, reply.streamListener, end) : [reply.streamListener];
     void this.#request(head, reply, peer, body);
     return listener;
   }
@@ -223,9 +223,9 @@ export class KubeletServer {
       const { url, parts } = this.#parse(head.url);
       await this.#authorize(peer, head, url.pathname);
       this.#checkEnabled(parts[0]);
-      const { described } = this.options;
-      if (enabledZPagePaths(described.gates).includes(url.pathname)) {
-        const page = await renderZPage(described, url.pathname, head.headers.accept);
+      const { componentInfo } = this.options;
+      if (enabledZPagePaths(componentInfo.gates).includes(url.pathname)) {
+        const page = await renderZPage(componentInfo, url.pathname, head.headers.accept);
         return reply.text(page.status, page.body, page.headers["content-type"]);
       }
       const verb = parts.shift() ?? "";
@@ -234,13 +234,13 @@ export class KubeletServer {
       if (!handler) throw new HttpError(404, "404 page not found\n");
       await handler(this, parts, url.searchParams, reply, body, head);
     } catch (error) {
-      if (reply.begun) {
+      if (reply.headersSent) {
         this.options.log.warn("Request failed after the response had started", { path: head.url, err: error });
         return reply.end();
       }
       const status = error instanceof HttpError ? error.status : 500;
       if (status === 500) this.options.log.error("Failed to handle request", error, { path: head.url });
-      reply.text(status, error instanceof HttpError ? error.message : rpcMessage(error));
+      reply.text(status, error instanceof HttpError ? error.message : formatRpcError(error));
     }
   }
 
@@ -259,7 +259,7 @@ export class KubeletServer {
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
       // Send a Status: Go clients parse plain text as YAML, which loses a message such as "rpc error: …".
-      const text = JSON.stringify(errorFromText(code, error instanceof HttpError ? error.message : rpcMessage(error)).status);
+      const text = JSON.stringify(errorFromText(code, error instanceof HttpError ? error.message : formatRpcError(error)).status);
       const lines = ["Connection: close", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(text)}`];
       socket.end(`HTTP/1.1 ${code} Error\r\n${lines.join("\r\n")}\r\n\r\n${text}`);
     }

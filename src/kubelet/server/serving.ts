@@ -9,7 +9,7 @@ export interface ServingTls {
 }
 
 /** Where the kubelet's own API is served. */
-export interface Serving {
+export interface ServingOptions {
   host: string;
   /** With 0, the kernel picks a free port. */
   port: number;
@@ -17,5 +17,5 @@ export interface Serving {
   /** Take another port when this one is in use. */
   fallbackToFreePort?: boolean;
   /** Called with the node's names and addresses once the server listens, to set up certificate rotation. */
-  listening?(hosts: readonly string[], listener: Pick<Http2Listener, "useCertificate" | "useClientCa">): void;
+  onListening?(hosts: readonly string[], listener: Pick<Http2Listener, "useCertificate" | "useClientCa">): void;
 }

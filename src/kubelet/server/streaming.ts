@@ -7,7 +7,7 @@ import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { execStreams } from "../../rpc/remotecommand/protocol.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type RequestHead } from "./http.ts";
@@ -80,7 +80,7 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
     return new URL((await runtime.portForward({ podSandboxId: sandbox.id, port: ports })).url);
   } catch (error) {
     if (error instanceof HttpError) throw error;
-    throw new HttpError(error instanceof RpcError && error.code === Code.ResourceExhausted ? 429 : 500, rpcMessage(error), {
+    throw new HttpError(error instanceof RpcError && error.code === Code.ResourceExhausted ? 429 : 500, formatRpcError(error), {
       cause: error,
     });
   }

@@ -18,7 +18,7 @@ async function get(...parts: string[]): Promise<string> {
   let text = "";
   const reply = {
     signal: new AbortController().signal,
-    begin: () => {},
+    writeHead: () => {},
     end: () => {},
     write: async (chunk: Uint8Array | string) => {
       text += Buffer.from(chunk as Uint8Array).toString();

@@ -20,7 +20,7 @@ async function page(directory: string): Promise<string> {
  */
 export async function systemLogs(
   parts: readonly string[],
-  reply: Pick<Reply, "begin" | "write" | "end" | "text" | "signal">,
+  reply: Pick<Reply, "writeHead" | "write" | "end" | "text" | "signal">,
   directory = "/var/log",
 ): Promise<void> {
   const missing = () => new HttpError(404, "404 page not found\n");
@@ -35,7 +35,7 @@ export async function systemLogs(
   if (found.isDirectory()) return reply.text(200, await page(path), "text/html; charset=utf-8");
   if (!found.isFile()) throw missing();
   // Data that is appended during the response is not sent.
-  reply.begin(200, "text/plain; charset=utf-8", found.size);
+  reply.writeHead(200, "text/plain; charset=utf-8", found.size);
   if (found.size > 0)
     for await (const chunk of createReadStream(path, { end: found.size - 1 })) {
       if (reply.signal.aborted) return;

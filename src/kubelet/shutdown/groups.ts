@@ -21,13 +21,13 @@ const formatSeconds = (ms: number) => `${ms / 1000}s`;
 /** Returns the groups by ascending priority; none if graceful shutdown is off. Throws upstream's message for invalid settings. */
 export function shutdownGroups(settings: ShutdownSettings): ShutdownGroup[] {
   const { shutdownGracePeriod: total, shutdownGracePeriodCriticalPods: critical, shutdownGracePeriodByPodPriority: byPriority } = settings;
-  const refuse = (why: string) => new Error(`invalid configuration: ${why}`);
+  const invalid = (why: string) => new Error(`invalid configuration: ${why}`);
   if (critical > total)
-    throw refuse(`shutdownGracePeriodCriticalPods ${formatSeconds(critical)} must be <= shutdownGracePeriod ${formatSeconds(total)}`);
+    throw invalid(`shutdownGracePeriodCriticalPods ${formatSeconds(critical)} must be <= shutdownGracePeriod ${formatSeconds(total)}`);
   for (const [name, ms] of Object.entries({ shutdownGracePeriod: total, shutdownGracePeriodCriticalPods: critical }))
-    if (ms > 0 && ms < 1000) throw refuse(`${name} ${formatSeconds(ms)} must be either zero or otherwise >= 1 sec`);
+    if (ms > 0 && ms < 1000) throw invalid(`${name} ${formatSeconds(ms)} must be either zero or otherwise >= 1 sec`);
   if (byPriority.length > 0 && total > 0)
-    throw refuse("Cannot specify both shutdownGracePeriodByPodPriority and shutdownGracePeriod at the same time");
+    throw invalid("Cannot specify both shutdownGracePeriodByPodPriority and shutdownGracePeriod at the same time");
   if (byPriority.length > 0) return [...byPriority].sort((a, b) => a.priority - b.priority);
   if (total === 0) return [];
   return [

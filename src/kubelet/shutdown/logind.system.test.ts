@@ -12,20 +12,20 @@ test.skipIf(lacks("dbus-daemon"))("a shutdown waits for the inhibitor lock, whic
   const config = mkdtempSync(join(tmpdir(), "kubun-logind-"));
   try {
     using logind = await Logind.connect(service.socket, config);
-    service.configured = 40;
+    service.maxDelayAfterReload = 40;
     await logind.inhibit(30_000);
     expect(readFileSync(join(config, "99-kubelet.conf"), "utf8")).toEndWith("[Login]\nInhibitDelayMaxSec=30\n");
     expect(service.inhibitors).toBe(1);
-    service.prepare(true);
+    service.emitPrepareForShutdown(true);
     const shutdowns = logind.shutdowns(stop.signal);
     expect((await shutdowns.next()).value).toBe(true);
     logind.release();
     expect(service.inhibitors).toBe(0);
-    service.prepare(false);
+    service.emitPrepareForShutdown(false);
     expect((await shutdowns.next()).value).toBe(false);
     await logind.lock();
     expect(service.inhibitors).toBe(1);
-    service.configured = 50;
+    service.maxDelayAfterReload = 50;
     await expect(logind.inhibit(60_000)).rejects.toThrow("logind delays shutdown by at most 50s, not the required 60s");
   } finally {
     stop.abort();

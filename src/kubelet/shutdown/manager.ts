@@ -15,11 +15,11 @@ export interface NodeShutdownOptions {
   groups: readonly ShutdownGroup[];
   rootDir: string;
   /** The pods that hold node resources. */
-  active(): readonly coreV1.Pod[];
+  activePods(): readonly coreV1.Pod[];
   /** Terminates a pod, and resolves when its containers, volumes and cgroup are gone. */
   killPod(pod: coreV1.Pod, why: TerminationCause): Promise<void>;
   /** Called when the node's readiness changes. */
-  changed(): void;
+  onReadinessChanged(): void;
   recordEvent(reason: string, message: string): void;
   log: Logger;
 }
@@ -35,7 +35,7 @@ export const SHUTDOWN_FILE = "graceful_node_shutdown_state";
 
 const RECONNECT_DELAY = 1000;
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
-const refusal: AdmissionFailure = { reason: "NodeShutdown", message: "Pod was rejected as the node is shutting down." };
+const shutdownRejection: AdmissionFailure = { reason: "NodeShutdown", message: "Pod was rejected as the node is shutting down." };
 
 export class NodeShutdown {
   readonly #o: NodeShutdownOptions;
@@ -50,13 +50,13 @@ export class NodeShutdown {
   }
 
   /** The reasons why the node is not ready. */
-  get problems(): string[] {
+  get notReadyReasons(): string[] {
     return this.#isShuttingDown ? ["node is shutting down"] : [];
   }
 
   /** The admission failure during a shutdown. */
-  get refusal(): AdmissionFailure | undefined {
-    return this.#isShuttingDown ? refusal : undefined;
+  get admissionFailure(): AdmissionFailure | undefined {
+    return this.#isShuttingDown ? shutdownRejection : undefined;
   }
 
   /** Seconds since the epoch; 0 if unset. */
@@ -67,7 +67,7 @@ export class NodeShutdown {
 
   start(): void {
     this.#times = readJson<Times>(this.#file);
-    void this.#follow();
+    void this.#watchLogind();
   }
 
   stop(): void {
@@ -75,7 +75,7 @@ export class NodeShutdown {
   }
 
   /** Watches logind for shutdowns, and reconnects if it restarts. */
-  async #follow(): Promise<void> {
+  async #watchLogind(): Promise<void> {
     const { log, groups } = this.#o;
     const { signal } = this.#stop;
     const totalGraceMs = groups.reduce((sum, { seconds }) => sum + seconds, 0) * 1000;
@@ -91,7 +91,7 @@ export class NodeShutdown {
           } else {
             this.#o.recordEvent("NodeShutdown", "Shutdown manager detected shutdown cancellation");
             this.#isShuttingDown = false;
-            this.#o.changed();
+            this.#o.onReadinessChanged();
             await logind.lock();
           }
         }
@@ -112,10 +112,10 @@ export class NodeShutdown {
     const { groups, log } = this.#o;
     this.#o.recordEvent("NodeShutdown", "Shutdown manager detected shutdown event");
     this.#isShuttingDown = true;
-    this.#o.changed();
+    this.#o.onReadinessChanged();
     const startTime = new Date().toISOString();
     this.#saveTimes({ startTime });
-    for (const [group, pods] of groupByPriority(groups, this.#o.active())) {
+    for (const [group, pods] of groupByPriority(groups, this.#o.activePods())) {
       if (pods.length === 0) continue;
       log.info("Shutdown manager terminating pods", { pods: pods.length, priority: group.priority, seconds: group.seconds });
       const why = { reason: "Terminated", message: MESSAGE, disruption: true, grace: group.seconds };

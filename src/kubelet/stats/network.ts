@@ -1,10 +1,10 @@
 // Network interface statistics of the node and its pods.
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import type { PodContext } from "../pod/context.ts";
 
-export interface Interface {
+export interface InterfaceStats {
   name: string;
   rxBytes: number;
   rxErrors: number;
@@ -12,13 +12,13 @@ export interface Interface {
   txErrors: number;
 }
 
-const network = (interfaces: Interface[], main: string | undefined) => ({
+const network = (interfaces: InterfaceStats[], main: string | undefined) => ({
   time: new Date().toISOString(),
   ...(interfaces.find(({ name }) => name === main) ?? { name: "" }),
   interfaces,
 });
 
-export interface InterfaceCounters extends Interface {
+export interface InterfaceCounters extends InterfaceStats {
   rxPackets: number;
   rxDropped: number;
   txPackets: number;
@@ -47,7 +47,7 @@ function readProcFile(file: string): string | undefined {
   }
 }
 
-const nodeInterfaces = (): Interface[] =>
+const nodeInterfaces = (): InterfaceStats[] =>
   interfacesOf("self").map(({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({ name, rxBytes, rxErrors, txBytes, txErrors }));
 
 /** Returns the name of the interface that has the node's default route. */
@@ -60,7 +60,11 @@ export async function podNetwork({ cri, pleg, log }: PodContext, pod: coreV1.Pod
   const [sandbox] = pleg.get(pod.metadata.uid!).sandboxes;
   if (!sandbox?.ready || sandbox.hostNetwork) return undefined;
   const { stats } = await cri.runtime.podSandboxStats({ podSandboxId: sandbox.id }).catch((error: unknown) => {
-    log.info("Failed to get network stats for pod", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, err: rpcMessage(error) }, 4);
+    log.info(
+      "Failed to get network stats for pod",
+      { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, err: formatRpcError(error) },
+      4,
+    );
     return { stats: undefined };
   });
   const { interfaces = [], defaultInterface } = stats?.linux?.network ?? {};

@@ -5,13 +5,13 @@ import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
-import { fileSystem } from "../node/machine.ts";
+import { fileSystemCapacity } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 import { nodeNetwork, podNetwork } from "./network.ts";
 import { type Pressure, pressureOf } from "./pressure.ts";
 import { podStorage } from "./storage.ts";
-import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, ownUsage, podUsage, type Usage } from "./usage.ts";
+import { type ContainerUsage, containerUsages, kubeletProcessUsage, nodeUsage, podUsage, readCgroupUsage, type Usage } from "./usage.ts";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 
@@ -59,7 +59,7 @@ const capacityOf = ({ free, capacity }: Pick<VolumeUsage, "free" | "capacity">) 
 });
 
 function diskOf(path: string) {
-  const { total, available, inodes, inodesFree } = fileSystem(path);
+  const { total, available, inodes, inodesFree } = fileSystemCapacity(path);
   return {
     time: iso(Date.now()),
     ...capacityOf({ free: { bytes: available, inodes: inodesFree }, capacity: { bytes: total, inodes } }),
@@ -109,7 +109,7 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
 
 function systemContainers(context: PodContext, samples: Map<string, Usage>) {
   const cgroup = podsCgroup(context.node);
-  const parts = { kubelet: ownUsage(), pods: groupUsage(cgroup) };
+  const parts = { kubelet: kubeletProcessUsage(), pods: readCgroupUsage(cgroup) };
   const startTime = iso(performance.timeOrigin);
   return Object.entries(parts).flatMap(([name, usage]) =>
     usage ? [{ name, startTime, ...usageStats(name, usage, samples, name === "pods" ? pressure(context, cgroup) : {}) }] : [],
@@ -139,7 +139,7 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
           : {}),
         containerFs: diskOf(images.containerFilesystems[0]?.fsId?.mountpoint || imageFs?.fsId?.mountpoint || context.node.rootDir),
       },
-      rlimit: processes(),
+      rlimit: rlimitStats(),
       cpus: availableParallelism(),
     },
     pods: await Promise.all(
@@ -154,7 +154,7 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
 }
 
 /** Returns the machine's PID limit and process count. */
-export function processes(): { time: string; maxpid: number; curproc: number } {
+export function rlimitStats(): { time: string; maxpid: number; curproc: number } {
   const limits = ["pid_max", "threads-max"].map((name) => Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")));
   const running = readFileSync("/proc/loadavg", "utf8").split(" ")[3]!.split("/")[1];
   return { time: iso(Date.now()), maxpid: Math.min(...limits), curproc: Number(running) };

@@ -6,7 +6,7 @@ import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { POD_UID_LABEL } from "../../pod/labels.ts";
 import type { PsiData, PsiStats } from "../../rpc/gen/cri/runtime_pb.ts";
-import { isUnimplemented, millis } from "../cri/client.ts";
+import { isUnimplemented, nanosToMillis } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { Pressure, Stalls } from "./pressure.ts";
@@ -86,7 +86,7 @@ export async function containerUsages(context: PodContext, podUid?: string): Pro
       available: Number(s.memory?.availableBytes?.value ?? 0n) || undefined,
       pageFaults: Number(s.memory?.pageFaults?.value ?? 0n),
       majorPageFaults: Number(s.memory?.majorPageFaults?.value ?? 0n),
-      time: millis(s.cpu?.timestamp ?? 0n) || Date.now(),
+      time: nanosToMillis(s.cpu?.timestamp ?? 0n) || Date.now(),
       ...(s.cpu?.psi ? { pressure: { cpu: stallsOf(s.cpu.psi), memory: stallsOf(s.memory?.psi), io: stallsOf(s.io?.psi) } } : {}),
       ...(s.writableLayer?.usedBytes
         ? { rootfs: { bytes: Number(s.writableLayer.usedBytes.value), inodes: Number(s.writableLayer.inodesUsed?.value ?? 0n) } }
@@ -124,7 +124,7 @@ export function nodeUsage(): Usage {
 }
 
 /** The usage of the kubelet's process, including other components that run in it. */
-export function ownUsage(): Usage {
+export function kubeletProcessUsage(): Usage {
   const { userCPUTime, systemCPUTime, minorPageFault, majorPageFault } = process.resourceUsage();
   const rss = process.memoryUsage.rss();
   return {
@@ -138,10 +138,10 @@ export function ownUsage(): Usage {
   };
 }
 
-export const podUsage = ({ node }: Pick<PodContext, "node">, pod: coreV1.Pod): Usage | undefined => groupUsage(podCgroup(node, pod));
+export const podUsage = ({ node }: Pick<PodContext, "node">, pod: coreV1.Pod): Usage | undefined => readCgroupUsage(podCgroup(node, pod));
 
 /** Returns a cgroup's usage, or undefined if the cgroup does not exist. */
-export function groupUsage(path: string): Usage | undefined {
+export function readCgroupUsage(path: string): Usage | undefined {
   const usage = cgroupUsage(path);
   if (!usage) return undefined;
   return {

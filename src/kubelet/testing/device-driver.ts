@@ -12,7 +12,7 @@ export interface TestDriver {
   /** The calls received so far, in order, as "prepare NAME" or "unprepare NAME". */
   readonly calls: string[];
   /** If set, preparation fails with this error. */
-  fails: string | undefined;
+  prepareError: string | undefined;
   stop(): Promise<void>;
 }
 
@@ -24,7 +24,7 @@ export async function testDriver(rootDir: string): Promise<TestDriver> {
   const calls: string[] = [];
   const driver: TestDriver = {
     calls,
-    fails: undefined,
+    prepareError: undefined,
     async stop() {
       rmSync(registration, { force: true });
       await Promise.all(listeners.map((l) => l.close()));
@@ -34,7 +34,7 @@ export async function testDriver(rootDir: string): Promise<TestDriver> {
     nodePrepareResources: ({ claims }) => ({
       claims: Object.fromEntries(
         claims.map(({ uid, name }) => {
-          if (driver.fails) return [uid, { error: driver.fails }];
+          if (driver.prepareError) return [uid, { error: driver.prepareError }];
           calls.push(`prepare ${name}`);
           return [uid, { devices: [{ poolName: "n", deviceName: `dev-${name}`, cdiDeviceIds: [`${DRIVER}/device=${name}`] }] }];
         }),

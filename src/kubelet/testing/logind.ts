@@ -16,9 +16,9 @@ export class TestLogind implements AsyncDisposable {
   readonly #timer: ReturnType<typeof setInterval>;
   #bus: Bus | undefined;
   /** InhibitDelayMaxSec. */
-  longestDelay = 5;
-  /** The value of longestDelay after a configuration reload. */
-  configured: number | undefined;
+  maxDelaySeconds = 5;
+  /** The value of `maxDelaySeconds` after a configuration reload. */
+  maxDelayAfterReload: number | undefined;
 
   private constructor() {
     const config = `<busconfig><type>system</type><listen>unix:path=${this.socket}</listen><auth>EXTERNAL</auth>
@@ -58,9 +58,9 @@ export class TestLogind implements AsyncDisposable {
       this.#bus!.send({ ...reply, signature: "h", arguments: [0] }, [lock]);
       closeSync(lock);
     } else if (member === "KillUnit") {
-      this.longestDelay = this.configured ?? this.longestDelay;
+      this.maxDelaySeconds = this.maxDelayAfterReload ?? this.maxDelaySeconds;
       this.#bus!.send(reply);
-    } else this.#bus!.send({ ...reply, signature: "v", arguments: [BigInt(this.longestDelay) * 1_000_000n] });
+    } else this.#bus!.send({ ...reply, signature: "v", arguments: [BigInt(this.maxDelaySeconds) * 1_000_000n] });
   }
 
   /** The number of inhibitor locks held. */
@@ -74,7 +74,7 @@ export class TestLogind implements AsyncDisposable {
   }
 
   /** Emits PrepareForShutdown. */
-  prepare(isShuttingDown: boolean): void {
+  emitPrepareForShutdown(isShuttingDown: boolean): void {
     const signal = { path: "/org/freedesktop/login1", interface: MANAGER, member: "PrepareForShutdown", signature: "b" };
     this.#bus!.send({ type: "signal", ...signal, arguments: [isShuttingDown] });
   }

@@ -168,11 +168,11 @@ export class TestNode implements AsyncDisposable {
     );
   }
 
-  ready(name: string, timeout?: number): Promise<coreV1.Pod> {
+  waitForReady(name: string, timeout?: number): Promise<coreV1.Pod> {
     return this.until(name, "is ready", (p) => p.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True"), timeout);
   }
 
-  ended(name: string): Promise<coreV1.Pod> {
+  waitForCompletion(name: string): Promise<coreV1.Pod> {
     return this.until(name, "has ended", (p) => p.status?.phase === "Succeeded" || p.status?.phase === "Failed");
   }
 
@@ -180,7 +180,7 @@ export class TestNode implements AsyncDisposable {
     await this.api.delete({ ...pods, namespace: NAMESPACE, name });
   }
 
-  gone(name: string): Promise<unknown> {
+  waitForDeletion(name: string): Promise<unknown> {
     return eventually(
       `${name} is gone`,
       () =>

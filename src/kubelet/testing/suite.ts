@@ -7,7 +7,7 @@ import { containerTests } from "./suite/containers.ts";
 import { defaultsTests } from "./suite/defaults.ts";
 import { lifecycleTests } from "./suite/lifecycle.ts";
 import { recoveryTests } from "./suite/recovery.ts";
-import { refusalTests } from "./suite/refusals.ts";
+import { rejectionTests } from "./suite/refusals.ts";
 import { serverTests } from "./suite/server.ts";
 import { volumeTests } from "./suite/volumes.ts";
 
@@ -57,7 +57,7 @@ function tests(name: string, start: () => Promise<TestRuntime>): void {
   claimTests(subject);
   lifecycleTests(subject);
   serverTests(subject);
-  refusalTests(subject);
+  rejectionTests(subject);
   // These must run last, because their final test removes the node.
   recoveryTests(subject);
 }

@@ -1,11 +1,11 @@
 // Arithmetic on per-NUMA-node resource amounts. Pure.
-import type { Amounts } from "./machine.ts";
+import type { NumaAmounts } from "./machine.ts";
 
-export const total = (amounts: Amounts, resource: string, nodes: readonly number[]): number =>
+export const totalOnNodes = (amounts: NumaAmounts, resource: string, nodes: readonly number[]): number =>
   nodes.reduce((sum, node) => sum + (amounts[resource]?.[node] ?? 0), 0);
 
 /** @param sign -1 subtracts `b` */
-export function plus(a: Amounts, b: Amounts, sign: 1 | -1 = 1): Amounts {
+export function addAmounts(a: NumaAmounts, b: NumaAmounts, sign: 1 | -1 = 1): NumaAmounts {
   const sum: Record<string, Record<number, number>> = structuredClone(a);
   for (const [resource, byNode] of Object.entries(b))
     for (const [node, n] of Object.entries(byNode))
@@ -14,7 +14,7 @@ export function plus(a: Amounts, b: Amounts, sign: 1 | -1 = 1): Amounts {
 }
 
 /** Takes up to `wanted` of a resource from the nodes, in order. */
-export function takeFromNodes(amounts: Amounts, resource: string, wanted: number, nodes: readonly number[]): Amounts {
+export function takeFromNodes(amounts: NumaAmounts, resource: string, wanted: number, nodes: readonly number[]): NumaAmounts {
   const byNode: Record<number, number> = {};
   let missing = wanted;
   for (const node of nodes) {

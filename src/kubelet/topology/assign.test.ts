@@ -2,30 +2,30 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { withDefaults } from "../../api/options/settings.ts";
-import { plus } from "./amounts.ts";
-import { type Assignment, assign, type Policies, type Supply, Unassignable } from "./assign.ts";
-import { take } from "./cpus.ts";
-import { type Amounts, parseCpus } from "./machine.ts";
+import { addAmounts } from "./amounts.ts";
+import { type AssignableResources, assign, type PodAssignment, type Policies, TopologyAdmissionError } from "./assign.ts";
+import { takeByTopology } from "./cpus.ts";
+import { type NumaAmounts, parseCpus } from "./machine.ts";
 import { topologyOptions } from "./settings.ts";
-import { type SupplySettings, supplyOf } from "./supply.ts";
+import { assignableResources, type ReservationSettings } from "./supply.ts";
 
 /** Two NUMA nodes of two cores; CPU n + 4 is the second thread of core n. */
 const without = (...taken: number[]) =>
   parseCpus("0-7").flatMap((id) => (taken.includes(id) ? [] : [{ id, core: id % 4, node: (id % 4) >> 1 }]));
 
 test("CPUs are taken as whole cores from one NUMA node, and single CPUs from partly used cores", () => {
-  expect(take(without(), 2)).toEqual([0, 4]);
-  expect(take(without(0), 1)).toEqual([4]);
-  expect(take(without(0), 2)).toEqual([1, 5]);
-  expect(take(without(0), 4)).toEqual([2, 6, 3, 7]);
-  expect(take(without(0), 5)).toEqual([2, 6, 3, 7, 4]);
-  expect(() => take(without(0), 8)).toThrow("requested=8, available=7");
+  expect(takeByTopology(without(), 2)).toEqual([0, 4]);
+  expect(takeByTopology(without(0), 1)).toEqual([4]);
+  expect(takeByTopology(without(0), 2)).toEqual([1, 5]);
+  expect(takeByTopology(without(0), 4)).toEqual([2, 6, 3, 7]);
+  expect(takeByTopology(without(0), 5)).toEqual([2, 6, 3, 7, 4]);
+  expect(() => takeByTopology(without(0), 8)).toThrow("requested=8, available=7");
 });
 
 const GIB = 2 ** 30;
 const GPU = "example.com/gpu";
 const memory = { memory: { 0: 4 * GIB, 1: 4 * GIB } };
-const supply: Supply = { nodes: [0, 1], cpus: without(), reserved: [], amounts: { ...memory, [GPU]: { 1: 2 } } };
+const supply: AssignableResources = { nodes: [0, 1], cpus: without(), reserved: [], amounts: { ...memory, [GPU]: { 1: 2 } } };
 
 function sized(name: string, cpu: number | string, gibs = 1, more = {}): coreV1.Container {
   const all = { cpu: String(cpu), memory: `${gibs}Gi`, ...more };
@@ -33,15 +33,15 @@ function sized(name: string, cpu: number | string, gibs = 1, more = {}): coreV1.
 }
 
 /** Assigns the pods in order, and returns each one's assignment or failure. */
-function admitted(policies: Partial<Policies>, ...specs: coreV1.PodSpec[]): (Assignment | string)[] {
+function admitted(policies: Partial<Policies>, ...specs: coreV1.PodSpec[]): (PodAssignment | string)[] {
   const all = { ...withDefaults(topologyOptions, { cpuManagerPolicy: "static" }), ...policies };
-  const given: Assignment[] = [];
+  const given: PodAssignment[] = [];
   return specs.map((spec) => {
     try {
       given.push(assign(spec, supply, given, all));
       return given.at(-1)!;
     } catch (error) {
-      if (!(error instanceof Unassignable)) throw error;
+      if (!(error instanceof TopologyAdmissionError)) throw error;
       return error.reason;
     }
   });
@@ -49,7 +49,7 @@ function admitted(policies: Partial<Policies>, ...specs: coreV1.PodSpec[]): (Ass
 
 const pod = (...containers: coreV1.Container[]): coreV1.PodSpec => ({ containers });
 /** The NUMA nodes of each container's CPUs and memory. */
-const places = (outcomes: (Assignment | string)[]) =>
+const places = (outcomes: (PodAssignment | string)[]) =>
   outcomes.map((outcome) =>
     typeof outcome === "string"
       ? outcome
@@ -66,11 +66,11 @@ test("only Guaranteed pods get pinned memory, and exclusive CPUs for integer req
 
 test("init containers reuse the CPUs of later containers, but not those of sidecars", () => {
   const initContainers = [{ ...sized("sidecar", 1), restartPolicy: "Always" as const }, sized("large", 3, 3), sized("small", 1)];
-  const given = admitted({}, { initContainers, containers: [sized("main", 1)] })[0] as Assignment;
+  const given = admitted({}, { initContainers, containers: [sized("main", 1)] })[0] as PodAssignment;
   expect(given.large!.cpus).toHaveLength(3);
   expect(given.large!.cpus).toEqual(expect.arrayContaining([...given.main!.cpus, ...given.small!.cpus]));
   expect(given.large!.cpus).not.toContain(given.sidecar!.cpus[0]!);
-  expect(Object.values(given).reduce<Amounts>((all, share) => plus(all, share.holds), {})).toEqual({ memory: { 0: 4 * GIB } });
+  expect(Object.values(given).reduce<NumaAmounts>((all, share) => addAmounts(all, share.holds), {})).toEqual({ memory: { 0: 4 * GIB } });
 });
 
 test("memory comes from one NUMA node if it fits, and node sets never partly overlap", () => {
@@ -147,8 +147,8 @@ test("reserved memory must match the node's reservations and name existing NUMA 
       memoryManagerPolicy: "Static",
       reservedMemory: topologyOptions.reservedMemory.parse(reserved),
     });
-    const settings: SupplySettings = { ...given, systemReserved: {}, kubeReserved: {}, keptMemory: GIB };
-    return supplyOf(without(), memory, settings).amounts;
+    const settings: ReservationSettings = { ...given, systemReserved: {}, kubeReserved: {}, totalReservedMemory: GIB };
+    return assignableResources(without(), memory, settings).amounts;
   };
   expect(made("1:memory=1Gi")).toEqual({ memory: { 0: 4 * GIB, 1: 3 * GIB } });
   expect(() => made("")).toThrow("as in --reserved-memory=0:memory=1Gi");

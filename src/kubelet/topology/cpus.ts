@@ -10,7 +10,7 @@ function bestFit(all: Cpu[][], count: number): Cpu[] {
 }
 
 /** Takes `count` free CPUs from as few NUMA nodes and cores as possible. Throws if there are too few. */
-export function take(free: readonly Cpu[], count: number): number[] {
+export function takeByTopology(free: readonly Cpu[], count: number): number[] {
   if (count > free.length) throw new Error(`not enough cpus available to satisfy request: requested=${count}, available=${free.length}`);
   const taken: number[] = [];
   const untaken = (cpus: readonly Cpu[]) => cpus.filter((cpu) => !taken.includes(cpu.id));

@@ -13,7 +13,7 @@ export interface Cpu {
 }
 
 /** Maps resource name to NUMA node ID to an amount, which is a number of bytes or devices. */
-export type Amounts = Readonly<Record<string, Readonly<Record<number, number>>>>;
+export type NumaAmounts = Readonly<Record<string, Readonly<Record<number, number>>>>;
 
 const CPU_DIR = "/sys/devices/system/cpu";
 const NUMA_NODES_DIR = "/sys/devices/system/node";
@@ -45,7 +45,7 @@ export function machineCpus(): Cpu[] {
 }
 
 /** Returns regular memory and huge pages per NUMA node. A kernel without NUMA has one node. */
-export function machineMemory(): Amounts {
+export function machineMemory(): NumaAmounts {
   const online = readText(`${NUMA_NODES_DIR}/online`);
   const amounts: Record<string, Record<number, number>> = {};
   for (const node of online === undefined ? [0] : parseCpus(online)) {

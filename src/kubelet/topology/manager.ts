@@ -4,23 +4,23 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isLive } from "../../pod/runtime-pod.ts";
-import { type Cri, rpcMessage } from "../cri/client.ts";
+import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { Pleg } from "../cri/pleg.ts";
-import { type Assignment, assign, type Share, type Supply, Unassignable } from "./assign.ts";
+import { type AssignableResources, assign, type ContainerAssignment, type PodAssignment, TopologyAdmissionError } from "./assign.ts";
 import { ASSIGNMENTS_FILE } from "./checkpoint.ts";
-import { type Amounts, machineCpus, machineMemory } from "./machine.ts";
-import { type SupplySettings, supplyOf } from "./supply.ts";
+import { machineCpus, machineMemory, type NumaAmounts } from "./machine.ts";
+import { assignableResources, type ReservationSettings } from "./supply.ts";
 
 /** A lower bound for cpuManagerReconcilePeriod, in milliseconds, because kubeadm's configuration files set the period to 0s. */
 const MIN_RECONCILE_PERIOD = 1000;
 const cpuOptions = ["full-pcpus-only", "strict-cpu-reservation"];
 
-export interface TopologyOptions extends SupplySettings {
+export interface TopologyOptions extends ReservationSettings {
   rootDir: string;
   cri: Cri;
   pleg: Pleg;
   /** Healthy devices that report a NUMA node. */
-  devices(): Amounts;
+  devices(): NumaAmounts;
   /** Whether a pod still holds its assignment. */
   isActive(uid: string): boolean;
   log: Logger;
@@ -29,9 +29,9 @@ export interface TopologyOptions extends SupplySettings {
 export class TopologyManager {
   readonly #o: TopologyOptions;
   readonly #file: string;
-  readonly supply: Supply;
+  readonly assignable: AssignableResources;
   /** By the pod's UID. */
-  readonly #assigned: Map<string, Assignment>;
+  readonly #assigned: Map<string, PodAssignment>;
   /** The last cpuset applied, by container ID. */
   #appliedCpusets = new Map<string, string>();
   #reconciling = Promise.resolve();
@@ -41,15 +41,15 @@ export class TopologyManager {
   constructor(options: TopologyOptions) {
     this.#o = options;
     this.#file = join(options.rootDir, ASSIGNMENTS_FILE);
-    this.supply = supplyOf(machineCpus(), machineMemory(), options);
-    this.#assigned = new Map(Object.entries(readJson<Record<string, Assignment>>(this.#file) ?? {}));
+    this.assignable = assignableResources(machineCpus(), machineMemory(), options);
+    this.#assigned = new Map(Object.entries(readJson<Record<string, PodAssignment>>(this.#file) ?? {}));
     for (const [name, isOn] of Object.entries(options.cpuManagerPolicyOptions))
       if (isOn && !cpuOptions.includes(name))
         options.log.warn(`Ignoring unsupported CPU manager policy option ${name}; supported options are ${cpuOptions.join(" and ")}`);
   }
 
   /** The policy that prevents resizing Guaranteed pods, as upstream's message names it. */
-  get pinnedBy(): string | undefined {
+  get staticPolicyName(): string | undefined {
     if (this.#o.cpuManagerPolicy === "static") return 'CPU Manager policy "static"';
     return this.#o.memoryManagerPolicy === "Static" ? 'Memory Manager policy "Static"' : undefined;
   }
@@ -70,51 +70,53 @@ export class TopologyManager {
     if (this.#assigned.has(uid)) return undefined;
     this.#release();
     const devices = this.#o.topologyManagerPolicy === "none" ? {} : this.#o.devices();
-    const supply = { ...this.supply, amounts: { ...this.supply.amounts, ...devices } };
+    const assignable = { ...this.assignable, amounts: { ...this.assignable.amounts, ...devices } };
     try {
-      const assignment = assign(spec, supply, [...this.#assigned.values()], this.#o);
+      const assignment = assign(spec, assignable, [...this.#assigned.values()], this.#o);
       if (Object.keys(assignment).length > 0) this.#assigned.set(uid, assignment);
       return undefined;
     } catch (error) {
-      if (error instanceof Unassignable) return { reason: error.reason, message: error.message };
+      if (error instanceof TopologyAdmissionError) return { reason: error.reason, message: error.message };
       throw error;
     }
   }
 
   /** Whether any of a pod's containers has exclusive CPUs. */
-  hasOwnCpus({ metadata }: coreV1.Pod): boolean {
+  hasExclusiveCpus({ metadata }: coreV1.Pod): boolean {
     return Object.values(this.#assigned.get(metadata.uid!) ?? {}).some(({ cpus }) => cpus.length > 0);
   }
 
   /** Returns the NUMA nodes for a container's devices; empty for any. */
   deviceNodes({ metadata }: coreV1.Pod, container: string): readonly number[] {
-    return this.shareOf(metadata.uid!, container)?.deviceNodes ?? [];
+    return this.containerAssignment(metadata.uid!, container)?.deviceNodes ?? [];
   }
 
   /** Returns a container's cpuset, after it is checkpointed and other containers have left its exclusive CPUs. */
   async resourcesOf({ metadata }: coreV1.Pod, container: string): Promise<{ cpusetCpus: string; cpusetMems: string; cpuQuota?: bigint }> {
-    const share = this.shareOf(metadata.uid!, container);
-    const hasExclusiveCpus = share !== undefined && share.cpus.length > 0;
-    if (share) writeDurable(this.#file, JSON.stringify(Object.fromEntries(this.#assigned)));
+    const assigned = this.containerAssignment(metadata.uid!, container);
+    const hasExclusiveCpus = assigned !== undefined && assigned.cpus.length > 0;
+    if (assigned) writeDurable(this.#file, JSON.stringify(Object.fromEntries(this.#assigned)));
     if (hasExclusiveCpus) await this.#reconcile();
     return {
       cpusetCpus: this.#o.cpuManagerPolicy === "static" ? this.#cpusOf(metadata.uid!, container) : "",
-      cpusetMems: share?.memoryNodes.join() ?? "",
+      cpusetMems: assigned?.memoryNodes.join() ?? "",
       // The cpuset already limits the container, and an equal quota would sometimes throttle it.
       ...(hasExclusiveCpus ? { cpuQuota: -1n } : {}),
     };
   }
 
-  shareOf(uid: string, container: string): Share | undefined {
+  containerAssignment(uid: string, container: string): ContainerAssignment | undefined {
     const assignment = this.#assigned.get(uid) ?? {};
     return Object.hasOwn(assignment, container) ? assignment[container] : undefined;
   }
 
   #cpusOf(uid: string, container: string): string {
-    const own = this.shareOf(uid, container)?.cpus;
-    if (own?.length) return own.join();
-    const { cpus, reserved } = this.supply;
-    const taken = new Set([...this.#assigned.values()].flatMap((assignment) => Object.values(assignment).flatMap((share) => share.cpus)));
+    const exclusiveCpus = this.containerAssignment(uid, container)?.cpus;
+    if (exclusiveCpus?.length) return exclusiveCpus.join();
+    const { cpus, reserved } = this.assignable;
+    const taken = new Set(
+      [...this.#assigned.values()].flatMap((assignment) => Object.values(assignment).flatMap((assigned) => assigned.cpus)),
+    );
     const shared = cpus.map(({ id }) => id).filter((id) => !taken.has(id));
     const unreserved = shared.filter((id) => !reserved.includes(id));
     // An empty cpuset would mean all CPUs.
@@ -136,7 +138,7 @@ export class TopologyManager {
   async #updateCpusets(): Promise<void> {
     this.#release();
     const applied = new Map<string, string>();
-    for (const { uid, containers } of [...this.#o.pleg.all.values()])
+    for (const { uid, containers } of [...this.#o.pleg.pods.values()])
       for (const { id, name } of containers.filter(isLive)) {
         const cpusetCpus = this.#cpusOf(uid, name);
         try {
@@ -144,7 +146,7 @@ export class TopologyManager {
             await this.#o.cri.runtime.updateContainerResources({ containerId: id, linux: { cpusetCpus } });
           applied.set(id, cpusetCpus);
         } catch (error) {
-          this.#o.log.warn("Failed to update the container's cpuset; will retry", { container: id, err: rpcMessage(error) });
+          this.#o.log.warn("Failed to update the container's cpuset; will retry", { container: id, err: formatRpcError(error) });
         }
       }
     this.#appliedCpusets = applied;

@@ -3,7 +3,7 @@ import { choice, duration, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
-import { type Amounts, parseCpus } from "./machine.ts";
+import { type NumaAmounts, parseCpus } from "./machine.ts";
 
 /** A policy option. Case is ignored, because upstream has both "static" and "Static". "", as in kubeadm's files, means the default. */
 function policy<const C extends string>(choices: readonly [C, ...C[]], help: string): Option<C> {
@@ -34,15 +34,15 @@ const cpuOptions: Option<Readonly<Record<string, boolean>>> = {
   merge: (before, next) => ({ ...before, ...next }),
 };
 
-const mergeAmounts = (a: Amounts, b: Amounts): Amounts =>
+const mergeAmounts = (a: NumaAmounts, b: NumaAmounts): NumaAmounts =>
   Object.fromEntries(Object.keys({ ...a, ...b }).map((resource) => [resource, { ...a[resource], ...b[resource] }]));
 
-const reservedMemory: Option<Amounts> = {
+const reservedMemory: Option<NumaAmounts> = {
   placeholder: "NODE:RESOURCE=QUANTITY,…",
   fallback: {},
   help: "memory reserved for the system per NUMA node, such as 0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi",
   parse(s) {
-    let all: Amounts = {};
+    let all: NumaAmounts = {};
     let node: string | undefined;
     for (const part of s === "" ? [] : s.split(/[;,]/)) {
       const [, named, resource, quantity] = /^(?:(\d+):)?([\w.-]+)=(.+)$/.exec(part.trim()) ?? [];
@@ -80,5 +80,5 @@ export const topologyOptions = {
 export type TopologySettings = Settings<typeof topologyOptions>;
 
 /** Whether any CPU, memory or topology policy is enabled. */
-export const isManaged = (o: TopologySettings): boolean =>
+export const needsTopologyManager = (o: TopologySettings): boolean =>
   o.cpuManagerPolicy === "static" || o.memoryManagerPolicy === "Static" || o.topologyManagerPolicy !== "none";

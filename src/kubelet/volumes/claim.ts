@@ -6,7 +6,7 @@ import { localPathOf } from "../../api/rules/local-volumes.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { storageFinalizers } from "../../api/rules/well-known.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
-import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
+import { type ClaimPlugin, type ResolvedClaim, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
 
 /** The fields of a PersistentVolume's spec that are not volume sources. */
 type NonSourceField = Exclude<keyof coreV1.PersistentVolumeSpec, keyof coreV1.PersistentVolumeSource>;
@@ -41,7 +41,7 @@ async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: Vo
     : (source as Omit<coreV1.Volume, "name">);
 }
 
-async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: VolumeHost): Promise<Claimed> {
+async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: VolumeHost): Promise<ResolvedClaim> {
   const namespace = pod.metadata.namespace!;
   const description = `PVC ${namespace}/${name}`;
   const claim = await host.claim(namespace, name);

@@ -1,5 +1,5 @@
 import type { Payload } from "./atomic-writer.ts";
-import { getReferenced, type KeyProjection, pick, type RenderInput, rendered } from "./rendered.ts";
+import { getReferenced, type KeyProjection, makePayload, projectionPlugin, type RenderInput } from "./rendered.ts";
 
 export async function configMapFiles(ref: KeyProjection, input: RenderInput): Promise<Payload> {
   const { pod, host } = input;
@@ -7,7 +7,7 @@ export async function configMapFiles(ref: KeyProjection, input: RenderInput): Pr
   const entries = new Map<string, Buffer>();
   for (const [key, text] of Object.entries(map?.data ?? {})) entries.set(key, Buffer.from(text));
   for (const [key, base64] of Object.entries(map?.binaryData ?? {})) entries.set(key, Buffer.from(base64, "base64"));
-  return map ? pick(entries, ref, input, "config") : new Map();
+  return map ? makePayload(entries, ref, input, "config") : new Map();
 }
 
-export const configMap = rendered({ type: "configMap", dirName: "configmap", inMemory: false, files: configMapFiles });
+export const configMap = projectionPlugin({ type: "configMap", dirName: "configmap", inMemory: false, files: configMapFiles });

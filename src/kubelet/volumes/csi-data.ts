@@ -27,9 +27,9 @@ const ignoreMissing = (error: NodeJS.ErrnoException) => {
 };
 
 /** Writes the file beside the mount point `mount`. */
-export const writeData = (mount: string, data: VolumeData): void => writeDurable(join(dirname(mount), FILE), JSON.stringify(data));
+export const saveVolumeData = (mount: string, data: VolumeData): void => writeDurable(join(dirname(mount), FILE), JSON.stringify(data));
 
-export async function readData(mount: string): Promise<VolumeData | undefined> {
+export async function loadVolumeData(mount: string): Promise<VolumeData | undefined> {
   const text = await readFile(join(dirname(mount), FILE), "utf8").catch(ignoreMissing);
   return text === undefined ? undefined : (JSON.parse(text) as VolumeData);
 }
@@ -40,19 +40,19 @@ const subdirectories = async (path: string): Promise<string[]> =>
 /** Lists a pod's CSI mounts from their data files. */
 async function mountsOf(podDir: string): Promise<{ mount: string; data: VolumeData }[]> {
   const all = await subdirectories(join(podDir, "volumes", "kubernetes.io~csi"));
-  const found = await Promise.all(all.map(async (dir) => ({ mount: join(dir, "mount"), data: await readData(join(dir, "mount")) })));
+  const found = await Promise.all(all.map(async (dir) => ({ mount: join(dir, "mount"), data: await loadVolumeData(join(dir, "mount")) })));
   return found.flatMap(({ mount, data }) => (data ? [{ mount, data }] : []));
 }
 
 /** Lists the node's staged volumes. */
-export async function staged(rootDir: string): Promise<VolumeData[]> {
+export async function listStagedVolumes(rootDir: string): Promise<VolumeData[]> {
   const drivers = await subdirectories(join(rootDir, "plugins", "kubernetes.io", "csi"));
   const volumes = (await Promise.all(drivers.map(subdirectories))).flat();
-  return (await Promise.all(volumes.map((dir) => readData(join(dir, "globalmount"))))).flatMap((data) => data ?? []);
+  return (await Promise.all(volumes.map((dir) => loadVolumeData(join(dir, "globalmount"))))).flatMap((data) => data ?? []);
 }
 
 /** Whether a pod has mounted the volume, or is mounting it, at a path other than `exceptMount`. */
-export async function isUsed(rootDir: string, { driverName, volumeHandle }: VolumeData, exceptMount: string): Promise<boolean> {
+export async function hasOtherMounts(rootDir: string, { driverName, volumeHandle }: VolumeData, exceptMount: string): Promise<boolean> {
   for (const pod of await subdirectories(join(rootDir, "pods")))
     for (const { mount, data } of await mountsOf(pod))
       if (mount !== exceptMount && data.driverName === driverName && data.volumeHandle === volumeHandle) return true;

@@ -5,7 +5,7 @@ const uncertainCodes: readonly Code[] = [Code.Canceled, Code.DeadlineExceeded, C
 const infeasible: readonly Code[] = [Code.InvalidArgument, Code.OutOfRange, Code.NotFound];
 
 /** Whether the operation definitely failed. After other errors, it may have succeeded or still be running. */
-export const isFinal = (error: unknown): error is RpcError => error instanceof RpcError && !uncertainCodes.includes(error.code);
+export const isFinalError = (error: unknown): error is RpcError => error instanceof RpcError && !uncertainCodes.includes(error.code);
 
 /** Whether retrying the same request cannot succeed. */
 export const isInfeasible = (error: RpcError): boolean => infeasible.includes(error.code);

@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
-import { isFinal, isInfeasible } from "./csi-errors.ts";
+import { isFinalError, isInfeasible } from "./csi-errors.ts";
 import type { VolumeHost } from "./plugin.ts";
 
 type Status = coreV1.PersistentVolumeClaimStatus;
@@ -35,7 +35,7 @@ function failedStatus({ spec, status: { conditions = [] } = {} }: coreV1.Persist
 }
 
 /** Calls `grow` if the PersistentVolume is larger than the PVC's status shows. Rethrows its errors. */
-export async function expandIfDue(
+export async function expandIfNeeded(
   { metadata, spec }: coreV1.PersistentVolume,
   host: VolumeHost,
   grow: (volume: coreV1.PersistentVolume, size: string) => Promise<unknown>,
@@ -51,7 +51,7 @@ export async function expandIfDue(
   try {
     await grow(volume, size);
   } catch (error) {
-    if (!isFinal(error)) throw error;
+    if (!isFinalError(error)) throw error;
     await host.csi.patchClaimStatus(claim, failedStatus(claim, size, error));
     // The driver cannot expand the volume online, so pods keep the current size.
     if (error.code === Code.FailedPrecondition) return;

@@ -11,10 +11,10 @@ import { VolumeUsage_Unit as Unit } from "../../rpc/gen/csi/v1_pb.ts";
 import { Code } from "../../rpc/model/types.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
-import { isUsed, readData, type VolumeData, writeData } from "./csi-data.ts";
-import { isFinal } from "./csi-errors.ts";
-import { expandIfDue } from "./csi-expansion.ts";
-import { attachmentName, inlineHandle, stagingDir, uniqueName } from "./csi-names.ts";
+import { hasOtherMounts, loadVolumeData, saveVolumeData, type VolumeData } from "./csi-data.ts";
+import { isFinalError } from "./csi-errors.ts";
+import { expandIfNeeded } from "./csi-expansion.ts";
+import { attachmentName, inlineHandle, stagingDir, uniqueVolumeName } from "./csi-names.ts";
 import { capability, podInfo, supportsFsGroup } from "./csi-requests.ts";
 import { setVolumeOwnership } from "./ownership.ts";
 import { AttachLimitError, VolumeError, type VolumeHost, type VolumeSource, type VolumeTarget } from "./plugin.ts";
@@ -28,7 +28,7 @@ const ATTACH_PERIOD = 500;
 interface CsiVolume {
   driver: CsiDriver;
   /** The CSIDriver object, if one exists. */
-  object: storageV1.CSIDriver | undefined;
+  driverObject: storageV1.CSIDriver | undefined;
   handle: string;
   readOnly: boolean;
   fsType?: string;
@@ -44,18 +44,18 @@ const lock = new KeyedLock();
 async function resolveVolume(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumeTarget): Promise<CsiVolume> {
   const persistent = volume?.spec.csi;
   const driver = host.csi.driver(source.driver);
-  const object = await host.csi.object(source.driver);
+  const driverObject = await host.csi.driverObject(source.driver);
   const mode = persistent ? "Persistent" : "Ephemeral";
-  if (!persistent && !object)
+  if (!persistent && !driverObject)
     throw new VolumeError(`volume mode "Ephemeral" not supported by driver ${source.driver} (no CSIDriver object)`);
-  const modes = object?.spec.volumeLifecycleModes ?? ["Persistent"];
+  const modes = driverObject?.spec.volumeLifecycleModes ?? ["Persistent"];
   if (!modes.includes(mode))
     throw new VolumeError(
       `volume mode ${JSON.stringify(mode)} not supported by driver ${source.driver} (only supports ${JSON.stringify(modes)})`,
     );
   return {
     driver,
-    object,
+    driverObject,
     handle: persistent?.volumeHandle ?? inlineHandle(pod.metadata.uid!, name),
     readOnly: Boolean(readOnly || source.readOnly),
     fsType: source.fsType,
@@ -68,8 +68,11 @@ const stagingPath = (host: VolumeHost, driver: string, handle: string): string =
   join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingDir(driver, handle), "globalmount");
 
 /** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
-async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, signal }: VolumeTarget): Promise<Record<string, string>> {
-  if (object?.spec.attachRequired === false) return {};
+async function waitForAttachment(
+  { driver, driverObject, handle }: CsiVolume,
+  { host, signal }: VolumeTarget,
+): Promise<Record<string, string>> {
+  if (driverObject?.spec.attachRequired === false) return {};
   const name = attachmentName(handle, driver.name, host.csi.nodeName);
   const metadata = async (): Promise<Record<string, string> | undefined> => {
     signal?.throwIfAborted();
@@ -77,7 +80,7 @@ async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, 
     if (attachment?.metadata.deletionTimestamp) throw new VolumeError("volume attachment is being deleted");
     if (attachment?.status?.attached) return attachment.status.attachmentMetadata ?? {};
     const { message, errorCode } = attachment?.status?.attachError ?? {};
-    if (errorCode === Code.ResourceExhausted && object?.spec.nodeAllocatableUpdatePeriodSeconds) {
+    if (errorCode === Code.ResourceExhausted && driverObject?.spec.nodeAllocatableUpdatePeriodSeconds) {
       await host.csi.refreshVolumeLimit(driver.name);
       throw new AttachLimitError(message);
     }
@@ -97,8 +100,8 @@ async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefine
 }
 
 /** Returns the service account tokens that the driver requests, as one volume attribute. */
-async function tokens({ object }: CsiVolume, { pod, host }: VolumeTarget): Promise<Record<string, string>> {
-  const requests = object?.spec.tokenRequests ?? [];
+async function tokens({ driverObject }: CsiVolume, { pod, host }: VolumeTarget): Promise<Record<string, string>> {
+  const requests = driverObject?.spec.tokenRequests ?? [];
   if (requests.length === 0) return {};
   const issued = await Promise.all(
     requests.map(
@@ -123,10 +126,10 @@ async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishC
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
   // Write vol_data.json even if the driver does not support staging, because the Node's volumesInUse is derived from these files.
-  const before = await readData(path);
+  const before = await loadVolumeData(path);
   const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: csiVolume.label };
-  writeData(path, data);
-  if (!before) host.csi.changed();
+  saveVolumeData(path, data);
+  if (!before) host.csi.onVolumesInUseChanged();
   if (!driver.hasCapability("STAGE_UNSTAGE_VOLUME")) return "";
   const request = {
     volumeId: handle,
@@ -137,17 +140,20 @@ async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishC
     volumeContext: csiVolume.attributes,
   };
   await driver.node.nodeStageVolume(request, { timeout: TIMEOUT }).catch((error: unknown) => {
-    if (isFinal(error) && (!before || before.vacant)) writeData(path, { ...data, vacant: "true" });
+    if (isFinalError(error) && (!before || before.vacant)) saveVolumeData(path, { ...data, vacant: "true" });
     throw error;
   });
   return path;
 }
 
 /** Returns the SELinux mount label. Throws if the volume is staged with a different label, because all its mounts must share one label. */
-async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, name, host }: VolumeTarget): Promise<string | undefined> {
-  if (!host.labelsMounts || !volume) return undefined;
-  const label = mountLabel(pod, name, object);
-  const staged = await readData(stagingPath(host, driver.name, handle));
+async function labelOf(
+  { driver, driverObject, handle, volume }: CsiVolume,
+  { pod, name, host }: VolumeTarget,
+): Promise<string | undefined> {
+  if (!host.seLinuxMountEnabled || !volume) return undefined;
+  const label = mountLabel(pod, name, driverObject);
+  const staged = await loadVolumeData(stagingPath(host, driver.name, handle));
   if (staged && !staged.vacant && staged.seLinuxMountContext !== label)
     throw new VolumeError(
       `conflicting SELinux labels of volume ${volume.metadata.name}: ${JSON.stringify(staged.seLinuxMountContext ?? "")} and ${JSON.stringify(label ?? "")}; use the same label, or seLinuxChangePolicy: Recursive, in all of its pods`,
@@ -155,11 +161,11 @@ async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, nam
   return label;
 }
 
-/** Records the mount before calling the driver, so that teardown also finds a partial mount. */
+/** Records the mount as `vacant` (not mounted yet) before calling the driver, so that teardown also finds a partial mount. */
 async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<VolumeData> {
   const { driver, handle, volume } = csiVolume;
   const { name, path, host } = target;
-  const before = await readData(path);
+  const before = await loadVolumeData(path);
   if (before) return before;
   const { nodeName } = host.csi;
   const data: VolumeData = {
@@ -173,15 +179,15 @@ async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<
     vacant: "true",
   };
   await mkdir(dirname(path), { recursive: true, mode: 0o750 });
-  writeData(path, data);
+  saveVolumeData(path, data);
   return data;
 }
 
 async function publish(csiVolume: CsiVolume, target: VolumeTarget, publishContext: Record<string, string>, staging: string): Promise<void> {
-  const { driver, object, handle, volume } = csiVolume;
+  const { driver, driverObject, handle, volume } = csiVolume;
   const { pod, path, host } = target;
   const accountTokens = await tokens(csiVolume, target);
-  const isSecret = object?.spec.serviceAccountTokenInSecrets ?? false;
+  const isSecret = driverObject?.spec.serviceAccountTokenInSecrets ?? false;
   const ref = volume ? volume.spec.csi!.nodePublishSecretRef : inlineSecret(target);
   const request = {
     volumeId: handle,
@@ -193,7 +199,7 @@ async function publish(csiVolume: CsiVolume, target: VolumeTarget, publishContex
     secrets: { ...(await secretOf(host, ref)), ...(isSecret ? accountTokens : {}) },
     volumeContext: {
       ...csiVolume.attributes,
-      ...(object?.spec.podInfoOnMount ? podInfo(pod, !volume) : {}),
+      ...(driverObject?.spec.podInfoOnMount ? podInfo(pod, !volume) : {}),
       ...(isSecret ? {} : accountTokens),
     },
   };
@@ -208,11 +214,11 @@ function inlineSecret({ pod, name }: VolumeTarget): coreV1.SecretReference | und
 async function mount(source: VolumeSource<"csi">, target: VolumeTarget): Promise<CsiVolume> {
   const csiVolume = await resolveVolume(source, target);
   const context = csiVolume.volume ? await waitForAttachment(csiVolume, target) : {};
-  await lock.run([uniqueName(csiVolume.driver.name, csiVolume.handle)], async () => {
-    const { vacant, ...data } = await recordMount(csiVolume, target);
+  await lock.run([uniqueVolumeName(csiVolume.driver.name, csiVolume.handle)], async () => {
+    const { vacant: isUnmounted, ...data } = await recordMount(csiVolume, target);
     csiVolume.label = data.seLinuxMountContext;
     const staging = csiVolume.volume ? await stage(csiVolume, target, context) : "";
-    if (vacant) writeData(target.path, data);
+    if (isUnmounted) saveVolumeData(target.path, data);
     await publish(csiVolume, target, context, staging);
   });
   return csiVolume;
@@ -232,24 +238,24 @@ async function removeTarget(path: string): Promise<void> {
 
 async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
   const path = stagingPath(host, data.driverName, data.volumeHandle);
-  const staged = await readData(path);
+  const staged = await loadVolumeData(path);
   if (!staged) return;
   const driver = host.csi.driver(data.driverName);
   if (!staged.vacant && driver.hasCapability("STAGE_UNSTAGE_VOLUME"))
     await driver.node.nodeUnstageVolume({ volumeId: data.volumeHandle, stagingTargetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
   await removeTarget(path);
-  host.csi.changed();
+  host.csi.onVolumesInUseChanged();
 }
 
 export async function tearDown(path: string, host: VolumeHost): Promise<void> {
-  const data = await readData(path);
+  const data = await loadVolumeData(path);
   if (!data) return;
-  await lock.run([uniqueName(data.driverName, data.volumeHandle)], async () => {
+  await lock.run([uniqueVolumeName(data.driverName, data.volumeHandle)], async () => {
     if (!data.vacant) {
       const driver = host.csi.driver(data.driverName);
       await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
     }
-    if (data.volumeLifecycleMode !== "Ephemeral" && !(await isUsed(host.csi.rootDir, data, path))) await unstage(host, data);
+    if (data.volumeLifecycleMode !== "Ephemeral" && !(await hasOtherMounts(host.csi.rootDir, data, path))) await unstage(host, data);
     // Delete the data file last, because a retried teardown needs that file to identify the volume.
     await removeTarget(path);
   });
@@ -259,7 +265,7 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
 async function expand(csiVolume: CsiVolume, { path, host }: VolumeTarget): Promise<void> {
   const { driver, handle, volume } = csiVolume;
   if (!volume || csiVolume.readOnly || !driver.hasCapability("EXPAND_VOLUME")) return;
-  await expandIfDue(volume, host, async ({ spec }, size) => {
+  await expandIfNeeded(volume, host, async ({ spec }, size) => {
     const request = {
       volumeId: handle,
       volumePath: driver.pathFor(path),
@@ -268,7 +274,7 @@ async function expand(csiVolume: CsiVolume, { path, host }: VolumeTarget): Promi
       volumeCapability: capabilityOf(csiVolume, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
-    await lock.run([uniqueName(driver.name, handle)], () => driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }));
+    await lock.run([uniqueVolumeName(driver.name, handle)], () => driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }));
   });
 }
 
@@ -276,7 +282,7 @@ async function expand(csiVolume: CsiVolume, { path, host }: VolumeTarget): Promi
 const STATS_TIMEOUT = 10_000;
 
 export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage> {
-  const data = await readData(path);
+  const data = await loadVolumeData(path);
   const driver = data && host.csi.driver(data.driverName);
   if (!driver?.hasCapability("GET_VOLUME_STATS")) return fileSystemUsage(path);
   const { usage: parts } = await driver.node.nodeGetVolumeStats(
@@ -297,18 +303,23 @@ export async function setUp(source: VolumeSource<"csi">, target: VolumeTarget): 
   const csiVolume = await mount(source, target);
   const { fsGroup: group, fsGroupChangePolicy: policy } = target.pod.spec.securityContext ?? {};
   const { readOnly, fsType, volume } = csiVolume;
-  const appliesFsGroup = supportsFsGroup(csiVolume.object, { readOnly, fsType, accessModes: volume?.spec.accessModes, isInline: !volume });
+  const appliesFsGroup = supportsFsGroup(csiVolume.driverObject, {
+    readOnly,
+    fsType,
+    accessModes: volume?.spec.accessModes,
+    isInline: !volume,
+  });
   if (
     group !== undefined &&
     appliesFsGroup &&
     volume?.spec.volumeMode !== "Block" &&
     !csiVolume.driver.hasCapability("VOLUME_MOUNT_GROUP")
   ) {
-    const data = await readData(target.path);
+    const data = await loadVolumeData(target.path);
     // Apply fsGroup only once, to preserve the pod's later permission changes.
     if (data?.fsGroup !== String(group)) {
       await setVolumeOwnership(target.path, { group, policy, readOnly });
-      writeData(target.path, { ...data!, fsGroup: String(group) });
+      saveVolumeData(target.path, { ...data!, fsGroup: String(group) });
     }
   }
   await expand(csiVolume, target);
@@ -317,6 +328,6 @@ export async function setUp(source: VolumeSource<"csi">, target: VolumeTarget): 
 export async function reconcile(source: VolumeSource<"csi">, target: VolumeTarget): Promise<void> {
   const csiVolume = await resolveVolume(source, target);
   // Some drivers' volumes have changing content, such as tokens.
-  if (csiVolume.object?.spec.requiresRepublish) await mount(source, target);
+  if (csiVolume.driverObject?.spec.requiresRepublish) await mount(source, target);
   await expand(csiVolume, target);
 }

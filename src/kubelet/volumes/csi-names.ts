@@ -7,4 +7,4 @@ export const attachmentName = (handle: string, driver: string, node: string): st
 export const inlineHandle = (podUid: string, volume: string): string => `csi-${sha256(`${podUid}${volume}`)}`;
 export const stagingDir = (driver: string, handle: string): string => `${driver}/${sha256(handle)}`;
 /** The name in the Node's volumesInUse. */
-export const uniqueName = (driver: string, handle: string): string => `kubernetes.io/csi/${driver}^${handle}`;
+export const uniqueVolumeName = (driver: string, handle: string): string => `kubernetes.io/csi/${driver}^${handle}`;

@@ -6,7 +6,7 @@ const mounts = () => import("./csi-mounts.ts");
 export const csi: MountPlugin<"csi"> = {
   type: "csi",
   dirName: "csi",
-  inner: "mount",
+  mountSubdirectory: "mount",
   setUp: async (source, target) => (await mounts()).setUp(source, target),
   tearDown: async (path, host) => (await mounts()).tearDown(path, host),
   usage: async (path, host) => (await mounts()).usage(path, host),

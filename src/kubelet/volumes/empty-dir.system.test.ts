@@ -69,12 +69,12 @@ test.skipIf(lacks("root"))("a mounted volume is resized to its limit, but not be
   const path = join(dir, "pods", metadata.uid!, "volumes/kubernetes.io~empty-dir/v");
   const volumes = new MemoryVolumes(dir, "1Gi");
   const first = sized("1M");
-  expect(volumes.due(first)).toEqual([]);
+  expect(volumes.pendingResizes(first)).toEqual([]);
   const host = { allocatable: () => ({ memory: "1Gi" }) } as VolumeHost;
   await emptyDir.setUp(first.spec.volumes[0]!.emptyDir, { pod: first, name: "v", path, host });
-  expect(volumes.due(first)).toEqual([]);
+  expect(volumes.pendingResizes(first)).toEqual([]);
   const resize = (pod: typeof first) => {
-    for (const due of volumes.due(pod)) volumes.resize(pod, due);
+    for (const due of volumes.pendingResizes(pod)) volumes.resize(pod, due);
     const { blocks, bsize } = statfsSync(path);
     return (blocks * bsize) / 2 ** 20;
   };

@@ -24,7 +24,7 @@ export const hostPath: MountPlugin<"hostPath"> = {
   path: ({ path }) => path,
   async setUp({ path: specPath, type = "" }, { path, host: { paths } }) {
     // Create the parents of the node's mapped directories, so that a hostPath such as /etc/cni works even if the host lacks it.
-    if (!(await find(path))) for (const { usual } of paths?.below(specPath) ?? []) paths!.ensureMountPoint(usual);
+    if (!(await find(path))) for (const { wellKnownPath } of paths?.mappingsBelow(specPath) ?? []) paths!.ensureMountPoint(wellKnownPath);
     const found = await find(path);
     if (!found && type === "FileOrCreate") return writeFile(path, "", { mode: 0o644, flag: "a" });
     // Without a type, a missing path becomes a directory, as with other runtimes.

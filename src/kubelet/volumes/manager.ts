@@ -15,8 +15,8 @@ import { KeyedLock } from "../model/keyed-lock.ts";
 import { metrics } from "../model/metrics.ts";
 import { setVolumeOwnership } from "./ownership.ts";
 import {
-  type Claimed,
   type MountPlugin,
+  type ResolvedClaim,
   VolumeError,
   type VolumeHost,
   type VolumePlugin,
@@ -41,18 +41,18 @@ export interface Volume {
   /** The volume's path on the host. */
   readonly path: string;
   /** For a host directory, the path in the pod spec. */
-  readonly named?: string | undefined;
+  readonly specPath?: string | undefined;
   /** The name of the bound PersistentVolume, if any. */
   readonly persistentVolume?: string | undefined;
   /** The content is projected from API objects and is read-only to containers. */
-  readonly live: boolean;
+  readonly isProjected: boolean;
   /** Whether the volume is read-only for all containers. */
   readonly readOnly: boolean;
   /** Whether the volume is a raw block device. */
   readonly block: boolean;
 }
 
-interface Resolved extends Volume {
+interface ResolvedVolume extends Volume {
   plugin: MountPlugin;
   target: VolumeTarget;
   /** The name of the PVC, if any. */
@@ -99,8 +99,8 @@ async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_
 }
 
 /** Operations in progress for a pod's volumes. */
-interface Work {
-  readonly end: AbortController;
+interface PodOperations {
+  readonly teardown: AbortController;
   /** In-flight calls to plugins that implement tearDown. Teardown waits for these calls, so that it sees the mounts that they create. */
   readonly calls: Set<Promise<void>>;
   /** The plugin of each volume whose source has been found, mounted or not. */
@@ -111,8 +111,8 @@ export class VolumeManager {
   readonly #options: VolumeOptions;
   readonly #plugins: ReadonlyMap<string, VolumePlugin>;
   /** By the pod's UID and the volume's name. */
-  readonly #volumes = new Map<string, Map<string, Resolved>>();
-  readonly #work = new Map<string, Work>();
+  readonly #volumes = new Map<string, Map<string, ResolvedVolume>>();
+  readonly #operations = new Map<string, PodOperations>();
   /** The UID of the pod that holds each ReadWriteOncePod volume, by PersistentVolume name. */
   readonly #holders = new Map<string, string>();
   /** Serializes plugin calls per volume path. */
@@ -151,9 +151,9 @@ export class VolumeManager {
   /** Refreshes a volume if it projects API objects. */
   async refresh(pod: coreV1.Pod, volume: coreV1.Volume): Promise<void> {
     const known = this.#volumes.get(pod.metadata.uid!)?.get(volume.name);
-    if (known && !known.live) return;
+    if (known && !known.isProjected) return;
     const resolved = await this.#resolve(pod, volume);
-    if (resolved.live) await this.#setUp(pod, volume.name, resolved);
+    if (resolved.isProjected) await this.#setUp(pod, volume.name, resolved);
     else this.#markSetUp(pod, volume.name, resolved);
   }
 
@@ -178,7 +178,7 @@ export class VolumeManager {
   }
 
   /** Throws if a volume's file server is unresponsive, because preparing the mounts would block the kubelet. */
-  async checkServers(pod: coreV1.Pod, { volumeMounts = [] }: coreV1.Container): Promise<void> {
+  async checkMountsResponsive(pod: coreV1.Pod, { volumeMounts = [] }: coreV1.Container): Promise<void> {
     for (const { name } of volumeMounts) {
       const resolved = this.#volumes.get(pod.metadata.uid!)?.get(name);
       if (!resolved) continue;
@@ -188,7 +188,7 @@ export class VolumeManager {
     }
   }
 
-  async #setUp(pod: coreV1.Pod, name: string, resolved: Resolved): Promise<void> {
+  async #setUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): Promise<void> {
     await this.#call(resolved, async () => {
       this.#claimExclusive(resolved.target);
       // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
@@ -199,16 +199,16 @@ export class VolumeManager {
     this.#markSetUp(pod, name, resolved);
   }
 
-  #workOf(uid: string): Work {
-    const work = this.#work.get(uid) ?? { end: new AbortController(), calls: new Set(), desired: new Map() };
-    this.#work.set(uid, work);
+  #operationsOf(uid: string): PodOperations {
+    const work = this.#operations.get(uid) ?? { teardown: new AbortController(), calls: new Set(), desired: new Map() };
+    this.#operations.set(uid, work);
     return work;
   }
 
   /** Runs a plugin call unless the pod's volumes have been torn down meanwhile. */
-  async #call({ plugin, target }: Resolved, work: () => Promise<void>): Promise<void> {
+  async #call({ plugin, target }: ResolvedVolume, work: () => Promise<void>): Promise<void> {
     if (target.signal?.aborted) return;
-    const { calls } = this.#workOf(target.pod.metadata.uid!);
+    const { calls } = this.#operationsOf(target.pod.metadata.uid!);
     const call = this.#lock.run([target.path], work);
     if (plugin.tearDown) calls.add(call);
     await call.finally(() => calls.delete(call));
@@ -224,7 +224,7 @@ export class VolumeManager {
   }
 
   /** Applies fsGroup once per pod, so that a container restart preserves permission changes. */
-  async #applyFsGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: Resolved): Promise<void> {
+  async #applyFsGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: ResolvedVolume): Promise<void> {
     const { fsGroup: group, fsGroupChangePolicy: policy } = spec.securityContext ?? {};
     const markerDir = join(this.podDir(metadata.uid!), "volumes", "kubernetes.io~local-volume", name);
     if (group === undefined || (await lstat(markerDir).catch(() => undefined))) return;
@@ -232,7 +232,7 @@ export class VolumeManager {
     await mkdir(markerDir, { recursive: true });
   }
 
-  #markSetUp(pod: coreV1.Pod, name: string, resolved: Resolved): void {
+  #markSetUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): void {
     if (resolved.target.signal?.aborted) return;
     this.#claimExclusive(resolved.target);
     const uid = pod.metadata.uid!;
@@ -242,9 +242,9 @@ export class VolumeManager {
   async #resolve(
     pod: coreV1.Pod,
     volume: coreV1.Volume,
-    claimed?: Claimed,
-    signal = this.#workOf(pod.metadata.uid!).end.signal,
-  ): Promise<Resolved> {
+    claimed?: ResolvedClaim,
+    signal = this.#operationsOf(pod.metadata.uid!).teardown.signal,
+  ): Promise<ResolvedVolume> {
     const { name, ...sources } = volume;
     // A volume without a source is an emptyDir.
     const [type, source] = Object.entries(sources).find(([, value]) => value !== undefined) ?? ["emptyDir", {}];
@@ -257,10 +257,13 @@ export class VolumeManager {
     }
     const { readOnly = false, claim, fsGroup, volume: pv } = claimed ?? {};
     const volumeDir = () => join(this.#pluginDir(pod.metadata.uid!, plugin), pv?.metadata.name ?? name);
-    const named = plugin.path?.(source as never);
-    const path = named === undefined ? join(volumeDir(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
-    const live = plugin.live ?? false;
-    this.#work.get(pod.metadata.uid!)?.desired.set(name, plugin);
+    const specPath = plugin.path?.(source as never);
+    const path =
+      specPath === undefined
+        ? join(volumeDir(), plugin.mountSubdirectory ?? "")
+        : (this.#options.paths?.toPerNodePath(specPath) ?? specPath);
+    const isProjected = plugin.isProjected ?? false;
+    this.#operations.get(pod.metadata.uid!)?.desired.set(name, plugin);
     const target = {
       pod,
       name,
@@ -276,10 +279,10 @@ export class VolumeManager {
       source,
       target,
       path,
-      named,
+      specPath,
       persistentVolume: pv?.metadata.name,
-      live,
-      readOnly: live || readOnly || isSourceReadOnly,
+      isProjected,
+      readOnly: isProjected || readOnly || isSourceReadOnly,
       block,
       claim,
       fsGroup,
@@ -304,17 +307,19 @@ export class VolumeManager {
   }
 
   /** Returns the next renewal time of a pod's tokens or certificates, in milliseconds since the epoch. */
-  renewal(uid: string): number | undefined {
-    const due = [this.#options.tokens.renewal(uid), this.#options.certificates?.renewal(uid)].filter((at) => at !== undefined);
+  nextRenewalTime(uid: string): number | undefined {
+    const due = [this.#options.tokens.nextRenewalTime(uid), this.#options.certificates?.nextRenewalTime(uid)].filter(
+      (at) => at !== undefined,
+    );
     return due.length > 0 ? Math.min(...due) : undefined;
   }
 
   /** Tears down a pod's volumes. `keepPodDir` preserves the pod directory, which has the termination messages. */
   async tearDown(uid: string, keepPodDir: boolean): Promise<void> {
-    const { end, calls } = this.#workOf(uid);
-    end.abort();
+    const { teardown, calls } = this.#operationsOf(uid);
+    teardown.abort();
     await Promise.allSettled(calls);
-    this.#work.delete(uid);
+    this.#operations.delete(uid);
     this.#volumes.delete(uid);
     this.#options.tokens.forget(uid);
     this.#options.certificates?.forget(uid);
@@ -322,7 +327,9 @@ export class VolumeManager {
       if ("resolve" in plugin || !plugin.tearDown) continue;
       const pluginDir = this.#pluginDir(uid, plugin);
       for (const name of await readdirOrEmpty(pluginDir))
-        await measure(plugin, "volume_unmount", () => plugin.tearDown!(join(pluginDir, name, plugin.inner ?? ""), this.#options));
+        await measure(plugin, "volume_unmount", () =>
+          plugin.tearDown!(join(pluginDir, name, plugin.mountSubdirectory ?? ""), this.#options),
+        );
     }
     for (const [name, holder] of this.#holders) if (holder === uid) this.#holders.delete(name);
     if (!keepPodDir) return removePodDir(this.#options.rootDir, uid);
@@ -334,13 +341,13 @@ export class VolumeManager {
   /** Lists the plugin of each desired volume and of each mounted one. */
   inventory(): { desired: string[]; actual: string[] } {
     return {
-      desired: [...this.#work.values()].flatMap(({ desired }) => Array.from(desired.values(), pluginName)),
+      desired: [...this.#operations.values()].flatMap(({ desired }) => Array.from(desired.values(), pluginName)),
       actual: [...this.#volumes.values()].flatMap((volumes) => Array.from(volumes.values(), ({ plugin }) => pluginName(plugin))),
     };
   }
 
   /** The uids of the pods that have a directory. */
-  async known(): Promise<string[]> {
+  async podUidsOnDisk(): Promise<string[]> {
     return readdirOrEmpty(join(this.#options.rootDir, "pods"));
   }
 }

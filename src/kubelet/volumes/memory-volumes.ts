@@ -26,7 +26,7 @@ export class MemoryVolumes {
   }
 
   /** Returns the mounted volumes that need a resize to match their sizeLimit and the pod's memory limit. */
-  due(pod: coreV1.Pod): VolumeResize[] {
+  pendingResizes(pod: coreV1.Pod): VolumeResize[] {
     return memoryVolumesOf(pod.spec).flatMap(({ name, emptyDir: source }) => {
       const path = this.#path(pod, name);
       const own = statSync(path, { throwIfNoEntry: false });

@@ -35,7 +35,7 @@ function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<
       pod: makePod({ ...spec, volumes, containers: [container] }),
       container,
       env: new Map([["NAME", "../up"]]),
-      volume: (name) => ({ path: join(place, name), live: name !== "data", readOnly: name !== "data", block: false }),
+      volume: (name) => ({ path: join(place, name), isProjected: name !== "data", readOnly: name !== "data", block: false }),
       images: new Map([["image", { image: "i" }]]),
       podDir: join(place, "pod"),
       hostsFile: join(place, "etc-hosts"),

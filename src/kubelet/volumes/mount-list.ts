@@ -76,9 +76,9 @@ function checkSubPath(subPath: string): void {
  * Returns the directory to which a subPath is confined, and the subPath relative to it. For example, the subPath "pods" of /var/log
  * resolves to the node's own log directory.
  */
-function subPathRoot({ path, named }: Volume, subPath: string, paths: NodePaths | undefined): [root: string, subPath: string] {
-  const mapping = named === path ? paths?.mappingOf(join(path, subPath)) : undefined;
-  return mapping ? [mapping.actual, relative(mapping.usual, join(path, subPath))] : [path, subPath];
+function subPathRoot({ path, specPath }: Volume, subPath: string, paths: NodePaths | undefined): [root: string, subPath: string] {
+  const mapping = specPath === path ? paths?.mappingOf(join(path, subPath)) : undefined;
+  return mapping ? [mapping.perNodePath, relative(mapping.wellKnownPath, join(path, subPath))] : [path, subPath];
 }
 
 /** Bind-mounts a volume's subPath, so that no symbolic link in it can lead outside the volume. Returns the mount point. */
@@ -114,14 +114,14 @@ async function subPathMount(input: MountInput, volume: string, requested: string
 /** Upstream's resolveRecursiveReadOnly (pkg/kubelet/kubelet_pods.go). */
 async function isRecursiveReadOnly(input: MountInput, m: coreV1.VolumeMount): Promise<boolean> {
   if ((m.recursiveReadOnly ?? "Disabled") === "Disabled") return false;
-  const refusal = (why: string) =>
+  const configError = (why: string) =>
     new ConfigError(
       `failed to resolve recursive read-only mode: volume ${JSON.stringify(m.name)} requested recursive read-only mode, but it is ${why}`,
     );
-  if (!m.readOnly) throw refusal("not read-only");
-  if ((m.mountPropagation ?? "None") !== "None") throw refusal(`not compatible with propagation ${JSON.stringify(m.mountPropagation)}`);
+  if (!m.readOnly) throw configError("not read-only");
+  if ((m.mountPropagation ?? "None") !== "None") throw configError(`not compatible with propagation ${JSON.stringify(m.mountPropagation)}`);
   const isSupported = await input.recursiveReadOnly();
-  if (!isSupported && m.recursiveReadOnly === "Enabled") throw refusal("not supported by the runtime");
+  if (!isSupported && m.recursiveReadOnly === "Enabled") throw configError("not supported by the runtime");
   return isSupported;
 }
 
@@ -154,18 +154,18 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
       mounts.push({ ...common, hostPath: "", readonly: true, image, imageSubPath: subPath });
       continue;
     }
-    const { path, named, live, readOnly } = input.volume(m.name);
+    const { path, specPath, isProjected, readOnly } = input.volume(m.name);
     const mount: ContainerMount = {
       ...common,
       hostPath: subPath ? await subPathMount(input, m.name, subPath, index) : path,
       readonly: readOnly || (m.readOnly ?? false),
     };
     mounts.push(mount);
-    if (live) projectedMounts.push(mount);
-    if (named !== undefined) hostPathMounts.set(mount, join(named, subPath));
+    if (isProjected) projectedMounts.push(mount);
+    if (specPath !== undefined) hostPathMounts.set(mount, join(specPath, subPath));
   }
   const { paths } = input;
-  if (paths) mounts.push(...[...hostPathMounts].flatMap(([mount, named]) => mountsInside(mount, named, mounts, paths)));
+  if (paths) mounts.push(...[...hostPathMounts].flatMap(([mount, specPath]) => mountsInside(mount, specPath, mounts, paths)));
   if (!mounts.some((m) => m.containerPath === "/etc/hosts")) mounts.push({ hostPath: input.hostsFile, containerPath: "/etc/hosts" });
   if (container.terminationMessagePath) {
     const path = join(

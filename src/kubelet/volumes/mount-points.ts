@@ -10,7 +10,7 @@ export interface MountPaths {
 }
 
 /** Returns the directly nested mounts, with paths relative to the outer mount. */
-export function nested(outer: MountPaths, mounts: readonly MountPaths[]): { path: string; mount: MountPaths }[] {
+export function nestedMounts(outer: MountPaths, mounts: readonly MountPaths[]): { path: string; mount: MountPaths }[] {
   const at = (m: MountPaths) => `${posix.normalize(m.containerPath).replace(/\/+$/, "")}/`;
   const inside = mounts.filter((m) => at(m) !== at(outer) && at(m).startsWith(at(outer)));
   return inside
@@ -20,7 +20,7 @@ export function nested(outer: MountPaths, mounts: readonly MountPaths[]): { path
 
 /** Creates the missing mount points inside a volume: a directory if the nested mount's source is a directory, otherwise an empty file. */
 export async function makeMountPoints(outer: MountPaths, mounts: readonly MountPaths[]): Promise<void> {
-  for (const { path, mount } of nested(outer, mounts)) {
+  for (const { path, mount } of nestedMounts(outer, mounts)) {
     if ((await stat(mount.hostPath)).isDirectory()) {
       mkdirInside(outer.hostPath, path);
       continue;

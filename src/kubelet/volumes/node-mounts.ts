@@ -29,10 +29,11 @@ export function mountsInside<M extends MountConfig & MountPaths>(
   if (mount.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL) return [];
   const outer = resolve("/", mount.containerPath);
   const inner = all.map((m) => resolve("/", m.containerPath)).filter((path) => path !== outer && isWithin(path, outer));
-  return paths.below(specPath).flatMap(({ usual, actual }) => {
-    const path = relative(specPath, usual);
+  return paths.mappingsBelow(specPath).flatMap(({ wellKnownPath, perNodePath }) => {
+    const path = relative(specPath, wellKnownPath);
     const containerPath = join(outer, path);
-    if (inner.some((other) => isWithin(containerPath, other)) || crossesLink(specPath, path) || !paths.ensureMountPoint(usual)) return [];
-    return [{ ...mount, hostPath: actual, containerPath }];
+    if (inner.some((other) => isWithin(containerPath, other)) || crossesLink(specPath, path) || !paths.ensureMountPoint(wellKnownPath))
+      return [];
+    return [{ ...mount, hostPath: perNodePath, containerPath }];
   });
 }

@@ -49,7 +49,7 @@ export interface VolumeHost {
   persistentVolume(name: string): Promise<coreV1.PersistentVolume>;
   csi: CsiHost;
   /** Whether CSI volumes are mounted with the SELinux label of their pod. */
-  labelsMounts?: boolean;
+  seLinuxMountEnabled?: boolean;
   /** Maps well-known host paths in pod specs to per-node directories. If omitted, paths are used unchanged. */
   paths?: NodePaths | undefined;
   localVolumesDir?: string | undefined;
@@ -62,7 +62,7 @@ export interface CsiHost {
   /** Throws if the driver is not registered. */
   driver(name: string): CsiDriver;
   /** Returns the CSIDriver object, if one exists. */
-  object(name: string): Promise<storageV1.CSIDriver | undefined>;
+  driverObject(name: string): Promise<storageV1.CSIDriver | undefined>;
   attachment(name: string): Promise<storageV1.VolumeAttachment | undefined>;
   secret(namespace: string, name: string): Promise<coreV1.Secret>;
   token(pod: coreV1.Pod, request: storageV1.TokenRequest): Promise<{ token: string; expirationTimestamp: string }>;
@@ -71,7 +71,7 @@ export interface CsiHost {
   /** Refreshes a driver's volume limit in the CSINode. */
   refreshVolumeLimit(driver: string): Promise<void>;
   /** Called when the volumes in use change. */
-  changed(): void;
+  onVolumesInUseChanged(): void;
 }
 
 /** A volume's location in its pod's directory. Anything mounted there is unmounted with the pod. */
@@ -94,11 +94,11 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   /** The plugin's directory name: upstream's plugin name without "kubernetes.io/". */
   readonly dirName: string;
   /** Whether the volume projects API objects. Such a volume is read-only, and `setUp` refreshes it. */
-  readonly live?: boolean;
+  readonly isProjected?: boolean;
   /** Returns the path in the pod spec, for volumes outside the pod's directory. */
   path?(source: VolumeSource<T>): string;
   /** The subdirectory to mount. Defaults to the volume's directory. */
-  readonly inner?: string;
+  readonly mountSubdirectory?: string;
   /** Sets up the volume, or throws. Idempotent. */
   setUp(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
   /** Tears down a volume using only on-disk state. By default, everything is unmounted and deleted. */
@@ -113,10 +113,10 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
 export interface ClaimPlugin<T extends VolumeType = VolumeType> {
   readonly type: T;
   /** Throws if the claim cannot be used yet. */
-  resolve(source: VolumeSource<T>, pod: coreV1.Pod, host: VolumeHost): Promise<Claimed>;
+  resolve(source: VolumeSource<T>, pod: coreV1.Pod, host: VolumeHost): Promise<ResolvedClaim>;
 }
 
-export interface Claimed {
+export interface ResolvedClaim {
   source: VolumeSources;
   /** The name of the PVC. */
   claim: string;

@@ -9,7 +9,7 @@ import { makePod } from "../../pod/testing.ts";
 import { lacks } from "../../testing/needs.ts";
 import { TokenManager } from "../config/tokens.ts";
 import { VolumeManager } from "./manager.ts";
-import type { Claimed, ClaimPlugin } from "./plugin.ts";
+import type { ClaimPlugin, ResolvedClaim } from "./plugin.ts";
 import { volumePlugins } from "./plugins.ts";
 
 const root = process.getuid?.() === 0;
@@ -81,8 +81,8 @@ const files = (path: string) =>
 
 test("a ConfigMap's entries become files and follow its updates", async () => {
   const { setUp, refresh } = pod([{ name: "v", configMap: { name: "conf", defaultMode: 0o600 } }]);
-  const { path, live } = await setUp();
-  expect([path.endsWith("/volumes/kubernetes.io~configmap/v"), live]).toEqual([true, true]);
+  const { path, isProjected } = await setUp();
+  expect([path.endsWith("/volumes/kubernetes.io~configmap/v"), isProjected]).toEqual([true, true]);
   expect(files(path)).toEqual({ a: "one", b: "two" });
   expect(statSync(join(path, "a")).mode & 0o777).toBe(0o600);
   objects.conf!.data = { a: "changed" };
@@ -112,7 +112,7 @@ test.skipIf(lacks("root"))("a projected volume has the files of all its parts, i
 test("a hostPath is checked or created, outside the pod's directory", async () => {
   const attempt = (path: string, type?: coreV1.HostPathType) => pod([{ name: "v", hostPath: { path: join(dir, path), type } }]).setUp();
   writeFileSync(join(dir, "file"), "");
-  expect(await attempt("file", "File")).toMatchObject({ path: join(dir, "file"), live: false });
+  expect(await attempt("file", "File")).toMatchObject({ path: join(dir, "file"), isProjected: false });
   await expect(attempt("file", "Directory")).rejects.toThrow(`hostPath type check failed: ${dir}/file is not a directory`);
   await expect(attempt("file", "DirectoryOrCreate")).rejects.toThrow("is not a directory");
   await expect(attempt("absent", "File")).rejects.toThrow("is not a file");
@@ -123,7 +123,7 @@ test("a hostPath is checked or created, outside the pod's directory", async () =
 });
 
 test("a PVC is resolved later to its volume's type", async () => {
-  const bound = Promise.withResolvers<Claimed>();
+  const bound = Promise.withResolvers<ResolvedClaim>();
   const claim: ClaimPlugin<"persistentVolumeClaim"> = { type: "persistentVolumeClaim", resolve: () => bound.promise };
   const { manager, owner, setUp } = pod([{ name: "v", persistentVolumeClaim: { claimName: "data" } }], claim);
   const done = setUp();

@@ -5,7 +5,7 @@ import type { Payload } from "./atomic-writer.ts";
 import { configMapFiles } from "./config-map.ts";
 import { downwardFiles } from "./downward-api.ts";
 import { VolumeError } from "./plugin.ts";
-import { type RenderInput, rendered } from "./rendered.ts";
+import { projectionPlugin, type RenderInput } from "./rendered.ts";
 import { secretFiles } from "./secret.ts";
 
 /** Returns the effective runAsUser if it is the same for all containers. */
@@ -54,7 +54,7 @@ async function filesOf(part: coreV1.VolumeProjection, index: number, input: Rend
   return part.clusterTrustBundle ? trustBundleFile(part.clusterTrustBundle, input) : new Map();
 }
 
-export const projected = rendered({
+export const projected = projectionPlugin({
   type: "projected",
   dirName: "projected",
   inMemory: true,

@@ -1,6 +1,6 @@
 // Runs periodic maintenance of mounted volumes and CSI drivers.
 import type { Logger } from "../../platform/log.ts";
-import { rpcMessage } from "../cri/client.ts";
+import { formatRpcError } from "../cri/client.ts";
 import type { VolumeManager } from "./manager.ts";
 
 const PERIOD = 10_000;
@@ -35,7 +35,9 @@ export class VolumeReconciler {
 
   async #tick(): Promise<void> {
     for (const [{ metadata }, error] of await this.#volumes.reconcile())
-      this.#log.warn("Periodic volume sync failed", { pod: `${metadata.namespace}/${metadata.name}`, err: rpcMessage(error) });
-    await this.#drivers.reconcile().catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: rpcMessage(error) }));
+      this.#log.warn("Periodic volume sync failed", { pod: `${metadata.namespace}/${metadata.name}`, err: formatRpcError(error) });
+    await this.#drivers
+      .reconcile()
+      .catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: formatRpcError(error) }));
   }
 }

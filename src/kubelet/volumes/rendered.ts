@@ -20,7 +20,7 @@ export interface RenderInput {
 }
 
 /** How one kind of volume makes its files. */
-export interface Rendering<T extends VolumeType> {
+export interface ProjectionPluginOptions<T extends VolumeType> {
   type: T;
   dirName: string;
   /** Whether the volume needs a tmpfs, so that its files never reach a disk. */
@@ -28,11 +28,13 @@ export interface Rendering<T extends VolumeType> {
   files(source: VolumeSource<T>, input: RenderInput): Promise<Payload>;
 }
 
-export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "projected">(kind: Rendering<T>): MountPlugin<T> {
+export function projectionPlugin<T extends "configMap" | "secret" | "downwardAPI" | "projected">(
+  kind: ProjectionPluginOptions<T>,
+): MountPlugin<T> {
   return {
     type: kind.type,
     dirName: kind.dirName,
-    live: true,
+    isProjected: true,
     async setUp(source, { pod, name, path, host, signal }) {
       const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE, user: source.defaultUser });
       signal?.throwIfAborted();
@@ -67,7 +69,7 @@ export async function getReferenced<T>(ref: KeyProjection, what: string, get: (n
 }
 
 /** Returns files for all entries, or for the selected ones. */
-export function pick(
+export function makePayload(
   entries: ReadonlyMap<string, Buffer>,
   { items, optional }: KeyProjection,
   { mode, user }: RenderInput,

@@ -43,8 +43,8 @@ test("a pod with another label waits until the volume is unmounted, and a mounte
   const nothing = async (): Promise<void> => {};
   const node = { nodeStageVolume: record, nodePublishVolume: record, nodeUnpublishVolume: nothing, nodeUnstageVolume: nothing };
   const plugin = { name: "d", node, hasCapability: (what: string) => what === "STAGE_UNSTAGE_VOLUME", pathFor: (path: string) => path };
-  const csi = { rootDir, nodeName: "n", driver: () => plugin, object: async () => driver, changed: nothing };
-  const host = { csi, labelsMounts: true } as unknown as VolumeHost;
+  const csi = { rootDir, nodeName: "n", driver: () => plugin, driverObject: async () => driver, onVolumesInUseChanged: nothing };
+  const host = { csi, seLinuxMountEnabled: true } as unknown as VolumeHost;
   const volume = { metadata: { name: "pv" }, spec: { mountOptions: ["noatime"], csi: { driver: "d", volumeHandle: "h" } } };
   const pathOf = (uid: string): string => join(rootDir, "pods", uid, "volumes/kubernetes.io~csi/pv/mount");
   const mount = (uid: string, level: string, on = host): Promise<void> =>
@@ -59,7 +59,7 @@ test("a pod with another label waits until the volume is unmounted, and a mounte
   expect(flags.splice(0)).toEqual([...labeled("s0:c1"), ...labeled("s0:c2")]);
 
   // Mounted before an upgrade turned the feature on.
-  await mount("c", "s0:c3", { ...host, labelsMounts: false });
+  await mount("c", "s0:c3", { ...host, seLinuxMountEnabled: false });
   await mount("c", "s0:c3");
   expect(flags).toEqual(Array(4).fill("noatime"));
 });

@@ -4,11 +4,11 @@ import type { Family } from "../../api/rules/ip.ts";
 
 export interface FirewallRule {
   /** The rule's nftables handle or iptables position. */
-  at: number;
+  position: number;
   /** Whether the rule drops or rejects unconditionally. */
-  stops: boolean;
+  blocksAll: boolean;
   /** The text of the match, if this is one of kubun's rules. */
-  ours?: string;
+  kubunMatch?: string;
 }
 
 /** A base chain of type filter. */
@@ -18,15 +18,15 @@ export interface FirewallChain {
   name: string;
   hook: Hook;
   /** Whether packets that no rule accepts are dropped. */
-  drops: boolean;
+  hasDropPolicy: boolean;
   rules: readonly FirewallRule[];
 }
 
 export const hooks = ["input", "forward", "output"] as const;
 export type Hook = (typeof hooks)[number];
 
-/** An unconditional rule's effect: it drops or rejects ("stops"), accepts or returns ("leaves"), or jumps. */
-export type Verdict = "stops" | "leaves" | { chain: string };
+/** An unconditional rule's effect: it drops or rejects ("block"), accepts or returns ("pass"), or jumps. */
+export type Verdict = "block" | "pass" | { chain: string };
 
 /**
  * Whether a rule blocks all packets, following jumps. `verdicts` returns the verdict of each rule in a chain.
@@ -37,10 +37,10 @@ export function blocksAll(
   verdicts: (chain: string) => readonly (Verdict | undefined)[],
   callers: readonly string[],
 ): boolean {
-  if (typeof verdict !== "object") return verdict === "stops";
+  if (typeof verdict !== "object") return verdict === "block";
   if (callers.includes(verdict.chain)) return false;
   for (const next of verdicts(verdict.chain)) {
-    if (next === "leaves") return false;
+    if (next === "pass") return false;
     if (blocksAll(next, verdicts, [...callers, verdict.chain])) return true;
   }
   return false;
@@ -53,7 +53,7 @@ export interface Match {
 }
 
 /** Matches packets addressed to the host itself (the input hook), from a source IP or CIDR. */
-export interface Incoming {
+export interface InputMatch {
   source: string;
   destination?: string | undefined;
   protocol?: string | undefined;
@@ -61,24 +61,24 @@ export interface Incoming {
 }
 
 /** Formats a peer such as "from 10.0.0.2 udp 8472" or "from 10.0.0.2 to 10.244.0.1". */
-export const incoming = ({ source, destination, protocol, port }: Incoming): string =>
+export const formatInputMatch = ({ source, destination, protocol, port }: InputMatch): string =>
   `from ${source}${destination ? ` to ${destination}` : ""}${protocol ? ` ${protocol} ${port}` : ""}`;
 
-/** Parses a peer that incoming() formatted. Returns undefined for an interface or a CIDR. */
-export function incomingOf(peer: string): Incoming | undefined {
+/** Parses a peer that `formatInputMatch` formatted. Returns undefined for an interface or a CIDR. */
+export function parseInputMatch(peer: string): InputMatch | undefined {
   const [, source, destination, protocol, port] = /^from (\S+)(?: to (\S+))?(?: (\w+) (\d+))?$/.exec(peer) ?? [];
   return source === undefined ? undefined : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
 }
 
 /** Builds a rule's comment. For incoming traffic it includes the match, because nft and iptables print port matches inconsistently. */
-export const commentOf = (tag: string, { peer }: Match): string => (incomingOf(peer) ? `${tag} ${peer}` : tag);
+export const commentOf = (tag: string, { peer }: Match): string => (parseInputMatch(peer) ? `${tag} ${peer}` : tag);
 
 /** Recovers the match text from a comment that `commentOf` built. */
-export const textIn = (comment: string | undefined, tag: string): string | undefined =>
+export const matchTextFromComment = (comment: string | undefined, tag: string): string | undefined =>
   comment?.startsWith(`${tag} from `) ? `in ${comment.slice(tag.length + 1)}` : undefined;
 
 /** Whether a peer is a CIDR. Interface names cannot contain a slash. */
-export const isNetwork = (peer: string): boolean => peer.includes("/");
+export const isCidr = (peer: string): boolean => peer.includes("/");
 const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : "IPv4");
 
 /**
@@ -87,8 +87,8 @@ const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : 
  */
 function matches(peers: readonly string[], { hook, families }: Pick<FirewallChain, "hook" | "families">): Match[] {
   const applies = (peer: string): boolean => {
-    if (incomingOf(peer)) return hook === "input" && families.includes(familyOf(peer));
-    return !isNetwork(peer) || (hook === "forward" && families.includes(familyOf(peer)));
+    if (parseInputMatch(peer)) return hook === "input" && families.includes(familyOf(peer));
+    return !isCidr(peer) || (hook === "forward" && families.includes(familyOf(peer)));
   };
   return peers
     .filter(applies)
@@ -98,7 +98,7 @@ function matches(peers: readonly string[], { hook, families }: Pick<FirewallChai
     ]);
 }
 
-export const textOf = ({ direction, peer }: Match): string => `${direction} ${peer}`;
+export const matchText = ({ direction, peer }: Match): string => `${direction} ${peer}`;
 
 export interface Change {
   remove: FirewallRule[];
@@ -111,19 +111,19 @@ export interface Change {
  * Places the accept rules as late in the chain as possible, so that the owner's specific denials still apply. Returns
  * undefined if no change is needed.
  */
-export function changeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
-  const blockingIndex = chain.rules.findIndex((r) => r.stops && r.ours === undefined);
-  if (blockingIndex < 0 && !chain.drops) return undefined;
+export function planChange(chain: FirewallChain, peers: readonly string[]): Change | undefined {
+  const blockingIndex = chain.rules.findIndex((r) => r.blocksAll && r.kubunMatch === undefined);
+  if (blockingIndex < 0 && !chain.hasDropPolicy) return undefined;
   const desired = matches(peers, chain);
-  const reachableMatches = chain.rules.slice(0, blockingIndex < 0 ? undefined : blockingIndex).map((r) => r.ours);
-  if (desired.every((m) => reachableMatches.includes(textOf(m)))) return undefined;
+  const reachableMatches = chain.rules.slice(0, blockingIndex < 0 ? undefined : blockingIndex).map((r) => r.kubunMatch);
+  if (desired.every((m) => reachableMatches.includes(matchText(m)))) return undefined;
   const before = chain.rules[blockingIndex];
-  return { remove: chain.rules.filter((r) => r.ours !== undefined), add: desired, ...(before ? { before } : {}) };
+  return { remove: chain.rules.filter((r) => r.kubunMatch !== undefined), add: desired, ...(before ? { before } : {}) };
 }
 
-/** Like `changeOf`, but also removes kubun's rules for other peers. */
-export function exactChangeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
-  const desired = new Set(matches(peers, chain).map(textOf));
-  const remove = chain.rules.filter(({ ours }) => ours !== undefined && !desired.has(ours));
-  return changeOf(chain, peers) ?? (remove.length > 0 ? { remove, add: [] } : undefined);
+/** Like `planChange`, but also removes kubun's rules for other peers. */
+export function planChangeWithPruning(chain: FirewallChain, peers: readonly string[]): Change | undefined {
+  const desired = new Set(matches(peers, chain).map(matchText));
+  const remove = chain.rules.filter(({ kubunMatch }) => kubunMatch !== undefined && !desired.has(kubunMatch));
+  return planChange(chain, peers) ?? (remove.length > 0 ? { remove, add: [] } : undefined);
 }

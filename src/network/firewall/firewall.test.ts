@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { changeOf, type FirewallChain } from "./chains.ts";
-import { callsOf, parseChains } from "./legacy.ts";
+import { type FirewallChain, planChange } from "./chains.ts";
+import { iptablesCommands, parseChains } from "./legacy.ts";
 import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, withAddressTypes } from "./nftables.ts";
 
 const TAG = "kubun-proxy-0badcafe";
@@ -9,7 +9,7 @@ const links = ["kb-0badcafe"];
 /** Returns the planned insertion for each chain of `iptables -S` output: "CHAIN in LINK at N". */
 const changes = (printed: string) =>
   parseChains(printed, TAG).flatMap((c) =>
-    callsOf(c.name, changeOf(c, links) ?? { remove: [], add: [] }, TAG).map((call) => call.slice(0, 4).join(" ")),
+    iptablesCommands(c.name, planChange(c, links) ?? { remove: [], add: [] }, TAG).map((call) => call.slice(0, 4).join(" ")),
   );
 
 describe("accept rules for a cluster are inserted", () => {
@@ -74,7 +74,7 @@ test("nftables filter tables are inspected, except those of clusters", () => {
 test("rules of nftables go before the first that refuses all, and are found again", () => {
   const id = { family: "ip", table: "filter" };
   const forward = (l: Listing): FirewallChain => chainsOf(l, TAG).find((c) => c.name === "FORWARD")!;
-  expect(commandsOf(id, "FORWARD", changeOf(forward(listing), links)!, TAG)).toEqual([
+  expect(commandsOf(id, "FORWARD", planChange(forward(listing), links)!, TAG)).toEqual([
     'insert rule ip filter FORWARD handle 7 iifname "kb-0badcafe" counter accept comment "kubun-proxy-0badcafe"',
     'insert rule ip filter FORWARD handle 7 oifname "kb-0badcafe" counter accept comment "kubun-proxy-0badcafe"',
   ]);
@@ -86,8 +86,8 @@ test("rules of nftables go before the first that refuses all, and are found agai
       expr: [{ match: { left: { meta: { key } }, right: "kb-0badcafe" } }, { accept: null }],
     },
   }));
-  expect(changeOf(forward({ nftables: [...own, ...listing.nftables] }), links)).toBeUndefined();
-  const behind = changeOf(forward({ nftables: [...listing.nftables, ...own] }), links)!;
+  expect(planChange(forward({ nftables: [...own, ...listing.nftables] }), links)).toBeUndefined();
+  const behind = planChange(forward({ nftables: [...listing.nftables, ...own] }), links)!;
   expect(commandsOf(id, "FORWARD", behind, TAG).slice(2)).toEqual([
     "delete rule ip filter FORWARD handle 20",
     "delete rule ip filter FORWARD handle 21",
@@ -106,7 +106,8 @@ test("the type of an address, which nftables' JSON leaves out, is taken from its
   };
   expect(hidesAddressTypes(listed)).toBe(true);
   const stops = (of: string) =>
-    chainsOf(withAddressTypes(listed, `\t\tfib daddr type ${of} counter packets 0 bytes 0 return # handle 8\n`), TAG)[0]!.rules[0]!.stops;
+    chainsOf(withAddressTypes(listed, `\t\tfib daddr type ${of} counter packets 0 bytes 0 return # handle 8\n`), TAG)[0]!.rules[0]!
+      .blocksAll;
   expect(stops("local")).toBe(false);
   expect(stops("multicast")).toBe(true);
 });
@@ -115,16 +116,16 @@ test("networks are let through where packets are forwarded, in the tables of the
   const network = "10.5.0.0/16";
   const peers = [network, "fd00:5::/48"];
   const drops = (hook: FirewallChain["hook"], family: "IPv4" | "IPv6", rules: FirewallChain["rules"] = []): FirewallChain => ({
-    ...{ name: hook.toUpperCase(), hook, families: [family], drops: true, rules },
+    ...{ name: hook.toUpperCase(), hook, families: [family], hasDropPolicy: true, rules },
   });
-  expect(changeOf(drops("input", "IPv4"), peers)).toBeUndefined();
-  const legacy = callsOf("FORWARD", changeOf(drops("forward", "IPv4"), peers)!, "flannel");
+  expect(planChange(drops("input", "IPv4"), peers)).toBeUndefined();
+  const legacy = iptablesCommands("FORWARD", planChange(drops("forward", "IPv4"), peers)!, "flannel");
   expect(legacy.map((call) => call.slice(0, 4).join(" "))).toEqual([`-A FORWARD -s ${network}`, `-A FORWARD -d ${network}`]);
   const printed = `-P FORWARD DROP\n${legacy.map((call) => call.join(" ")).join("\n")}`;
-  expect(changeOf(parseChains(printed, "flannel")[0]!, peers)).toBeUndefined();
+  expect(planChange(parseChains(printed, "flannel")[0]!, peers)).toBeUndefined();
 
   const id = { family: "ip6", table: "filter" };
-  expect(commandsOf(id, "FORWARD", changeOf(drops("forward", "IPv6"), peers)!, "flannel")).toEqual([
+  expect(commandsOf(id, "FORWARD", planChange(drops("forward", "IPv6"), peers)!, "flannel")).toEqual([
     'add rule ip6 filter FORWARD ip6 saddr fd00:5::/48 counter accept comment "flannel"',
     'add rule ip6 filter FORWARD ip6 daddr fd00:5::/48 counter accept comment "flannel"',
   ]);
@@ -140,13 +141,13 @@ test("networks are let through where packets are forwarded, in the tables of the
     },
   }));
   const chain = { family: "ip6", table: "filter", name: "FORWARD", type: "filter", hook: "forward", policy: "drop" };
-  expect(changeOf(chainsOf({ nftables: [{ chain }, ...listed] }, "flannel")[0]!, peers)).toBeUndefined();
+  expect(planChange(chainsOf({ nftables: [{ chain }, ...listed] }, "flannel")[0]!, peers)).toBeUndefined();
 });
 
 test("an interface prefix needs only one rule", () => {
-  const drops: FirewallChain = { name: "FORWARD", hook: "forward", families: ["IPv4"], drops: true, rules: [] };
-  const calls = callsOf("FORWARD", changeOf(drops, ["c0a1b*"])!, "tag");
+  const drops: FirewallChain = { name: "FORWARD", hook: "forward", families: ["IPv4"], hasDropPolicy: true, rules: [] };
+  const calls = iptablesCommands("FORWARD", planChange(drops, ["c0a1b*"])!, "tag");
   expect(calls.map((call) => call.slice(0, 4).join(" "))).toEqual(["-A FORWARD -i c0a1b+", "-A FORWARD -o c0a1b+"]);
   const printed = `-P FORWARD DROP\n${calls.map((call) => call.join(" ")).join("\n")}`;
-  expect(changeOf(parseChains(printed, "tag")[0]!, ["c0a1b*"])).toBeUndefined();
+  expect(planChange(parseChains(printed, "tag")[0]!, ["c0a1b*"])).toBeUndefined();
 });

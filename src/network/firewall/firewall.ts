@@ -4,8 +4,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { type Change, changeOf, exactChangeOf, type FirewallChain, incomingOf, isNetwork } from "./chains.ts";
-import { callsOf, parseChains } from "./legacy.ts";
+import { type Change, type FirewallChain, isCidr, parseInputMatch, planChange, planChangeWithPruning } from "./chains.ts";
+import { iptablesCommands, parseChains } from "./legacy.ts";
 import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, type TableId, withAddressTypes } from "./nftables.ts";
 
 /** Legacy iptables. Listing a table would create it, so /proc is checked first. */
@@ -34,30 +34,30 @@ export class Firewall {
   }
 
   /** Adds the missing accept rules for these interfaces and CIDRs, and returns the names of the changed chains. */
-  open(peers: readonly string[]): Promise<string[]> {
-    return this.#change((chain) => changeOf(chain, peers));
+  allow(peers: readonly string[]): Promise<string[]> {
+    return this.#change((chain) => planChange(chain, peers));
   }
 
-  /** Like `open`, but also removes the rules of earlier calls that are no longer needed. */
-  openOnly(peers: readonly string[]): Promise<string[]> {
-    return this.#change((chain) => exactChangeOf(chain, peers));
+  /** Like `allow`, but also removes the rules of earlier calls that are no longer needed. */
+  allowOnly(peers: readonly string[]): Promise<string[]> {
+    return this.#change((chain) => planChangeWithPruning(chain, peers));
   }
 
   /** The names of the chains that block traffic by default. */
-  async closed(): Promise<string[]> {
+  async blockingChains(): Promise<string[]> {
     const found: string[] = [];
     // Test with an interface for which no rule exists.
     await this.#change((chain, name) => {
-      if (changeOf(chain, [""])) found.push(name);
+      if (planChange(chain, [""])) found.push(name);
       return undefined;
     });
     return found;
   }
 
   /** Removes all of kubun's rules, and nothing else. */
-  close(): Promise<string[]> {
+  removeRules(): Promise<string[]> {
     return this.#change(({ rules }) => {
-      const remove = rules.filter((r) => r.ours !== undefined);
+      const remove = rules.filter((r) => r.kubunMatch !== undefined);
       return remove.length > 0 ? { remove, add: [] } : undefined;
     });
   }
@@ -121,7 +121,7 @@ export class Firewall {
       const change = decide(chain, title);
       if (!change) continue;
       changed.push(title);
-      for (const call of callsOf(chain.name, change, this.#tag)) await this.#run([program, "-w", ...call]);
+      for (const call of iptablesCommands(chain.name, change, this.#tag)) await this.#run([program, "-w", ...call]);
     }
     return changed;
   }
@@ -135,15 +135,15 @@ export class Firewall {
 
 /** Returns a peer's source interface name or CIDR. A single IP becomes a /32 or /128. */
 function sourceOf(peer: string): string {
-  const source = incomingOf(peer)?.source;
-  return source === undefined || isNetwork(source) ? (source ?? peer) : `${source}/${source.includes(":") ? 128 : 32}`;
+  const source = parseInputMatch(peer)?.source;
+  return source === undefined || isCidr(source) ? (source ?? peer) : `${source}/${source.includes(":") ? 128 : 32}`;
 }
 
 /** The advice for a table that only its owner may change (nft(8), flags owner), such as firewalld's. */
 function ownedTableMessage({ family, table }: TableId, peers: readonly string[]): string {
   const advice =
     table === "firewalld"
-      ? `run 'firewall-cmd --permanent --zone=trusted ${peers.map((p) => `--add-${isNetwork(p) ? "source" : "interface"}=${p}`).join(" ")} && firewall-cmd --reload'`
+      ? `run 'firewall-cmd --permanent --zone=trusted ${peers.map((p) => `--add-${isCidr(p) ? "source" : "interface"}=${p}`).join(" ")} && firewall-cmd --reload'`
       : `let ${peers.join(" and ")} through there`;
   return `firewall table ${family} ${table} blocks cluster traffic and is owned by another program: ${advice}`;
 }
@@ -151,4 +151,4 @@ function ownedTableMessage({ family, table }: TableId, peers: readonly string[])
 const nameOf = ({ family, table }: TableId, chain: FirewallChain) => `${family} ${table} ${chain.name}`;
 
 /** Lists the host firewall chains that would block a cluster's traffic unless kubun adds accept rules. */
-export const closedChains = (): Promise<string[]> => new Firewall("").closed();
+export const listBlockingChains = (): Promise<string[]> => new Firewall("").blockingChains();

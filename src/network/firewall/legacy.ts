@@ -7,10 +7,10 @@ import {
   type FirewallChain,
   type Hook,
   hooks,
-  incomingOf,
-  isNetwork,
+  isCidr,
   type Match,
-  textIn,
+  matchTextFromComment,
+  parseInputMatch,
   type Verdict,
 } from "./chains.ts";
 
@@ -41,14 +41,16 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
   const verdictOf = ({ words }: Line, hook: Hook): Verdict | undefined => {
     const target = optionValue(words, "-j", "-g");
     if (target === undefined || hasCondition(words, hook)) return undefined;
-    if (target === "DROP" || target === "REJECT") return "stops";
-    return target === "RETURN" || target === "ACCEPT" ? "leaves" : { chain: target };
+    if (target === "DROP" || target === "REJECT") return "block";
+    return target === "RETURN" || target === "ACCEPT" ? "pass" : { chain: target };
   };
-  const ownMatchOf = ({ words }: Line): { ours?: string } => {
+  const ownMatchOf = ({ words }: Line): { kubunMatch?: string } => {
     const [comment, from] = [optionValue(words, "--comment"), optionValue(words, "-i", "-s")];
     const text =
-      comment === tag ? (from ? `in ${from}` : `out ${optionValue(words, "-o", "-d")}`).replace(/\+$/, "*") : textIn(comment, tag);
-    return text === undefined ? {} : { ours: text };
+      comment === tag
+        ? (from ? `in ${from}` : `out ${optionValue(words, "-o", "-d")}`).replace(/\+$/, "*")
+        : matchTextFromComment(comment, tag);
+    return text === undefined ? {} : { kubunMatch: text };
   };
   return lines.flatMap(([verb, name = "", policy]) => {
     const hook = name.toLowerCase() as Hook;
@@ -60,10 +62,10 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
         families: [family],
         name,
         hook,
-        drops: policy === "DROP",
+        hasDropPolicy: policy === "DROP",
         rules: chainRules.map((r, i) => ({
-          at: i + 1,
-          stops: blocksAll(verdictOf(r, hook), verdicts, [name]),
+          position: i + 1,
+          blocksAll: blocksAll(verdictOf(r, hook), verdicts, [name]),
           ...ownMatchOf(r),
         })),
       },
@@ -72,19 +74,19 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
 }
 
 function options({ direction, peer }: Match): string[] {
-  const from = incomingOf(peer);
+  const from = parseInputMatch(peer);
   if (from) {
     const { source, destination, protocol, port } = from;
     return ["-s", source, ...(destination ? ["-d", destination] : []), ...(protocol ? ["-p", protocol, "--dport", String(port)] : [])];
   }
-  return isNetwork(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
+  return isCidr(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
 }
 
 /** The arguments of each iptables call. Rule numbers are adjusted for the deletions and insertions of earlier calls. */
-export function callsOf(chain: string, change: Change, tag: string): string[][] {
-  const removed = change.remove.map((r) => r.at).sort((a, b) => b - a);
+export function iptablesCommands(chain: string, change: Change, tag: string): string[][] {
+  const removed = change.remove.map((r) => r.position).sort((a, b) => b - a);
   const { before } = change;
-  const at = before && before.at - removed.filter((r) => r < before.at).length;
+  const at = before && before.position - removed.filter((r) => r < before.position).length;
   return [
     ...removed.map((r) => ["-D", chain, String(r)]),
     ...change.add.map((m, i) => [

@@ -8,10 +8,10 @@ import {
   type FirewallChain,
   type Hook,
   hooks,
-  incomingOf,
-  isNetwork,
+  isCidr,
   type Match,
-  textIn,
+  matchTextFromComment,
+  parseInputMatch,
   type Verdict,
 } from "./chains.ts";
 
@@ -96,10 +96,10 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
     const [verdict] = expressions;
     // A rule with a condition affects only some packets.
     if (expressions.length !== 1 || !verdict) return undefined;
-    if ("drop" in verdict || "reject" in verdict) return "stops";
-    if ("return" in verdict || "accept" in verdict) return "leaves";
+    if ("drop" in verdict || "reject" in verdict) return "block";
+    if ("return" in verdict || "accept" in verdict) return "pass";
     // nft before 1.0.4 does not name the target, which may then be REJECT.
-    if ("xt" in verdict) return nonTerminating.has((verdict.xt as { name?: string } | null)?.name ?? "") ? undefined : "stops";
+    if ("xt" in verdict) return nonTerminating.has((verdict.xt as { name?: string } | null)?.name ?? "") ? undefined : "block";
     const { target } = (verdict.jump ?? verdict.goto ?? {}) as { target?: string };
     return target === undefined ? undefined : { chain: target };
   };
@@ -111,11 +111,11 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
             families: families[chain.family]!,
             name: chain.name,
             hook: chain.hook as Hook,
-            drops: chain.policy === "drop",
+            hasDropPolicy: chain.policy === "drop",
             rules: (rules.get(chain.name) ?? []).map((r) => ({
-              at: r.handle,
-              stops: blocksAll(verdictOf(r, chain.hook as Hook), verdicts(chain.hook as Hook), [chain.name]),
-              ...withText(r.comment === tag ? matchTextOf(r) : textIn(r.comment, tag)),
+              position: r.handle,
+              blocksAll: blocksAll(verdictOf(r, chain.hook as Hook), verdicts(chain.hook as Hook), [chain.name]),
+              ...withText(r.comment === tag ? matchTextOf(r) : matchTextFromComment(r.comment, tag)),
             })),
           },
         ]
@@ -123,7 +123,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
   );
 }
 
-const withText = (ours: string | undefined) => (ours === undefined ? {} : { ours });
+const withText = (kubunMatch: string | undefined) => (kubunMatch === undefined ? {} : { kubunMatch });
 
 /** Returns the match text from which one of kubun's rules was built. */
 function matchTextOf({ expr }: ListedRule): string {
@@ -143,14 +143,14 @@ interface ListedMatch {
 
 function expression({ direction, peer }: Match): string {
   const ip = peer.includes(":") ? "ip6" : "ip";
-  const from = incomingOf(peer);
+  const from = parseInputMatch(peer);
   if (from) {
     const { source, destination, protocol, port } = from;
     return [`${ip} saddr ${source}`, destination && `${ip} daddr ${destination}`, protocol && `${protocol} dport ${port}`]
       .filter(Boolean)
       .join(" ");
   }
-  return isNetwork(peer)
+  return isCidr(peer)
     ? `${ip} ${direction === "in" ? "saddr" : "daddr"} ${peer}`
     : `${direction === "in" ? "iifname" : "oifname"} "${peer}"`;
 }
@@ -158,9 +158,9 @@ function expression({ direction, peer }: Match): string {
 /** Commands for `nft -f`. */
 export function commandsOf({ family, table }: TableId, chain: string, change: Change, tag: string): string[] {
   const where = `${family} ${table} ${chain}`;
-  const at = change.before ? `insert rule ${where} handle ${change.before.at}` : `add rule ${where}`;
+  const at = change.before ? `insert rule ${where} handle ${change.before.position}` : `add rule ${where}`;
   return [
     ...change.add.map((m) => `${at} ${expression(m)} counter accept comment "${commentOf(tag, m)}"`),
-    ...change.remove.map((r) => `delete rule ${where} handle ${r.at}`),
+    ...change.remove.map((r) => `delete rule ${where} handle ${r.position}`),
   ];
 }

@@ -7,14 +7,14 @@ test("the firewall is synced again if it changed, if the last sync failed, or if
   let generation: number | undefined = 7;
   let syncs = 0;
   let failure: string | undefined;
-  const open = async () => {
+  const allow = async () => {
     syncs++;
     if (failure) throw new Error(failure);
     return [];
   };
   const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
     clock,
-    firewall: { generation: () => generation, open },
+    firewall: { generation: () => generation, allow },
   });
   /** Counts the syncs in half a minute. */
   const advanceClock = async () => {
@@ -49,7 +49,7 @@ test("the machine's network is repaired even if the firewall is unchanged", asyn
   const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
     repair,
     clock,
-    firewall: { generation: () => 7, open: async () => [] },
+    firewall: { generation: () => 7, allow: async () => [] },
   });
   await reconciler.start();
   clock.advance(10_000);

@@ -3,9 +3,9 @@
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
-import type { Wiring } from "../kernel/links.ts";
+import type { LinkConfig } from "../kernel/links.ts";
 import type { StaticTables } from "../static-tables.ts";
-import { keepWiring } from "../watcher.ts";
+import { enforceLinkConfig } from "../watcher.ts";
 import { Firewall } from "./firewall.ts";
 
 const log = logger("firewall");
@@ -18,16 +18,16 @@ export interface FirewallReconcilerOptions {
   /** Restores network settings that other programs have changed, and returns their names. Called in every sync but the first. */
   repair?: () => string[] | Promise<string[]>;
   /** The links and routes to restore. */
-  wiring?: Wiring | undefined;
+  linkConfig?: LinkConfig | undefined;
   /** Tables that the cluster adds to the machine's firewall. */
   tables?: Pick<StaticTables, "ensure">;
   clock?: Clock;
-  firewall?: Pick<Firewall, "generation" | "open">;
+  firewall?: Pick<Firewall, "generation" | "allow">;
 }
 
 export class FirewallReconciler implements Component {
   readonly name = "firewall";
-  readonly #firewall: Pick<Firewall, "generation" | "open">;
+  readonly #firewall: Pick<Firewall, "generation" | "allow">;
   readonly #links: readonly string[];
   readonly #repair: () => string[] | Promise<string[]>;
   readonly #tables: FirewallReconcilerOptions["tables"];
@@ -35,7 +35,7 @@ export class FirewallReconciler implements Component {
   #timer: Timer | undefined;
   #syncing: Promise<void> | undefined;
   #stopped = false;
-  readonly #wiring: Wiring | undefined;
+  readonly #linkConfig: LinkConfig | undefined;
   #unwatch: (() => Promise<void>) | undefined;
   #lastError: string | undefined;
   #lastSync: { generation: number | undefined; time: number } | undefined;
@@ -46,14 +46,14 @@ export class FirewallReconciler implements Component {
     this.#links = links;
     this.#repair = options.repair ?? (() => []);
     this.#tables = options.tables;
-    this.#wiring = options.wiring;
+    this.#linkConfig = options.linkConfig;
     this.#clock = options.clock ?? realClock;
   }
 
   /** Resolves after the first sync, even if it fails, because many clusters work without the rules. */
   async start(): Promise<void> {
-    const wiring = this.#wiring;
-    this.#unwatch ??= wiring && keepWiring(() => wiring);
+    const linkConfig = this.#linkConfig;
+    this.#unwatch ??= linkConfig && enforceLinkConfig(() => linkConfig);
     this.#syncing = this.#sync();
     await this.#syncing;
     if (!this.#stopped) this.#timer = this.#clock.after(CHECK_PERIOD, () => void this.start());
@@ -82,7 +82,7 @@ export class FirewallReconciler implements Component {
       if (last && generation === last.generation && (isSettled || time - last.time < SYNC_PERIOD)) return;
       this.#lastSync = { generation, time };
       await this.#tables?.ensure();
-      const changed = await this.#firewall.open(this.#links);
+      const changed = await this.#firewall.allow(this.#links);
       this.#lastError = undefined;
       if (changed.length > 0) log.info("Added host firewall rules to accept cluster traffic", { chains: changed.join(", ") });
     } catch (error) {

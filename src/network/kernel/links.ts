@@ -29,7 +29,7 @@ export interface StaticRoute {
   protocol?: string;
 }
 
-export interface Wiring {
+export interface LinkConfig {
   /** An address without a prefix length gets no route. */
   bridges?: readonly { name: string; mac: string; addresses: readonly string[] }[];
   /** The host-side interfaces of veth pairs. They are reattached and brought up, but a deleted veth is not recreated. */
@@ -51,8 +51,8 @@ function prefixRoute(dev: string, address: string): StaticRoute {
   return { dst: formatNetwork(parseNetwork(address)), dev, protocol: "kernel", ...options };
 }
 
-/** Returns the `ip` commands that add the missing parts of `wiring`. */
-export function wiringChanges({ bridges = [], ports = [], routes = [], rules = [] }: Wiring, found: NetworkState): string[] {
+/** Returns the `ip` commands that add the missing bridges, ports, routes and rules. */
+export function linkConfigChanges({ bridges = [], ports = [], routes = [], rules = [] }: LinkConfig, found: NetworkState): string[] {
   const commands: string[] = [];
   const prefixRoutes: StaticRoute[] = [];
   const exists = (name: string): boolean => found.links.has(name) || bridges.some((bridge) => bridge.name === name);

@@ -86,7 +86,7 @@ export function routeChanges(
 }
 
 /** Formats an address as `ip` does, for comparison. */
-export function canonical(address: string): string {
+export function canonicalAddress(address: string): string {
   const parsed = parseAddress(address);
   if (!parsed) throw new RangeError(`invalid IP address: ${address}`);
   return formatAddress(parsed);

@@ -49,7 +49,7 @@ const addCommand = (d: Device) =>
 export interface DeviceChanges {
   commands: string[];
   /** Why the device is recreated, which also deletes its routes and entries. */
-  replaced?: string;
+  recreateReason?: string;
 }
 
 /**
@@ -57,14 +57,14 @@ export interface DeviceChanges {
  * @param found the existing device, if any
  */
 export function deviceChanges(desired: Device, subnet: Network, found: ListedDevice | undefined): DeviceChanges {
-  const replaced = found && incompatible(desired, found);
-  const reusable = replaced === undefined ? found : undefined;
+  const recreateReason = found && incompatible(desired, found);
+  const reusable = recreateReason === undefined ? found : undefined;
   const commands: string[] = [];
-  if (replaced !== undefined) commands.push(`link delete ${desired.name}`);
+  if (recreateReason !== undefined) commands.push(`link delete ${desired.name}`);
   if (!reusable) commands.push(addCommand(desired));
   if (reusable && reusable.address !== desired.mac) commands.push(`link set ${desired.name} address ${desired.mac}`);
   if (reusable && reusable.mtu !== desired.mtu) commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
   commands.push(...addressChanges(desired.name, subnet, reusable));
   if (!reusable?.flags.includes("UP")) commands.push(`link set ${desired.name} up`);
-  return { commands, ...(replaced === undefined ? {} : { replaced }) };
+  return { commands, ...(recreateReason === undefined ? {} : { recreateReason }) };
 }

@@ -20,7 +20,7 @@ function familyId(socket: Netlink): number {
   return attributesOf(answer.body).get(CTRL_ATTR_FAMILY_ID)!.readUInt16LE();
 }
 
-export interface WantedDevice extends Omit<WireGuardConfig, "peers"> {
+export interface DesiredDevice extends Omit<WireGuardConfig, "peers"> {
   mtu: number;
   /** The device gets the first address of each of these subnets. */
   subnets: readonly Network[];
@@ -42,7 +42,7 @@ export class WireGuardDevice {
   }
 
   /** Creates or updates the device without ending its sessions. Returns what it changed. */
-  async sync(desired: WantedDevice): Promise<string[]> {
+  async sync(desired: DesiredDevice): Promise<string[]> {
     const { name } = this;
     const [listed] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${name}`]);
     const [found] = listed!.rows;
@@ -57,13 +57,13 @@ export class WireGuardDevice {
       ...(existing?.flags.includes("UP") ? [] : [`link set ${name} up`]),
     ];
     if (commands.length > 0)
-      await this.#ip.must("ip", commands).catch((cause: Error) => {
+      await this.#ip.applyOrThrow("ip", commands).catch((cause: Error) => {
         throw new Error(`failed to start the WireGuard device ${name} on UDP port ${desired.port}: ${cause.message}`, { cause });
       });
     return [...created, ...configured, ...commands];
   }
 
-  #configure({ privateKey, port, peers }: WantedDevice): string[] {
+  #configure({ privateKey, port, peers }: DesiredDevice): string[] {
     const open = () => new Netlink(NETLINK_GENERIC);
     using socket = this.#netns === undefined ? open() : inNamespace("net", this.#netns, open);
     const type = familyId(socket);
@@ -73,8 +73,8 @@ export class WireGuardDevice {
     const config = { privateKey, port, peers: peers ?? [...found.peers.values()] };
     const changes = configChanges(this.name, config, found, this.#previous, Date.now() / 1000);
     for (const [index, errno] of socket.applyBatch(changes.map(({ body }) => ({ type, flags: 0, body }))))
-      throw new SystemError(changes[index]!.what, errno);
+      throw new SystemError(changes[index]!.description, errno);
     this.#previous = peers ?? this.#previous;
-    return changes.map(({ what }) => what);
+    return changes.map(({ description }) => description);
   }
 }

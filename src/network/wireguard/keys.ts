@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { readText, writeDurable } from "../../platform/files.ts";
 
-export const KEY: RegExp = /^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
+export const WIREGUARD_KEY_PATTERN: RegExp = /^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
 
 /** The fixed DER header that precedes a raw X25519 private key in PKCS #8 (RFC 8410). */
 const pkcs8Prefix = Buffer.from("302e020100300506032b656e04220420", "hex");
@@ -18,7 +18,8 @@ export function publicKeyOf(privateKey: string): string {
 export function loadPrivateKey(path: string): string {
   const stored = readText(path)?.trim();
   if (stored !== undefined) {
-    if (!KEY.test(stored)) throw new Error(`${path} does not contain a WireGuard private key: delete it to get a new one`);
+    if (!WIREGUARD_KEY_PATTERN.test(stored))
+      throw new Error(`${path} does not contain a WireGuard private key: delete it to get a new one`);
     return stored;
   }
   const key = randomBytes(32).toString("base64");

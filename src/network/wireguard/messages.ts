@@ -124,7 +124,7 @@ export function decodeDevice(answers: readonly Buffer[]): DeviceState {
 
 export interface Change {
   /** A description for the log, which contains no secret. */
-  what: string;
+  description: string;
   body: Buffer;
 }
 
@@ -154,11 +154,11 @@ export function configChanges(
       attribute(Device.privateKey, keyBytes(desired.privateKey)),
       attribute(Device.port, u16(desired.port)),
     );
-    changes.push({ what: `set the key and UDP port ${desired.port} of ${name}`, body });
+    changes.push({ description: `set the key and UDP port ${desired.port} of ${name}`, body });
   }
   const keys = new Set(desired.peers.map(({ publicKey }) => publicKey));
   for (const key of found.peers.keys())
-    if (!keys.has(key)) changes.push({ what: `remove peer ${key} from ${name}`, body: peerMessage(name, key, PeerFlag.remove) });
+    if (!keys.has(key)) changes.push({ description: `remove peer ${key} from ${name}`, body: peerMessage(name, key, PeerFlag.remove) });
   const published = new Map(previous.map(({ publicKey, endpoint }) => [publicKey, endpoint]));
   for (const { publicKey, presharedKey, endpoint, keepalive, allowedIPs } of desired.peers) {
     const current = found.peers.get(publicKey);
@@ -178,7 +178,7 @@ export function configChanges(
       nested(Peer.allowedIPs, ...allowedIPs.map(encodeAllowedIP)),
     ];
     changes.push({
-      what: `set peer ${publicKey} of ${name} for ${allowedIPs.join()}`,
+      description: `set peer ${publicKey} of ${name} for ${allowedIPs.join()}`,
       body: peerMessage(name, publicKey, PeerFlag.replaceAllowedIPs, ...fields),
     });
   }

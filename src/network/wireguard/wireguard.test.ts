@@ -41,7 +41,7 @@ function changes(desired: WireGuardPeer[], found: WireGuardPeer[], { age = 10, p
 test("peers are added and removed, and one that is right is left alone", () => {
   expect([...decodeDevice(changes([peer], []).map(({ body }) => body)).peers.values()]).toEqual([{ ...peer, lastHandshake: 0 }]);
   expect(changes([peer], [peer])).toEqual([]);
-  expect(changes([], [peer]).map(({ what }) => what)).toEqual([`remove peer ${peer.publicKey} from wg0`]);
+  expect(changes([], [peer]).map(({ description }) => description)).toEqual([`remove peer ${peer.publicKey} from wg0`]);
 });
 
 test("an endpoint that the kernel learned through NAT is kept until the session expires or the peer moves", () => {

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { HttpTransport } from "../../client/http.ts";
 import { httpGet } from "../../kubelet/probes/http-get.ts";
-import { exchange, readAll } from "../../runtime/images/exchange.ts";
+import { readAll, roundTrip } from "../../runtime/images/exchange.ts";
 import { isExhaustive } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { SimulatedClock } from "../time/clock.ts";
@@ -18,7 +18,7 @@ const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unkn
   "API requests": (_, api) => api.raw("/hang"),
   "webhook calls": async (server) => (await directFetch(`${server}/hang`, { method: "POST", body: "{}" })).text(),
   "image downloads": (server) =>
-    exchange(
+    roundTrip(
       { url: new URL(`${server}/hang-in-body`), method: "GET", headers: {} },
       () => ({}),
       async (reply) => String(await readAll(reply, "layer", 100)),

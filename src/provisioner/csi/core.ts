@@ -81,7 +81,7 @@ export function createRequest({
       limitBytes: BigInt(toValue(resources?.limits?.storage ?? "0")),
     },
     volumeCapabilities: capabilities({ accessModes, volumeMode, fsType: parameters.fsType, mountOptions: storageClass.mountOptions }),
-    parameters: parameters.own,
+    parameters: parameters.driverParameters,
     secrets,
     ...(at ? { accessibilityRequirements: { requisite: [at], preferred: [at] } } : {}),
   };

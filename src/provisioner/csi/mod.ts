@@ -24,9 +24,9 @@ import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import {
-  ControllerServiceCapability_RPC_Type as Can,
   Controller,
   Identity,
+  ControllerServiceCapability_RPC_Type as RpcCapability,
   PluginCapability_Service_Type as ServiceType,
 } from "../../rpc/gen/csi/v1_pb.ts";
 import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
@@ -75,7 +75,7 @@ export class CsiController implements Component {
   readonly #attachments: Informer<storage.VolumeAttachment>;
   readonly #stop = new AbortController();
   #driver = "";
-  #capabilities = new Set<Can>();
+  #capabilities = new Set<RpcCapability>();
   #hasTopology = false;
   #notReadyReason: string | undefined = "the CSI driver has not responded yet";
 
@@ -125,7 +125,7 @@ export class CsiController implements Component {
           this.#controller.controllerGetCapabilities({}, { timeout: TIMEOUT }),
         ]);
         this.#driver = info.name;
-        this.#capabilities = new Set(supported.map((c) => (c.type.case === "rpc" ? c.type.value.type : Can.UNKNOWN)));
+        this.#capabilities = new Set(supported.map((c) => (c.type.case === "rpc" ? c.type.value.type : RpcCapability.UNKNOWN)));
         this.#hasTopology = plugin.capabilities.some(
           ({ type }) => type.case === "service" && type.value.type === ServiceType.VOLUME_ACCESSIBILITY_CONSTRAINTS,
         );
@@ -151,7 +151,7 @@ export class CsiController implements Component {
       const claim = this.#claims.lister.get(name);
       if (!claim) return;
       if (claim.spec.volumeName) await this.#expand(claim);
-      else if (this.#capabilities.has(Can.CREATE_DELETE_VOLUME)) await this.#provision(claim);
+      else if (this.#capabilities.has(RpcCapability.CREATE_DELETE_VOLUME)) await this.#provision(claim);
     }
   }
 
@@ -253,7 +253,7 @@ export class CsiController implements Component {
       // Without the PV, the volume handle to detach is unknown.
       if (!volume) return void (await setFinalizers(otherFinalizers));
       if (!isDeleting && !hasFinalizer) await setFinalizers([...otherFinalizers, ownFinalizer]);
-      const context = this.#capabilities.has(Can.PUBLISH_UNPUBLISH_VOLUME)
+      const context = this.#capabilities.has(RpcCapability.PUBLISH_UNPUBLISH_VOLUME)
         ? await this.#publishOrUnpublish(volume, spec.nodeName, isDeleting)
         : {};
       if (isDeleting) await setFinalizers(otherFinalizers);
@@ -290,7 +290,7 @@ export class CsiController implements Component {
     if (
       requested === undefined ||
       this.#volumes.lister.get(name)?.spec.csi?.driver !== this.#driver ||
-      !this.#capabilities.has(Can.EXPAND_VOLUME)
+      !this.#capabilities.has(RpcCapability.EXPAND_VOLUME)
     )
       return;
     const { transport } = this.#options;

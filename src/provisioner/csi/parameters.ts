@@ -5,13 +5,13 @@ const PREFIX = "csi.storage.k8s.io/";
 
 /** The operations that can have a Secret, as in csi.storage.k8s.io/node-stage-secret-name. */
 const purposes = ["provisioner", "controller-publish", "node-stage", "node-publish", "controller-expand", "node-expand"] as const;
-export type Purpose = (typeof purposes)[number];
+export type SecretPurpose = (typeof purposes)[number];
 
 export interface Parameters {
   /** The parameters that are passed to the driver. */
-  own: Record<string, string>;
+  driverParameters: Record<string, string>;
   fsType?: string;
-  secrets: Partial<Record<Purpose, Required<core.SecretReference>>>;
+  secrets: Partial<Record<SecretPurpose, Required<core.SecretReference>>>;
 }
 
 /** Substitutes template variables, such as pvc.name. Throws an Error for an unknown variable. */
@@ -32,11 +32,11 @@ export function parametersOf(all: Readonly<Record<string, string>>, claim: core.
     "pvc.name": name,
     ...Object.fromEntries(Object.entries(annotations).map(([key, value]) => [`pvc.annotations['${key}']`, value])),
   };
-  const own: Record<string, string> = {};
+  const driverParameters: Record<string, string> = {};
   const reserved = new Map<string, string>();
   for (const [key, value] of Object.entries(all)) {
     if (key.startsWith(PREFIX)) reserved.set(key.slice(PREFIX.length), value);
-    else own[key] = value;
+    else driverParameters[key] = value;
   }
   const secrets: Parameters["secrets"] = {};
   for (const purpose of purposes) {
@@ -54,5 +54,5 @@ export function parametersOf(all: Readonly<Record<string, string>>, claim: core.
   const [unknown] = reserved.keys();
   if (unknown !== undefined)
     throw new Error(`found unknown parameter key ${JSON.stringify(PREFIX + unknown)} with reserved prefix ${PREFIX}`);
-  return { own, ...(fsType ? { fsType } : {}), secrets };
+  return { driverParameters, ...(fsType ? { fsType } : {}), secrets };
 }

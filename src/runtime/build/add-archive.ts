@@ -1,7 +1,7 @@
 // ADD extracts archives, which are detected by content rather than by name (Dockerfile reference, "Adding local tar archives").
 import { closeSync, createReadStream, ftruncateSync, linkSync, openSync, writeSync } from "node:fs";
 import { join, posix } from "node:path";
-import { binary, bytesOf, quoted } from "../images/bytes.ts";
+import { bytesOf, quoted, toByteString } from "../images/bytes.ts";
 import { compressionOfFile, decompressed } from "../images/compression.ts";
 import { type TarEntry, tarEntries } from "../images/tar-reader.ts";
 import { Unsupported } from "./dockerfile.ts";
@@ -60,7 +60,7 @@ export async function addArchive(root: ImageRoot, archive: string, target: strin
       // The layer writer detects hard links by inode.
       const source = join(scratch, String(count++));
       linkSync(bytesOf(linkTarget.source), source);
-      root.put(path, { ...linkTarget, source: binary(source) });
+      root.put(path, { ...linkTarget, source: toByteString(source) });
       continue;
     }
     const file: NewFile = { type, mode, mtime, xattrs, devmajor, devminor, uid: entry.uid, gid: entry.gid };
@@ -68,7 +68,7 @@ export async function addArchive(root: ImageRoot, archive: string, target: strin
     if (type === "file") {
       const source = join(scratch, String(count++));
       await spool(entry, source);
-      file.source = binary(source);
+      file.source = toByteString(source);
     }
     root.put(path, file);
   }

@@ -4,7 +4,7 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
-import { binary } from "../images/bytes.ts";
+import { toByteString } from "../images/bytes.ts";
 import { architecture, digestHex, type ImageConfig } from "../images/oci.ts";
 import type { ImageFiles } from "./image-root.ts";
 import type { BuiltLayer } from "./layer.ts";
@@ -25,7 +25,7 @@ export interface ExportedImage<File = string> {
 }
 
 /** A base image. */
-export interface Base {
+export interface BaseImage {
   config: ImageConfig;
   /** The base image's layer blobs. Omitted if the runtime that will import the built image already has these layers. */
   layers?: readonly LayerFile[];
@@ -70,7 +70,7 @@ export function manifestOf({ configBytes, layers }: ExportedImage<string | undef
 }
 
 /** Writes an image archive with the newly built `layers` on top of the base image's layers. */
-export function writeImage(archive: string, name: string, config: ImageConfig, base: Base, layers: readonly BuiltLayer[]): BuiltImage {
+export function writeImage(archive: string, name: string, config: ImageConfig, base: BaseImage, layers: readonly BuiltLayer[]): BuiltImage {
   // Layers that the importing runtime already has are referenced by digest only.
   const baseLayers =
     base.layers ?? base.config.rootfs.diff_ids.map((digest) => ({ digest, size: 0, file: undefined, mediaType: MediaType.layer }));
@@ -90,7 +90,7 @@ export function writeArchive(archive: string, name: string, image: ExportedImage
   for (const { digest, size, file } of layers) {
     if (file === undefined || seen.has(digest)) continue;
     seen.add(digest);
-    tar.addFile({ name: blobName(digest), type: "file" }, binary(file), size);
+    tar.addFile({ name: blobName(digest), type: "file" }, toByteString(file), size);
   }
   tar.finish();
   return { archive, id: digestOf(configBytes) };

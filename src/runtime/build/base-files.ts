@@ -1,7 +1,7 @@
 // Reads a base image's files from unpacked layers or from layer tars.
 import { createReadStream, readFileSync } from "node:fs";
 import { posix } from "node:path";
-import { bytesOf, follow } from "../images/bytes.ts";
+import { bytesOf, resolveSymlinks } from "../images/bytes.ts";
 import { decompressed } from "../images/compression.ts";
 import { linkTarget, MergedLayers } from "../images/merged-layers.ts";
 import { type TarEntry, tarEntries } from "../images/tar-reader.ts";
@@ -84,7 +84,7 @@ class PackedLayer {
   }
 
   #resolveDir(entryPath: string): string {
-    const real = follow(entryPath, linkIn(this.#files));
+    const real = resolveSymlinks(entryPath, linkIn(this.#files));
     this.#addImplicitDir(real);
     return real;
   }
@@ -93,7 +93,7 @@ class PackedLayer {
   #addImplicitDir(dir: string): void {
     if (dir === "" || this.#files.get(dir)?.type === "directory") return;
     this.#addImplicitDir(posix.dirname(dir).replace(/^\/$/, ""));
-    const lowerDir = this.#lowerFiles.get(follow(dir, linkIn(this.#lowerFiles)));
+    const lowerDir = this.#lowerFiles.get(resolveSymlinks(dir, linkIn(this.#lowerFiles)));
     this.#put(dir, lowerDir?.type === "directory" ? lowerDir : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n });
   }
 
@@ -116,8 +116,8 @@ class PackedLayer {
   }
 
   #hardLinkTarget(target: string): FileInfo | undefined {
-    const own = this.#files.get(`${follow(posix.dirname(target), linkIn(this.#files))}/${posix.basename(target)}`);
-    return own ?? this.#lowerFiles.get(`${follow(posix.dirname(target), linkIn(this.#lowerFiles))}/${posix.basename(target)}`);
+    const own = this.#files.get(`${resolveSymlinks(posix.dirname(target), linkIn(this.#files))}/${posix.basename(target)}`);
+    return own ?? this.#lowerFiles.get(`${resolveSymlinks(posix.dirname(target), linkIn(this.#lowerFiles))}/${posix.basename(target)}`);
   }
 }
 

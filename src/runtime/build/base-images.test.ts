@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { neededBy } from "./base-images.ts";
+import { targetDependencies } from "./base-images.ts";
 import { parseDockerfile } from "./dockerfile.ts";
 
 test.each<[string, string[]]>([
@@ -12,6 +12,6 @@ test.each<[string, string[]]>([
   ["FROM python\nRUN python <<END\nfrom os import path\nEND", ["python"]],
   ["FROM $UNSET\nFROM Bad:Name:\nFROM 'open", []],
 ])("%j names %j", (dockerfile, names) => {
-  const { images } = neededBy(parseDockerfile(dockerfile), { buildArgs: new Map([["GIVEN", "yes"]]) });
+  const { images } = targetDependencies(parseDockerfile(dockerfile), { buildArgs: new Map([["GIVEN", "yes"]]) });
   expect([...new Set(images.map(({ name }) => name))]).toEqual(names);
 });

@@ -18,9 +18,9 @@ import { lacks } from "../../testing/needs.ts";
 import { importArchive } from "../images/archive.ts";
 import { architecture, type ProcessDefaults } from "../images/oci.ts";
 import { ImageStore } from "../images/store.ts";
-import { type Base, buildImage, isUnsupported, saveArchive } from "./build.ts";
+import { type BaseImage, buildImage, isUnsupported, saveArchive } from "./build.ts";
 import { parseDockerfile } from "./dockerfile.ts";
-import { Ignore } from "./patterns.ts";
+import { IgnoreMatcher } from "./patterns.ts";
 import { expand, quotedWords } from "./words.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-build-test-"));
@@ -37,7 +37,7 @@ function directory(files: Record<string, string>): string {
   return at;
 }
 
-const nothing = async (name: string): Promise<Base> => {
+const nothing = async (name: string): Promise<BaseImage> => {
   throw new Error(`no ${name}`);
 };
 
@@ -146,7 +146,7 @@ test.skipIf(lacks("root"))("FROM takes over the base's configuration and layers"
   const below = directory({ Dockerfile: 'FROM scratch\nENV X=1\nCOPY f /f\nENTRYPOINT ["a"]\nCMD ["b"]\n', f: "f" });
   await buildImage({ dir: below, name: "base:1", base: nothing }, ({ archive }) => importArchive(store, archive));
   const above = directory({ Dockerfile: 'FROM base:1\nENV Y=$X\nCOPY g /g\nENTRYPOINT ["c"]\n', g: "g" });
-  const base = async (name: string): Promise<Base> => ({ config: store.config(store.find(name)!) });
+  const base = async (name: string): Promise<BaseImage> => ({ config: store.config(store.find(name)!) });
   const [image] = await buildImage({ dir: above, name: "above:1", base }, ({ archive }) => importArchive(store, archive));
   const { config } = store.config(image!);
   expect([config?.Env, config?.Entrypoint, config?.Cmd]).toEqual([[PATH, "X=1", "Y=1"], ["c"], undefined]);
@@ -251,12 +251,12 @@ test.each<[string[], string, boolean]>([
   [["**/*.md", "!src"], "src/a.md", true],
   [["*", "!src/**/*.go"], "src/a/b.go", false],
 ])("with the rules %j, Docker ignores %s: %p", (lines, path, isIgnored) => {
-  expect(path.split("/").reduce((at, name) => at.child(name), Ignore.of(lines)).isIgnored).toBe(isIgnored);
+  expect(path.split("/").reduce((at, name) => at.child(name), IgnoreMatcher.of(lines)).isIgnored).toBe(isIgnored);
 });
 
 test("instructions go over several lines, with comments between", () => {
   const [first, second] = parseDockerfile("FROM a\nENV A=1 \\\n  # why\n\n  B=2\n").instructions;
-  expect([first?.name, second?.rest.replace(/\s+/g, " "), second?.line]).toEqual(["FROM", "A=1 B=2", 2]);
+  expect([first?.name, second?.rawArgs.replace(/\s+/g, " "), second?.line]).toEqual(["FROM", "A=1 B=2", 2]);
 });
 
 test("variables and words follow the language", () => {
@@ -270,7 +270,7 @@ test("variables and words follow the language", () => {
 });
 
 test("patterns leave files out as Docker's do, and the last one that fits decides", () => {
-  const rules = Ignore.of([
+  const rules = IgnoreMatcher.of([
     "# comment",
     " /a/ ",
     "*.md",
@@ -285,5 +285,5 @@ test("patterns leave files out as Docker's do, and the last one that fits decide
   const out = ["a", "a/b", "x.md", "cache", "q/cache/f", "dir/f", "x1y", "lit*", "deep/end", "deep/1/2/end"];
   const kept = ["b/a", "README.md", "q/x.md", "dir", "dir/kept", "dir/kept/f", "xay", "lit", "deep", "c"];
   expect([...out, ...kept].filter((path) => path.split("/").reduce((at, name) => at.child(name), rules).isIgnored)).toEqual(out);
-  expect(() => Ignore.of(["["])).toThrow("syntax error in pattern");
+  expect(() => IgnoreMatcher.of(["["])).toThrow("syntax error in pattern");
 });

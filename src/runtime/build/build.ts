@@ -4,23 +4,31 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } 
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
-import { binary, bytesOf } from "../images/bytes.ts";
+import { bytesOf, toByteString } from "../images/bytes.ts";
 import { architecture, areStrings, historyOf, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import { signalNumber } from "../model/signals.ts";
-import { type Base, type BuiltImage, writeImage } from "./archive.ts";
-import { type BuildArgs, declareArguments, ownPlatform, predefinedArguments } from "./arguments.ts";
+import { type BaseImage, type BuiltImage, writeImage } from "./archive.ts";
+import { type BuildArgs, declareArguments, hostPlatform, predefinedArguments } from "./arguments.ts";
 import { BuildContext } from "./context.ts";
-import { type Copy, copySource, type Source, sourcesOf } from "./copy.ts";
-import { BLANKS, type Dockerfile, DockerfileError, type Instruction, nameAndValue, parseDockerfile, Unsupported } from "./dockerfile.ts";
+import { type CopyOptions, copySource, type Source, sourcesOf } from "./copy.ts";
+import {
+  type Dockerfile,
+  DockerfileError,
+  type Instruction,
+  nameAndValue,
+  parseDockerfile,
+  Unsupported,
+  WHITESPACE,
+} from "./dockerfile.ts";
 import { ImageRoot, noFiles, type Owner, rootOwner } from "./image-root.ts";
 import { type BuiltLayer, writeLayer } from "./layer.ts";
 import { ownerOf } from "./owner.ts";
-import { Ignore, readBuildFile } from "./patterns.ts";
+import { IgnoreMatcher, readBuildFile } from "./patterns.ts";
 import { checkSupported } from "./supported.ts";
-import { expand, pairs, type Variables } from "./words.ts";
+import { expand, parseKeyValuePairs, type Variables } from "./words.ts";
 
-export { type Base, type BuiltImage, saveArchive } from "./archive.ts";
+export { type BaseImage, type BuiltImage, saveArchive } from "./archive.ts";
 
 export interface BuildOptions {
   dir: string;
@@ -31,7 +39,7 @@ export interface BuildOptions {
   context?: BuildContext;
   buildArgs?: BuildArgs;
   /** Resolves the image of a FROM instruction, or throws. */
-  base: (name: string) => Promise<Base>;
+  base: (name: string) => Promise<BaseImage>;
 }
 
 const defaultDockerfiles = ["Dockerfile", "dockerfile", "Containerfile"];
@@ -47,7 +55,7 @@ class Build {
   readonly #workDir: string;
   readonly #context: BuildContext;
   readonly #buildArgs: BuildArgs;
-  #base: Base = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
+  #base: BaseImage = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
   #root = new ImageRoot(noFiles);
   readonly #layers: BuiltLayer[] = [];
   readonly #history: NonNullable<ImageConfig["history"]> = [];
@@ -83,11 +91,11 @@ class Build {
       try {
         await this.#apply(i);
       } catch (error) {
-        throw new DockerfileError(i.line, message(error), { cause: error });
+        throw new DockerfileError(i.line, errorMessage(error), { cause: error });
       }
       const files = this.#root.takeLayer();
       if (files.length > 0) this.#layers.push(writeLayer(join(this.#workDir, `${this.#layers.length}.tar`), files));
-      if (this.#globals !== undefined && i.name !== "FROM") this.#addHistory(`${i.name} ${i.rest}`, files.length > 0);
+      if (this.#globals !== undefined && i.name !== "FROM") this.#addHistory(`${i.name} ${i.rawArgs}`, files.length > 0);
     }
     if (this.#globals === undefined) throw new Error("the Dockerfile has no FROM instruction");
     return this.#write();
@@ -108,10 +116,10 @@ class Build {
         return await this.#copy(i);
       case "ENV":
         // Variables expand to the values that they had before this instruction.
-        for (const [name, value] of pairs(i.name, i.rest, this.#variables)) this.#setEnvironment(name, value);
+        for (const [name, value] of parseKeyValuePairs(i.name, i.rawArgs, this.#variables)) this.#setEnvironment(name, value);
         return;
       case "LABEL":
-        this.#config.Labels = { ...this.#config.Labels, ...Object.fromEntries(pairs(i.name, i.rest, this.#variables)) };
+        this.#config.Labels = { ...this.#config.Labels, ...Object.fromEntries(parseKeyValuePairs(i.name, i.rawArgs, this.#variables)) };
         return;
       case "ENTRYPOINT":
         this.#config.Entrypoint = this.#command(i);
@@ -127,24 +135,24 @@ class Build {
         this.#config.Shell = jsonWords(i);
         return;
       case "WORKDIR":
-        return this.#workdir(this.#expand(i.rest));
+        return this.#workdir(this.#expand(i.rawArgs));
       case "USER":
-        this.#config.User = this.#expand(i.rest);
+        this.#config.User = this.#expand(i.rawArgs);
         return;
       case "EXPOSE":
         // Only in this instruction may a variable expand to several words.
-        this.#config.ExposedPorts = withKeys(this.#config.ExposedPorts, this.#expand(i.rest).match(/\S+/g)?.flatMap(portsOf) ?? []);
+        this.#config.ExposedPorts = withKeys(this.#config.ExposedPorts, this.#expand(i.rawArgs).match(/\S+/g)?.flatMap(portsOf) ?? []);
         return;
       case "VOLUME":
         if (this.#words(i).includes("")) throw new Error("VOLUME specified can not be an empty string");
         this.#config.Volumes = withKeys(this.#config.Volumes, this.#words(i));
         return;
       case "STOPSIGNAL":
-        this.#config.StopSignal = this.#expand(i.rest);
+        this.#config.StopSignal = this.#expand(i.rawArgs);
         if (signalNumber(this.#config.StopSignal) === undefined) throw new Error(`invalid signal: ${this.#config.StopSignal}`);
         return;
       case "MAINTAINER":
-        this.#author = i.rest;
+        this.#author = i.rawArgs;
         return;
       default:
         throw new Error(`unknown instruction: ${i.name}`);
@@ -162,7 +170,7 @@ class Build {
 
   /** Splits and expands an instruction's arguments. Spaces split even inside quotes, so an argument with spaces needs the JSON form. */
   #words(i: Instruction): string[] {
-    return (jsonWords(i) ?? i.rest.split(BLANKS)).map((word) => this.#expand(word));
+    return (jsonWords(i) ?? i.rawArgs.split(WHITESPACE)).map((word) => this.#expand(word));
   }
 
   #flag(i: Instruction, name: string): string[] {
@@ -170,16 +178,16 @@ class Build {
   }
 
   #command(i: Instruction): string[] {
-    return jsonWords(i) ?? [...(this.#config.Shell ?? ["/bin/sh", "-c"]), i.rest];
+    return jsonWords(i) ?? [...(this.#config.Shell ?? ["/bin/sh", "-c"]), i.rawArgs];
   }
 
   async #from(i: Instruction): Promise<void> {
-    const [, raw] = /^(\S+)(?:\s+as\s+[a-z][\w.-]*)?$/i.exec(i.rest) ?? [];
+    const [, raw] = /^(\S+)(?:\s+as\s+[a-z][\w.-]*)?$/i.exec(i.rawArgs) ?? [];
     if (raw === undefined) throw new Error("FROM requires an image, and optionally AS and a stage name that begins with a letter");
     const name = this.#expand(raw);
     if (name === "") throw new Error(`base name (${raw}) should not be blank`);
-    const platform = this.#expand(this.#flag(i, "platform")[0] ?? ownPlatform);
-    if (platform !== ownPlatform) throw new Unsupported(`--platform=${platform} is not supported: this machine is ${ownPlatform}`);
+    const platform = this.#expand(this.#flag(i, "platform")[0] ?? hostPlatform);
+    if (platform !== hostPlatform) throw new Unsupported(`--platform=${platform} is not supported: this machine is ${hostPlatform}`);
     this.#globals = this.#variables;
     this.#variables = new Map();
     if (name !== "scratch") this.#base = await this.#options.base(name);
@@ -197,8 +205,8 @@ class Build {
   #workdir(raw: string): void {
     const path = this.#inImage(raw);
     this.#config.WorkingDir = raw.startsWith("/") ? raw : path;
-    const exists = this.#root.isDirectory(this.#root.resolve(binary(path)));
-    if (!exists) this.#root.makeDirectories(binary(path), this.#user());
+    const exists = this.#root.isDirectory(this.#root.resolve(toByteString(path)));
+    if (!exists) this.#root.makeDirectories(toByteString(path), this.#user());
   }
 
   /** The owner of the directories that WORKDIR creates. */
@@ -225,13 +233,13 @@ class Build {
       throw new Unsupported(`${i.name} of ${list.join(" ")} is not supported: only files in the build context are`);
     const [owner, mode] = ["chown", "chmod"].map((name) => this.#expand(this.#flag(i, name)[0] ?? ""));
     if (mode && !/^[0-7]{3,4}$/.test(mode)) throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
-    const copy: Copy = {
-      destination: binary(this.#inImage(raw)),
+    const copy: CopyOptions = {
+      destination: toByteString(this.#inImage(raw)),
       isDirectory: /(^|\/)\.?$/.test(raw),
       owner: owner ? this.#owner(owner) : undefined,
       mode: mode ? Number.parseInt(mode, 8) : undefined,
-      excluded: Ignore.of(this.#flag(i, "exclude")),
-      scratch: i.name === "ADD" ? () => mkdtempSync(join(this.#workDir, "add-")) : undefined,
+      excluded: IgnoreMatcher.of(this.#flag(i, "exclude")),
+      makeScratchDir: i.name === "ADD" ? () => mkdtempSync(join(this.#workDir, "add-")) : undefined,
     };
     for (const source of list.flatMap((pattern) => this.#sources(i, pattern))) await copySource(this.#root, this.#context, source, copy);
   }
@@ -240,7 +248,7 @@ class Build {
     try {
       return sourcesOf(this.#context, pattern);
     } catch (error) {
-      throw error instanceof Unsupported ? error : new Error(`${i.name} failed: ${message(error)}`, { cause: error });
+      throw error instanceof Unsupported ? error : new Error(`${i.name} failed: ${errorMessage(error)}`, { cause: error });
     }
   }
 

@@ -3,11 +3,11 @@
 import { closeSync, lstatSync, openSync, readFileSync, readSync, realpathSync } from "node:fs";
 import { posix } from "node:path";
 import { backupMagic } from "../../platform/backup-magic.ts";
-import { binary, bytesOf } from "../images/bytes.ts";
+import { bytesOf, toByteString } from "../images/bytes.ts";
 import { statOf } from "../images/merged-layers.ts";
 import type { NewFile } from "./image-root.ts";
 import { fileAt, namesIn } from "./layer.ts";
-import { Ignore, ignoreLines } from "./patterns.ts";
+import { IgnoreMatcher, ignoreLines } from "./patterns.ts";
 
 const text = (name: string): string => bytesOf(name).toString();
 
@@ -42,9 +42,9 @@ export class BuildContext {
   /** The directory on this machine, without symbolic links. */
   readonly dir: string;
   /** The topmost excluded paths. */
-  readonly leftOut: ReadonlySet<string>;
+  readonly excludedPaths: ReadonlySet<string>;
   /** The relative paths of data directories and backups that were excluded although no ignore pattern matches them. */
-  readonly withheld: string[] = [];
+  readonly sensitivePaths: string[] = [];
   readonly #root: string;
   /** The literal paths of "!" rules in the ignore file. Only these, such as a CA certificate, may be copied from a data directory. */
   readonly #explicitIncludes: readonly string[];
@@ -52,60 +52,60 @@ export class BuildContext {
   /** @throws Error if the directory is itself a data directory, or an ignore file is not valid */
   constructor(dir: string, dockerfile?: string) {
     this.dir = realpathSync(dir);
-    this.#root = binary(this.dir);
+    this.#root = toByteString(this.dir);
     if (isDataDir(this.#root)) throw new Error(`${dir} is a cluster's data directory, which has private keys: build another directory`);
     const lines = ignoreLines(dir, dockerfile);
     this.#explicitIncludes = lines
       .flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? [])
-      .map((path) => binary(posix.normalize(`/${path}`)));
-    this.leftOut = new Set(this.#scan("", Ignore.of(lines), false).leftOut);
+      .map((path) => toByteString(posix.normalize(`/${path}`)));
+    this.excludedPaths = new Set(this.#scan("", IgnoreMatcher.of(lines), false).excludedPaths);
   }
 
   /** Returns the topmost paths below a directory that are left out, and whether that is all of its content. */
-  #scan(directory: string, rules: Ignore, hasKeys: boolean): { leftOut: string[]; isAll: boolean } {
-    const leftOut: string[] = [];
-    let isAll = true;
+  #scan(directory: string, rules: IgnoreMatcher, isSensitive: boolean): { excludedPaths: string[]; excludesAll: boolean } {
+    const excludedPaths: string[] = [];
+    let excludesAll = true;
     for (const name of ifReadable(() => namesIn(this.#root + directory)) ?? []) {
       const path = `${directory}/${name}`;
-      const below = this.#leftOutBelow(path, rules.child(text(name)), hasKeys);
-      for (const one of below ?? [path]) leftOut.push(one);
-      isAll &&= below === undefined;
+      const below = this.#excludedBelow(path, rules.child(text(name)), isSensitive);
+      for (const one of below ?? [path]) excludedPaths.push(one);
+      excludesAll &&= below === undefined;
     }
-    return { leftOut, isAll };
+    return { excludedPaths, excludesAll };
   }
 
   /** Returns the topmost excluded paths below `path`, or undefined if `path` itself is excluded. */
-  #leftOutBelow(path: string, rules: Ignore, isInDataDir: boolean): string[] | undefined {
+  #excludedBelow(path: string, rules: IgnoreMatcher, isInDataDir: boolean): string[] | undefined {
     if (rules.ignoresAll) return undefined;
     const full = this.#root + path;
     const stats = ifReadable(() => lstatSync(bytesOf(full)));
     const isDirectory = stats?.isDirectory();
     if (!isDirectory && rules.isIgnored) return undefined;
-    const hasKeys = isInDataDir || ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) === true;
+    const isSensitive = isInDataDir || ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) === true;
     const isExplicitlyIncluded = !isDirectory && this.#explicitIncludes.includes(path);
-    if (hasKeys && !isInDataDir && !rules.isIgnored && !isExplicitlyIncluded) this.withheld.push(text(path.slice(1)));
-    if (!isDirectory) return hasKeys && !isExplicitlyIncluded ? undefined : [];
-    if (hasKeys && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`))) return undefined;
-    const { leftOut, isAll } = this.#scan(path, rules, hasKeys);
+    if (isSensitive && !isInDataDir && !rules.isIgnored && !isExplicitlyIncluded) this.sensitivePaths.push(text(path.slice(1)));
+    if (!isDirectory) return isSensitive && !isExplicitlyIncluded ? undefined : [];
+    if (isSensitive && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`))) return undefined;
+    const { excludedPaths, excludesAll } = this.#scan(path, rules, isSensitive);
     // An excluded directory is kept only if some of its content is included.
-    return isAll && (hasKeys || rules.isIgnored) ? undefined : leftOut;
+    return excludesAll && (isSensitive || rules.isIgnored) ? undefined : excludedPaths;
   }
 
   /** Returns the file at a path, or undefined if it is missing or excluded. The path's parents must not be symbolic links. */
   find(path: string): NewFile | undefined {
-    for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) if (this.leftOut.has(at)) return undefined;
+    for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) if (this.excludedPaths.has(at)) return undefined;
     return statOf(this.#root + path) && fileAt(this.#root + path);
   }
 
   names(directory: string): string[] {
-    return namesIn(this.#root + directory).filter((name) => !this.leftOut.has(`${directory}/${name}`));
+    return namesIn(this.#root + directory).filter((name) => !this.excludedPaths.has(`${directory}/${name}`));
   }
 
   /**
    * Recursively yields the files of `directory` with paths relative to it, each directory before its content.
    * @param excluded the rules of COPY --exclude
    */
-  *files(directory = "", excluded = Ignore.of([]), under = ""): Generator<[path: string, file: NewFile]> {
+  *files(directory = "", excluded = IgnoreMatcher.of([]), under = ""): Generator<[path: string, file: NewFile]> {
     for (const name of this.names(directory + under)) {
       const [path, rules] = [`${under}/${name}`, excluded.child(text(name))];
       const file = rules.ignoresAll ? undefined : fileAt(this.#root + directory + path);

@@ -14,7 +14,7 @@ import { type ImageRecord, ImageStore } from "../images/store.ts";
 import { configOf } from "../testing/archives.ts";
 import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
 import { filesOfDirs, filesOfTars } from "./base-files.ts";
-import { type Base, buildImage } from "./build.ts";
+import { type BaseImage, buildImage } from "./build.ts";
 
 const file = (name: string, content = name): RandomEntry => ({ name, type: "file", content: Buffer.from(content) });
 const directory = (name: string, mode = 0o755, uid = 0): RandomEntry => ({ name, type: "directory", mode, uid, gid: uid });
@@ -71,7 +71,7 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     ]);
     writeFileSync(join(context, "archive"), gzipSync(archive));
     const tars = copiedLayers.map(rawTar);
-    using hold = store.hold();
+    using hold = store.lease();
     const ids = tars.map((tar) => digestOf(tar));
     const layers = await store.addLayers(
       ids,
@@ -83,7 +83,7 @@ describe.skipIf(lacks("root"))("an image with files", () => {
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
   /** Files of an image that is built on the base; `path` gives what is there as "type mode uid:gid". */
-  async function built(lines: string, files?: Base["files"]) {
+  async function built(lines: string, files?: BaseImage["files"]) {
     const dockerfile = join(dir, `Dockerfile${n++}`);
     writeFileSync(dockerfile, `FROM base:1\n${lines}\n`);
     const from = async () => ({ config: store.config(base), files: files ?? filesOfDirs(store.lowerDirs(base)) });

@@ -1,11 +1,11 @@
 // COPY and ADD, as BuildKit's file operations do them (solver/llbsolver/file, tonistiigi/fsutil).
 import { posix } from "node:path";
-import { binary, bytesOf, follow, quoted } from "../images/bytes.ts";
+import { bytesOf, quoted, resolveSymlinks, toByteString } from "../images/bytes.ts";
 import { addArchive, isArchive } from "./add-archive.ts";
 import type { BuildContext } from "./context.ts";
 import { Unsupported } from "./dockerfile.ts";
 import { type ImageRoot, type NewFile, type Owner, rootOwner } from "./image-root.ts";
-import { hasWildcard, type Ignore, matcher } from "./patterns.ts";
+import { compilePattern, hasWildcard, type IgnoreMatcher } from "./patterns.ts";
 
 /** A file or directory that is copied. */
 export interface Source {
@@ -21,14 +21,14 @@ export function sourcesOf(context: BuildContext, pattern: string): Source[] {
   const relative = posix.normalize(pattern);
   if (relative === ".." || relative.startsWith("../")) throw new Unsupported(`${pattern} is outside the build context`);
   // Links are followed as if the context were the root, so none leads out of it.
-  const resolve = (path: string): string => follow(path, (at) => context.find(at)?.linkname);
+  const resolve = (path: string): string => resolveSymlinks(path, (at) => context.find(at)?.linkname);
   const parts = relative.split("/").filter((part) => part !== "" && part !== ".");
   const wildcards = parts.some(hasWildcard) ? parts.splice(parts.findIndex(hasWildcard)) : [];
-  let paths = [binary(`/${parts.join("/")}`)];
+  let paths = [toByteString(`/${parts.join("/")}`)];
   if (wildcards.length > 0) paths = [resolve(paths[0]!)];
   if (wildcards.length > 0 && context.find(paths[0]!)?.type !== "directory")
     throw new Unsupported(`the directory of ${JSON.stringify(pattern)} is not in the build context`);
-  for (const name of wildcards.map((part) => matcher(part)))
+  for (const name of wildcards.map((part) => compilePattern(part)))
     paths = paths
       .filter((path) => context.find(path)?.type === "directory")
       .flatMap((path) => context.names(path).flatMap((found) => (name.test(bytesOf(found).toString()) ? [`${path}/${found}`] : [])));
@@ -40,7 +40,7 @@ export function sourcesOf(context: BuildContext, pattern: string): Source[] {
   });
 }
 
-export interface Copy {
+export interface CopyOptions {
   /** The absolute path in the image. */
   destination: string;
   /** Whether the destination is spelled as a directory, such as "app/" or ".". */
@@ -48,20 +48,20 @@ export interface Copy {
   /** From --chown, --chmod and --exclude. */
   owner: Owner | undefined;
   mode: number | undefined;
-  excluded: Ignore;
+  excluded: IgnoreMatcher;
   /** For ADD: creates a directory for the content of an archive. */
-  scratch: (() => string) | undefined;
+  makeScratchDir: (() => string) | undefined;
 }
 
 /** Copies a directory's content, or a file into a directory or to a file path. @throws Error if a file and a directory conflict. */
-export async function copySource(root: ImageRoot, context: BuildContext, { name, path, file }: Source, copy: Copy): Promise<void> {
-  const { destination, owner = rootOwner, mode, excluded, scratch } = copy;
+export async function copySource(root: ImageRoot, context: BuildContext, { name, path, file }: Source, copy: CopyOptions): Promise<void> {
+  const { destination, owner = rootOwner, mode, excluded, makeScratchDir } = copy;
   if (file.type !== "directory" && excluded.child(bytesOf(name).toString()).isIgnored)
     throw new Unsupported(`--exclude is supported for the content of directories, but it matches the source ${quoted(name)}`);
-  if (scratch !== undefined && file.type === "file" && (await isArchive(file.source!))) {
+  if (makeScratchDir !== undefined && file.type === "file" && (await isArchive(file.source!))) {
     if (copy.owner !== undefined)
       throw new Unsupported("ADD --chown of an archive is not supported: its meaning depends on Docker's version");
-    return await addArchive(root, file.source!, destination, scratch());
+    return await addArchive(root, file.source!, destination, makeScratchDir());
   }
   const withOwnerAndMode = (entry: NewFile): NewFile => ({
     ...entry,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { neededBy, withImage } from "./base-images.ts";
+import { targetDependencies, withImage } from "./base-images.ts";
 import { parseDockerfile, rewrite } from "./dockerfile.ts";
 
 test.each<[string, string[]]>([
@@ -16,15 +16,15 @@ test.each<[string, string[]]>([
 
 test("only the stages that the target needs count, each with its platform", () => {
   const dockerfile = parseDockerfile("FROM --platform=$BUILDOS/x a AS One\nFROM unused\nFROM b AS two\nCOPY --from=one / /\nFROM last");
-  const { images } = neededBy(dockerfile, { buildArgs: new Map(), target: "TWO", platform: "linux/s390x" });
+  const { images } = targetDependencies(dockerfile, { buildArgs: new Map(), target: "TWO", platform: "linux/s390x" });
   expect(images.map(({ name, platform }) => `${name} ${platform}`)).toEqual(["b linux/s390x", "a linux/x"]);
 });
 
 test("images are replaced where they are named, and every other line stays where it is", () => {
   const dockerfile = parseDockerfile('ARG A=a\nFROM \\\n $A AS a1\nRUN --mount="target=/a b,from=a" <<END\nFROM a\nEND\ncopy  a a');
-  const { images } = neededBy(dockerfile, { buildArgs: new Map() });
+  const { images } = targetDependencies(dockerfile, { buildArgs: new Map() });
   const changed = rewrite(dockerfile, (i) =>
-    images.reduce((to, use) => (use.instruction === i ? withImage(to, use.written, "new") : to), i),
+    images.reduce((to, use) => (use.instruction === i ? withImage(to, use.rawReference, "new") : to), i),
   );
   expect(changed).toBe("ARG A=a\n\nFROM new AS a1\nRUN --mount=target=/a\\ b,from=new <<END\nFROM a\nEND\ncopy  a a");
 });

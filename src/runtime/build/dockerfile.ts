@@ -18,7 +18,7 @@ export interface Instruction {
   /** Options such as --chown, before the arguments. */
   flags: InstructionFlag[];
   /** The arguments, as written. */
-  rest: string;
+  rawArgs: string;
   /** The arguments, if they are written as a JSON list. */
   json: unknown[] | undefined;
   hasHeredoc: boolean;
@@ -45,7 +45,7 @@ export class Unsupported extends Error {
 }
 
 /** What separates arguments. Other Unicode spaces do not. */
-export const BLANKS = /[\t\v\f\r ]+/;
+export const WHITESPACE = /[\t\v\f\r ]+/;
 const DIRECTIVE = /^\s*#\s*(syntax|escape|check)\s*=\s*(.*\S)/i;
 const FLAG = /^--((?:\\.|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^\s"'\\])+)\s*/;
 /** A word of a shell command, together with a "<<" before it. */
@@ -83,19 +83,19 @@ export function parseDockerfile(text: string): Dockerfile {
   return { lines, directives, instructions };
 }
 
-type Parts = Pick<Instruction, "name" | "flags" | "rest" | "json">;
+type Parts = Pick<Instruction, "name" | "flags" | "rawArgs" | "json">;
 
 function split(line: string): Parts {
-  const name = line.split(BLANKS, 1)[0]!;
+  const name = line.split(WHITESPACE, 1)[0]!;
   const flags: InstructionFlag[] = [];
-  let rest = line.slice(name.length).trimStart();
-  for (let match = FLAG.exec(rest); match !== null; match = FLAG.exec(rest)) {
+  let rawArgs = line.slice(name.length).trimStart();
+  for (let match = FLAG.exec(rawArgs); match !== null; match = FLAG.exec(rawArgs)) {
     const unquoted = match[1]!.replace(/"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|(\\.)/g, "$1$2$3").replace(/\\(.)/g, "$1");
     const [flag, value] = nameAndValue(unquoted);
     flags.push({ name: flag, value, text: `--${match[1]}` });
-    rest = rest.slice(match[0].length);
+    rawArgs = rawArgs.slice(match[0].length);
   }
-  return { name: name.toUpperCase(), flags, rest, json: jsonList(rest) };
+  return { name: name.toUpperCase(), flags, rawArgs, json: jsonList(rawArgs) };
 }
 
 /** Splits at the first "=". */
@@ -111,10 +111,10 @@ function jsonList(text: string): unknown[] | undefined {
 }
 
 /** `end` is the index of the last line of the here-documents that follow the line at `at`. */
-function skipHeredocs({ name, rest, json }: Parts, lines: readonly string[], at: number): { hasHeredoc: boolean; end: number } {
+function skipHeredocs({ name, rawArgs, json }: Parts, lines: readonly string[], at: number): { hasHeredoc: boolean; end: number } {
   const found = { hasHeredoc: false, end: at };
   if (!/^(ADD|COPY|RUN|ONBUILD)$/.test(name) || json !== undefined) return found;
-  for (const word of rest.match(SHELL_WORD) ?? []) {
+  for (const word of rawArgs.match(SHELL_WORD) ?? []) {
     const [, stripsTabs, space, quoted] = /^\d*<<(-?)(\s*)([^<]+)$/.exec(word) ?? [];
     if (quoted === undefined) continue;
     const delimiter = quoted.replace(/["'\\]/g, "");
@@ -127,12 +127,12 @@ function skipHeredocs({ name, rest, json }: Parts, lines: readonly string[], at:
 }
 
 /** Whether `# syntax=` names a frontend for another language than Dockerfiles. */
-export const hasOtherSyntax = ({ directives: { syntax } }: Dockerfile): boolean =>
+export const usesCustomFrontend = ({ directives: { syntax } }: Dockerfile): boolean =>
   syntax !== undefined && !/(^|\/)docker\/dockerfile(-upstream)?([:@ ]|$)/.test(syntax.value);
 
 /** The Dockerfile's text with some instructions changed. Every other line keeps its number. */
 export function rewrite({ lines, instructions }: Dockerfile, change: (instruction: Instruction) => Instruction): string {
-  const textOf = ({ name, flags, rest }: Instruction): string => [name, ...flags.map(({ text }) => text), rest].join(" ");
+  const textOf = ({ name, flags, rawArgs }: Instruction): string => [name, ...flags.map(({ text }) => text), rawArgs].join(" ");
   const result = [...lines];
   for (const instruction of instructions) {
     const changed = textOf(change(instruction));

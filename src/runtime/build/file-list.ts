@@ -1,6 +1,6 @@
 // The files of a base image as a list, for a build by a user who cannot read the runtime's layers.
 import type { ImageFile } from "../../rpc/gen/kubun/runtime/images_pb.ts";
-import { binary, bytesOf } from "../images/bytes.ts";
+import { bytesOf, toByteString } from "../images/bytes.ts";
 import { MergedLayers, statOf } from "../images/merged-layers.ts";
 import { filesOfDirs, USER_DATABASE_FILES } from "./base-files.ts";
 import type { FileInfo, ImageFiles } from "./image-root.ts";
@@ -15,7 +15,7 @@ const MAX_CONTENT = 4 << 20;
 export function* listFiles(layers: readonly string[], directory = ""): Generator<ListedFile> {
   const [files, merged] = [filesOfDirs(layers), new MergedLayers(layers)];
   // Collect the names of all layers. `merged.find` then drops those that a whiteout or an opaque directory hides.
-  const candidates = layers.map((layer) => binary(layer) + directory).filter((path) => statOf(path)?.isDirectory());
+  const candidates = layers.map((layer) => toByteString(layer) + directory).filter((path) => statOf(path)?.isDirectory());
   for (const name of new Set(candidates.flatMap(namesIn))) {
     const path = `${directory}/${name}`;
     const stats = merged.find(path)?.stats;
@@ -29,13 +29,13 @@ export function* listFiles(layers: readonly string[], directory = ""): Generator
 
 /** Converts the result of `listFiles` back to ImageFiles. */
 export function filesOfList(list: readonly ListedFile[]): ImageFiles {
-  const byPath = new Map(list.map((file) => [binary(file.path), file]));
+  const byPath = new Map(list.map((file) => [toByteString(file.path), file]));
   return {
     find(path) {
       const file = byPath.get(path);
       if (file === undefined) return undefined;
       const { type, mode, uid, gid, mtime, linkname } = file;
-      return { type: type as FileInfo["type"], mode, uid, gid, mtime, linkname: type === "symlink" ? binary(linkname) : undefined };
+      return { type: type as FileInfo["type"], mode, uid, gid, mtime, linkname: type === "symlink" ? toByteString(linkname) : undefined };
     },
     read(path) {
       const content = byPath.get(path)?.content;

@@ -1,6 +1,6 @@
 // The file system of an image during a build: new files over those of the base. Paths are as in images/bytes.ts, and the root is "".
 import { posix } from "node:path";
-import { follow, quoted } from "../images/bytes.ts";
+import { quoted, resolveSymlinks } from "../images/bytes.ts";
 import type { TarEntry } from "../images/tar-reader.ts";
 
 export type FileInfo = Pick<TarEntry, "type" | "mode" | "uid" | "gid" | "mtime"> & { linkname?: string };
@@ -51,7 +51,7 @@ export class ImageRoot {
 
   /** The same path with all links followed. */
   resolve(path: string): string {
-    return follow(path, (at) => {
+    return resolveSymlinks(path, (at) => {
       const found = this.find(at);
       return found?.type === "symlink" ? found.linkname : undefined;
     });

@@ -1,7 +1,7 @@
 // Writes local files as layer tars.
 import { constants, lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { getXattr, listXattrs } from "../../platform/ffi.ts";
-import { binary, bytesOf } from "../images/bytes.ts";
+import { bytesOf, toByteString } from "../images/bytes.ts";
 import type { EntryType } from "../images/tar-reader.ts";
 import type { TarHeader } from "../images/tar-writer.ts";
 import type { NewFile } from "./image-root.ts";
@@ -64,7 +64,7 @@ function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { i
   const names = type === "symlink" ? [] : listXattrs(bytesOf(source)).filter((name) => KEPT_XATTR.test(name));
   return {
     size: type === "file" ? Number(s.size) : 0,
-    xattrs: new Map(names.map((name) => [binary(name), getXattr(bytesOf(source), name) ?? Buffer.alloc(0)])),
+    xattrs: new Map(names.map((name) => [toByteString(name), getXattr(bytesOf(source), name) ?? Buffer.alloc(0)])),
     // Split st_rdev like glibc's major() and minor() macros.
     ...(type.endsWith("device")
       ? { devmajor: Number((s.rdev >> 8n) & 0xfffn), devminor: Number((s.rdev & 0xffn) | ((s.rdev >> 12n) & 0xfff00n)) }

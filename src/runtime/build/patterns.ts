@@ -6,7 +6,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 const quote = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
 
 /** Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for a character class that is not valid. */
-export function matcher(pattern: string, deep = false): RegExp {
+export function compilePattern(pattern: string, deep = false): RegExp {
   const invalid = () => new Error(`${JSON.stringify(pattern)}: syntax error in pattern`);
   const source = pattern.replace(/\*\*\/?|\\.|\[\^?(?:\\.|[^\]\\])+\]|./gsu, (token, at: number) => {
     if (token.startsWith("**") && !deep) return `[^/]*${token.slice(2)}`;
@@ -28,7 +28,7 @@ export function matcher(pattern: string, deep = false): RegExp {
 export const hasWildcard = (pattern: string): boolean => /[*?[]/.test(pattern.replace(/\\./g, ""));
 
 /** Escapes a path as an exact .dockerignore pattern. Undefined if it has characters that some Docker versions cannot match literally. */
-export const literal = (path: string): string | undefined =>
+export const escapeIgnorePattern = (path: string): string | undefined =>
   /^\s|\s$|[\p{Cc}\ufffd\ufeff\\^+(){}|$]/u.test(path) ? undefined : path.replace(/[*?[\]!#]/g, "\\$&");
 
 interface Rule {
@@ -36,18 +36,18 @@ interface Rule {
   isException: boolean;
   pattern: RegExp;
   /** The text before its first wildcard. */
-  start: string;
+  literalPrefix: string;
 }
 
 /** The result of the ignore rules for one path. As in Docker, it is derived from the result for the parent directory. */
-export class Ignore {
+export class IgnoreMatcher {
   readonly isIgnored: boolean = false;
   readonly #rules: readonly Rule[];
   readonly #path: string;
   /** For each rule, whether it applied to the path or to a parent. */
   readonly #applied: boolean[] = [];
 
-  private constructor(rules: readonly Rule[], path: string, parent?: Ignore) {
+  private constructor(rules: readonly Rule[], path: string, parent?: IgnoreMatcher) {
     this.#rules = rules;
     this.#path = path;
     if (parent === undefined) return;
@@ -62,20 +62,20 @@ export class Ignore {
    * Returns the result for the root of the context.
    * @throws Error for a line that is not valid
    */
-  static of(lines: readonly string[]): Ignore {
+  static of(lines: readonly string[]): IgnoreMatcher {
     const rules = lines
       .filter((line) => !line.startsWith("#") && line.trim() !== "")
       .map((line): Rule => {
         const [, mark, written] = /^(!?)\s*(.*)$/s.exec(line.trim())!;
         if (written === "") throw new Error('illegal exclusion pattern: "!"');
         const pattern = posix.normalize(written!).replace(/^\/|\/$/g, "");
-        return { isException: mark === "!", pattern: matcher(pattern, true), start: pattern.replace(/[\\*?[].*/s, "") };
+        return { isException: mark === "!", pattern: compilePattern(pattern, true), literalPrefix: pattern.replace(/[\\*?[].*/s, "") };
       });
-    return new Ignore(rules, "");
+    return new IgnoreMatcher(rules, "");
   }
 
-  child(name: string): Ignore {
-    return new Ignore(this.#rules, this.#path === "" ? name : `${this.#path}/${name}`, this);
+  child(name: string): IgnoreMatcher {
+    return new IgnoreMatcher(this.#rules, this.#path === "" ? name : `${this.#path}/${name}`, this);
   }
 
   /** Whether this path and everything below it are certain to be ignored. */
@@ -83,7 +83,10 @@ export class Ignore {
     const later = this.#rules.slice(this.#applied.lastIndexOf(true) + 1);
     return (
       this.isIgnored &&
-      !later.some(({ isException, start }) => isException && (this.#path.startsWith(start) || start.startsWith(`${this.#path}/`)))
+      !later.some(
+        ({ isException, literalPrefix }) =>
+          isException && (this.#path.startsWith(literalPrefix) || literalPrefix.startsWith(`${this.#path}/`)),
+      )
     );
   }
 }

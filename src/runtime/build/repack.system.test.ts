@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { lacks } from "../../testing/needs.ts";
 import { unpackLayer } from "../images/layer.ts";
 import { tarEntries } from "../images/tar-reader.ts";
-import { end, paddingOf, type TarHeader, tarHeader } from "../images/tar-writer.ts";
+import { endOfArchive, paddingOf, type TarHeader, tarHeader } from "../images/tar-writer.ts";
 import { repackLayer } from "./repack.ts";
 
 const content = Buffer.alloc(300_000, "x");
@@ -37,7 +37,7 @@ test.skipIf(lacks("root"))("an unpacked layer is packed with its whiteouts, link
   const dir = mkdtempSync(join(tmpdir(), "kubun-repack-"));
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
   const blocks = entries.flatMap((entry) => [tarHeader(entry), ...(entry.size ? [content, paddingOf(entry.size)] : [])]);
-  const original = () => Readable.from([Buffer.concat([...blocks, end])]);
+  const original = () => Readable.from([Buffer.concat([...blocks, endOfArchive])]);
   mkdirSync(join(dir, "diff"));
   await unpackLayer(original(), join(dir, "diff"));
   expect(await described(repackLayer(join(dir, "diff")))).toEqual(

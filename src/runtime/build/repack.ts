@@ -3,9 +3,9 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { posix } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { getXattr } from "../../platform/ffi.ts";
-import { binary, bytesOf, quoted } from "../images/bytes.ts";
+import { bytesOf, quoted, toByteString } from "../images/bytes.ts";
 import { opaqueAttribute } from "../images/merged-layers.ts";
-import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
+import { endOfArchive, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { entriesOf, filesOf } from "./layer.ts";
 
 /** Bytes of a chunk. */
@@ -27,7 +27,7 @@ function* contentOf(source: string, size: number): Generator<Uint8Array> {
 }
 
 function* pieces(dir: string): Generator<Uint8Array> {
-  for (const { header, source } of entriesOf(filesOf(binary(dir)))) {
+  for (const { header, source } of entriesOf(filesOf(toByteString(dir)))) {
     const { name, type, devmajor, devminor, size = 0 } = header;
     if (type === "character-device" && devmajor === 0 && devminor === 0) {
       yield tarHeader({ name: posix.join(posix.dirname(name), `.wh.${posix.basename(name)}`), type: "file" });
@@ -40,7 +40,7 @@ function* pieces(dir: string): Generator<Uint8Array> {
     yield* contentOf(source!, size);
     yield paddingOf(size);
   }
-  yield end;
+  yield endOfArchive;
 }
 
 /** Yields the layer as a tar. The output is reproducible, but differs from the original tar. */

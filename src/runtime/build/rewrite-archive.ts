@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type Descriptor, digestOf, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type ArchivedImage, readArchive } from "../images/archive.ts";
-import { binary } from "../images/bytes.ts";
+import { toByteString } from "../images/bytes.ts";
 import { digestHex } from "../images/oci.ts";
 import { TarFile } from "./tar-file.ts";
 
@@ -34,7 +34,7 @@ export function rewriteArchive(file: string, images: readonly ArchivedImage[]): 
     put(config, image.configBytes!);
     for (const [i, path] of layers.entries()) {
       if (path === undefined) throw new Error(`layer ${image.config.rootfs.diff_ids[i]} is missing`);
-      once(names[i]!, () => tar.addFile({ name: names[i]!, type: "file" }, binary(path), statSync(path).size));
+      once(names[i]!, () => tar.addFile({ name: names[i]!, type: "file" }, toByteString(path), statSync(path).size));
     }
     list.push({ Config: config, RepoTags: image.names.map(normalizeReference), Layers: names });
     if (image.manifestBytes === undefined) continue;

@@ -1,7 +1,7 @@
 // Copies a build context without its excluded files, for a builder that would not exclude all of them.
 import { chmodSync, constants, copyFileSync, linkSync, lstatSync, lutimesSync, mkdirSync, symlinkSync } from "node:fs";
 import { setXattr } from "../../platform/ffi.ts";
-import { binary, bytesOf } from "../images/bytes.ts";
+import { bytesOf, toByteString } from "../images/bytes.ts";
 import type { BuildContext } from "./context.ts";
 import { entriesOf } from "./layer.ts";
 
@@ -13,7 +13,7 @@ const CAPABILITY = "security.capability";
  */
 export function stageContext(context: BuildContext, to: string): string {
   mkdirSync(to, { recursive: true });
-  const inCopy = (name: string): Buffer => bytesOf(`${binary(to)}/${name}`);
+  const inCopy = (name: string): Buffer => bytesOf(`${toByteString(to)}/${name}`);
   const entries = [...entriesOf(context.files())].filter(({ header }) => !/device|fifo/.test(header.type));
   for (const { header, source } of entries) {
     const path = inCopy(header.name);

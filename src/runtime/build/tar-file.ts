@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { bytesOf, quoted } from "../images/bytes.ts";
-import { end, paddingOf, type TarHeader, tarHeader } from "../images/tar-writer.ts";
+import { endOfArchive, paddingOf, type TarHeader, tarHeader } from "../images/tar-writer.ts";
 
 /** Bytes read at once. */
 const CHUNK = 1 << 20;
@@ -44,7 +44,7 @@ export class TarFile implements Disposable {
 
   /** Ends the archive. Returns the digest of all of it. */
   finish(): string {
-    this.#write(end);
+    this.#write(endOfArchive);
     return `sha256:${this.#hash.digest("hex")}`;
   }
 

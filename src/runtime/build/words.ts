@@ -1,5 +1,5 @@
 // The words of a Dockerfile's instructions: quotes, escapes and variables, as BuildKit's frontend/dockerfile/shell reads them.
-import { BLANKS, Unsupported } from "./dockerfile.ts";
+import { Unsupported, WHITESPACE } from "./dockerfile.ts";
 
 export type Variables = ReadonlyMap<string, string>;
 
@@ -82,12 +82,12 @@ class Expansion {
 export const expand = (word: string, variables: Variables): string => new Expansion(word, variables).run();
 
 /** Parses the arguments of ENV or LABEL: NAME=value pairs, or the legacy "NAME value" form, whose value is the rest of the line. */
-export function pairs(instruction: string, text: string, variables: Variables): [string, string][] {
+export function parseKeyValuePairs(instruction: string, text: string, variables: Variables): [string, string][] {
   const list = quotedWords(text);
   if (list.length > 0 && !list[0]!.includes("=")) {
-    const name = text.split(BLANKS, 1)[0]!;
+    const name = text.split(WHITESPACE, 1)[0]!;
     if (name === text) throw new Error(`${instruction} must have two arguments`);
-    return [[expand(name, variables), expand(text.slice(name.length).replace(BLANKS, ""), variables)]];
+    return [[expand(name, variables), expand(text.slice(name.length).replace(WHITESPACE, ""), variables)]];
   }
   return list.map((word) => {
     const at = word.indexOf("=");

@@ -1,13 +1,13 @@
 // Keeps running pods connected. CNI plugins run once, and a firewall reload or a network manager can undo their work.
 import { existsSync } from "node:fs";
 import type { CniResult } from "../../network/cni.ts";
-import type { Wiring } from "../../network/kernel/links.ts";
+import type { LinkConfig } from "../../network/kernel/links.ts";
 import { Resync } from "../../network/resync.ts";
-import { keepWiring, watchNetwork } from "../../network/watcher.ts";
+import { enforceLinkConfig, watchNetwork } from "../../network/watcher.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import { addHostPorts, lacksHostPorts, removeHostPorts } from "./hostport.ts";
+import { addHostPorts, areHostPortRulesMissing, removeHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
 const log = logger("cri-runtime");
@@ -30,7 +30,7 @@ export const addressesAndLinks = ({ ips = [], interfaces = [] }: CniResult = {})
 });
 
 /** A pod without a bridge has a host route for each address. */
-const wiringOf = (attachments: readonly Attachment[]): Wiring => ({
+const linkConfigOf = (attachments: readonly Attachment[]): LinkConfig => ({
   ports: attachments.map(({ links }) => ({ name: links.at(-1)!, bridge: links.at(-2) })),
   routes: attachments.flatMap(({ links, addresses }) => (links.length === 1 ? addresses.map((dst) => ({ dst, dev: links[0]! })) : [])),
 });
@@ -39,7 +39,7 @@ export interface AttachmentSource {
   /** Lists the attachments of ready sandboxes. A sandbox is omitted as soon as its teardown begins. */
   attachments(): readonly Attachment[];
   /** Makes a sandbox not ready, so that the kubelet replaces it. */
-  disconnected(sandboxId: string): unknown;
+  markDisconnected(sandboxId: string): unknown;
 }
 
 function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal: AbortSignal): Promise<void> {
@@ -48,7 +48,7 @@ function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal:
   let failure: string | undefined;
   const restore = async ({ sandboxId, addresses, links, hostPorts }: Attachment): Promise<void> => {
     const isStillAttached = (): boolean => withHostPorts().some((other) => other.sandboxId === sandboxId);
-    if (!lacksHostPorts(clusterId, sandboxId, addresses, hostPorts) || !isStillAttached()) return;
+    if (!areHostPortRulesMissing(clusterId, sandboxId, addresses, hostPorts) || !isStillAttached()) return;
     await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
     if (isStillAttached()) log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
     else await removeHostPorts(clusterId, sandboxId, hostPorts);
@@ -62,7 +62,7 @@ function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal:
   };
   const changed = (): boolean => withHostPorts().length > 0 && nftablesGeneration() !== checkedGeneration;
   // The periodic check covers a flush between a sandbox's CNI call and its becoming ready.
-  return new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal).ended;
+  return new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal).stopped;
 }
 
 /** Restores the pods' host ports, bridge ports and routes, until the returned function is called. */
@@ -72,12 +72,12 @@ export function reconcileAttachments(clusterId: string, source: AttachmentSource
     const lost = withManagedLinks().filter(({ links }) => !existsSync(`/proc/sys/net/ipv4/conf/${links.at(-1)}`));
     for (const { sandboxId, links } of lost) {
       log.warn("The link of a pod was deleted; stopping its sandbox", { podSandboxID: sandboxId, link: links.at(-1) });
-      await source.disconnected(sandboxId);
+      await source.markDisconnected(sandboxId);
     }
   };
   const end = new AbortController();
   const ended = reconcileHostPorts(clusterId, source, end.signal);
-  const watches = [keepWiring(() => wiringOf(withManagedLinks())), watchNetwork(findDisconnected)];
+  const watches = [enforceLinkConfig(() => linkConfigOf(withManagedLinks())), watchNetwork(findDisconnected)];
   return async () => {
     end.abort();
     await Promise.all([ended, ...watches.map((unwatch) => unwatch())]);

@@ -12,7 +12,7 @@ async function offered(capabilities: Record<string, boolean>, egress: string): P
     seen = config.runtimeConfig;
     return undefined;
   };
-  const target = { containerId: "c", netns: "", ifName: "eth0", args: {}, portMappings: [], programs: new Map([["x", plugin]]) };
+  const target = { containerId: "c", netns: "", ifName: "eth0", args: {}, portMappings: [], inProcessPlugins: new Map([["x", plugin]]) };
   await addNetwork(
     { cniVersion: "1.0.0", name: "n", plugins: [{ type: "x", capabilities }] },
     { ...target, capabilities: capabilitiesOf(pod) },

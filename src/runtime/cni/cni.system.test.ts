@@ -10,7 +10,7 @@ import { loadConfig, parseConfig } from "./config.ts";
 import { addHostPorts, removeHostPorts } from "./hostport.ts";
 import { hostPortPlugin, hostPortProgram } from "./hostport-plugin.ts";
 import { hostPortRules, parseHostPort } from "./hostport-rules.ts";
-import { addNetwork, addressesOf, type CniTarget, delNetwork, garbageCollectNetwork, negotiate, networkStatus } from "./invoke.ts";
+import { addNetwork, addressesOf, type CniTarget, delNetwork, garbageCollectNetwork, negotiateVersion, networkStatus } from "./invoke.ts";
 
 const target: CniTarget = {
   containerId: "c1",
@@ -71,7 +71,8 @@ test("a plugin's error message is reported", async () => {
 test("the highest version is chosen that the configuration, the runtime and the plugins support", async () => {
   using p = plugins();
   const choose = async (cniVersion?: string, cniVersions?: string[]) =>
-    (await negotiate(parseConfig(JSON.stringify({ cniVersion, cniVersions, name: "n", type: "one" })), { cniBinDirs: [p.dir] })).cniVersion;
+    (await negotiateVersion(parseConfig(JSON.stringify({ cniVersion, cniVersions, name: "n", type: "one" })), { cniBinDirs: [p.dir] }))
+      .cniVersion;
   expect(await choose("0.3.1", ["0.4.0", "1.0.0", "9.0.0"])).toBe("0.4.0");
   expect(await choose("9.0.0", ["0.3.1"])).toBe("0.3.1");
   await expect(choose("9.0.0")).rejects.toThrow("CNI version 9.0.0 is not supported");
@@ -86,7 +87,7 @@ test
     using p = plugins();
     const cniBinDirs = ["/usr/lib/cni"];
     const plugin = { type: "host-local", ipam: { type: "host-local", subnet: "192.0.2.0/24", dataDir: p.dir } };
-    const config = await negotiate(parseConfig(JSON.stringify({ ...versions, name: "n", plugins: [plugin] })), { cniBinDirs });
+    const config = await negotiateVersion(parseConfig(JSON.stringify({ ...versions, name: "n", plugins: [plugin] })), { cniBinDirs });
     expect(addressesOf(await addNetwork(config, target, cniBinDirs), "eth0")).toEqual(["192.0.2.2"]);
   },
 );

@@ -9,7 +9,7 @@ export type { CniConfig, CniPlugin };
 /** The supported CNI versions, newest first. */
 const supportedVersions: readonly string[] = ["1.1.0", "1.0.0", "0.4.0", "0.3.1", "0.3.0", "0.2.0", "0.1.0"];
 
-export const isAtLeast = ({ cniVersion }: CniConfig, version: string): boolean =>
+export const isVersionAtLeast = ({ cniVersion }: CniConfig, version: string): boolean =>
   supportedVersions.indexOf(cniVersion) <= supportedVersions.indexOf(version);
 
 const filesIn = (dir: string, pattern: RegExp): string[] =>

@@ -2,7 +2,7 @@
 // restore rules, bridge ports and routes that another program removes.
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { type CniPlugin, type CniProgram, NETWORK_NAME } from "../../network/cni.ts";
+import { type CniPlugin, type InProcessCniPlugin, NETWORK_NAME } from "../../network/cni.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { type Attachment, addressesAndLinks } from "./attachments.ts";
 import { addHostPorts, removeHostPorts } from "./hostport.ts";
@@ -41,7 +41,7 @@ export class AttachmentFile {
 
 /** The implementation of `hostPortPlugin`. */
 export const hostPortProgram =
-  (clusterId: string, attachments: Pick<AttachmentFile, "set">): CniProgram =>
+  (clusterId: string, attachments: Pick<AttachmentFile, "set">): InProcessCniPlugin =>
   async ({ command, containerId: sandboxId, config }) => {
     const { portMappings } = (config.runtimeConfig ?? {}) as { portMappings?: object[] | null };
     const hostPorts = (portMappings ?? []).map(mappingOf).filter((port) => port.hostPort > 0);

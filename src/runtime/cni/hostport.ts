@@ -26,7 +26,7 @@ function table(clusterId: string, sandboxId: string): string {
  * Deletes stale conntrack entries. NAT is decided by a flow's first packet, and later packets renew its entry, so a UDP client that keeps
  * its socket would otherwise never reach the new pod.
  */
-async function forgetUdpFlows(ports: readonly Pick<PortMapping, "protocol" | "hostPort">[]): Promise<void> {
+async function clearUdpConntrack(ports: readonly Pick<PortMapping, "protocol" | "hostPort">[]): Promise<void> {
   const numbers = new Set(ports.filter((p) => p.protocol === "udp").map((p) => p.hostPort));
   if (numbers.size === 0) return;
   const local = new Set(Object.values(networkInterfaces()).flatMap((addresses) => (addresses ?? []).map((a) => a.address)));
@@ -61,7 +61,12 @@ function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Addre
 const nftFamily = ({ family }: Address): "ip" | "ip6" => (family === "IPv4" ? "ip" : "ip6");
 
 /** Whether rules of `addHostPorts` are missing. */
-export function lacksHostPorts(clusterId: string, sandboxId: string, podIps: readonly string[], mappings: readonly PortMapping[]): boolean {
+export function areHostPortRulesMissing(
+  clusterId: string,
+  sandboxId: string,
+  podIps: readonly string[],
+  mappings: readonly PortMapping[],
+): boolean {
   const ports = mappings.map(parseHostPort);
   return targetsOf(podIps, ports).some((pod) =>
     Object.entries(ruleCounts(pod, portsOf(pod, ports))).some(
@@ -95,7 +100,7 @@ export async function addHostPorts(
     (pod) => baseCommands({ family: nftFamily(pod), name }, { chains: [] }) + hostPortRules(name, pod, portsOf(pod, ports)),
   );
   await mustRun(["nft", "-f", "-"], { input: tables.join("") });
-  await forgetUdpFlows(ports);
+  await clearUdpConntrack(ports);
 }
 
 /**
@@ -105,7 +110,7 @@ export async function addHostPorts(
 export async function removeHostPorts(clusterId: string, sandboxId: string, mappings: readonly PortMapping[] = []): Promise<void> {
   for (const family of ["ip", "ip6"]) await run(["nft", "delete", "table", family, table(clusterId, sandboxId)]);
   new PortClaims(clusterId).release(sandboxId);
-  await forgetUdpFlows(mappings);
+  await clearUdpConntrack(mappings);
 }
 
 /** Deletes the host port tables of all of a cluster's pods. */

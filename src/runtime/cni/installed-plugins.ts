@@ -1,5 +1,5 @@
 // CNI plugins that pods install into the node's /opt/cni/bin. They read their kubeconfig from /etc/cni/net.d and pass the pod's network
-// namespace to their agent by its path, so they run in a mount namespace that has the node's directories at the usual paths.
+// namespace to their agent by its path, so they run in a mount namespace that has the node's directories at the standard paths.
 import { chmodSync, type FSWatcher, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
@@ -15,13 +15,13 @@ export interface InstalledPluginsOptions {
   /** Where the runtime pins network namespaces. Plugins see it at /var/run/netns. */
   netnsDir: string;
   /** The directories to mount for a plugin. */
-  mounts(): readonly { usual: string; actual: string }[];
+  mounts(): readonly { wellKnownPath: string; perNodePath: string }[];
 }
 
 const log = logger("cri-runtime");
 
 function launcherScript({ netnsDir, mounts }: InstalledPluginsOptions, plugins: string): string {
-  const binds = mounts().map(({ usual, actual }) => `mount --rbind ${shellQuote(actual)} ${shellQuote(usual)}`);
+  const binds = mounts().map(({ wellKnownPath, perNodePath }) => `mount --rbind ${shellQuote(perNodePath)} ${shellQuote(wellKnownPath)}`);
   return `#!/bin/sh
 set -e
 [ "$1" = --unshared ] || exec unshare --mount --propagation slave "$0" --unshared

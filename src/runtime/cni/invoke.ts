@@ -1,11 +1,11 @@
 // Runs CNI plugins (containernetworking/cni SPEC 1.1.0, "Execution protocol").
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { CniPrograms, CniResult } from "../../network/cni.ts";
+import type { CniResult, InProcessCniPlugins } from "../../network/cni.ts";
 import { run } from "../../platform/process.ts";
-import { ownBridge } from "./bridge/plugin.ts";
+import { inProcessBridgePlugin } from "./bridge/plugin.ts";
 import type { Capabilities } from "./capabilities.ts";
-import { type CniConfig, type CniPlugin, isAtLeast } from "./config.ts";
+import { type CniConfig, type CniPlugin, isVersionAtLeast } from "./config.ts";
 
 export type { CniResult };
 
@@ -26,7 +26,7 @@ export interface CniTarget {
   portMappings: readonly PortMapping[];
   capabilities?: Capabilities;
   /** Plugins that run in this process. */
-  programs?: CniPrograms | undefined;
+  inProcessPlugins?: InProcessCniPlugins | undefined;
 }
 
 /** The error object that a plugin returns (SPEC, "Error"). */
@@ -66,7 +66,7 @@ async function invoke(
 ): Promise<CniResult | undefined> {
   const { capabilities: _, ...rest } = plugin;
   const input = { ...rest, cniVersion: config.cniVersion, name: config.name, runtimeConfig: runtimeConfig(plugin, target), prevResult };
-  const program = target.programs?.get(plugin.type) ?? ownBridge(input);
+  const program = target.inProcessPlugins?.get(plugin.type) ?? inProcessBridgePlugin(input);
   if (program) {
     const { containerId, netns, ifName, args } = target;
     return program({ command, containerId, netns, ifName, args, config: input }).catch((error: unknown) => {
@@ -122,7 +122,7 @@ export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: 
   const failures: unknown[] = [];
   for (const plugin of [...config.plugins].reverse()) {
     try {
-      await invoke("DEL", config, plugin, target, binDirs, isAtLeast(config, "0.4.0") ? cached : undefined);
+      await invoke("DEL", config, plugin, target, binDirs, isVersionAtLeast(config, "0.4.0") ? cached : undefined);
     } catch (error) {
       failures.push(error);
     }
@@ -144,14 +144,14 @@ export async function pluginVersions(type: string, binDirs: readonly string[]): 
 export interface PluginSources {
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
-  cniPrograms?: CniPrograms | undefined;
+  cniPrograms?: InProcessCniPlugins | undefined;
 }
 
 const executablesOf = ({ name, plugins }: CniConfig, { cniPrograms }: PluginSources): CniPlugin[] =>
-  plugins.filter((plugin) => !cniPrograms?.has(plugin.type) && !ownBridge({ ...plugin, name }));
+  plugins.filter((plugin) => !cniPrograms?.has(plugin.type) && !inProcessBridgePlugin({ ...plugin, name }));
 
 /** Chooses the highest of a configuration's versions that all its plugins support (SPEC, "Version considerations"). */
-export async function negotiate({ cniVersions, ...config }: CniConfig, sources: PluginSources): Promise<CniConfig> {
+export async function negotiateVersion({ cniVersions, ...config }: CniConfig, sources: PluginSources): Promise<CniConfig> {
   if (!cniVersions) return config;
   const types = new Set(executablesOf(config, sources).flatMap(({ type, ipam }) => (ipam?.type ? [type, basename(ipam.type)] : [type])));
   const supported = await Promise.all(Array.from(types, (type) => pluginVersions(type, sources.cniBinDirs)));
@@ -162,7 +162,7 @@ export async function negotiate({ cniVersions, ...config }: CniConfig, sources: 
 
 /** Runs a command about the whole network. Every plugin is called; the first failure is thrown at the end. */
 async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: PluginSources, extraFields?: object): Promise<void> {
-  if (!isAtLeast(config, "1.1.0")) return;
+  if (!isVersionAtLeast(config, "1.1.0")) return;
   const { cniVersion, name } = config;
   const failures: unknown[] = [];
   for (const plugin of executablesOf(config, sources))

@@ -50,7 +50,7 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
   const log = join(bundle, "conmon.log");
   const argv = [
     ...[findConmon(), "--api-version", "1", "-c", id, "-u", id, "-n", id, "-b", bundle],
-    ...["-r", runtime.path, ...runtime.createGlobals(bundle).flatMap((arg) => ["--runtime-arg", arg])],
+    ...["-r", runtime.path, ...runtime.globalFlagsForCreate(bundle).flatMap((arg) => ["--runtime-arg", arg])],
     ...["-p", pidFile(bundle), "-P", conmonPidFile(bundle), "--exit-dir", options.exitDir, "--persist-dir", bundle],
     ...[
       "-l",

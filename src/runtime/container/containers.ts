@@ -12,7 +12,7 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ContainerConfig, ContainerEventType, type LinuxContainerResources, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ImageStore } from "../images/store.ts";
-import { message, notFound } from "../model/errors.ts";
+import { errorMessage, notFound } from "../model/errors.ts";
 import type { EventStream } from "../model/events.ts";
 import { newId } from "../model/ids.ts";
 import * as layout from "../model/layout.ts";
@@ -20,7 +20,7 @@ import { signalName, signalNumber } from "../model/signals.ts";
 import { AppArmor, profileName } from "../oci/apparmor.ts";
 import type { HostPathOf } from "../oci/cdi.ts";
 import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
-import { dropUnsupportedLimits, resources } from "../oci/resources.ts";
+import { dropUnsupportedLimits, toOciResources } from "../oci/resources.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import type { OciSpec } from "../oci/types.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
@@ -62,7 +62,7 @@ interface Entry {
   /** Whether StartContainer is in progress. It checks for an exit itself. */
   starting?: boolean;
   /** Resolves when the container exits. */
-  ended: PromiseWithResolvers<void>;
+  exited: PromiseWithResolvers<void>;
   /** The cleanup after exit: OCI state, cgroup and root mount. */
   reaping?: Promise<void>;
   removing?: Promise<void>;
@@ -88,13 +88,13 @@ export class Containers {
       try {
         const stored = readJson<unknown>(join(this.#dir(id), "state.json"));
         if (stored === undefined) throw new Error("no state.json");
-        const entry: Entry = { record: decodeContainer(stored), ended: Promise.withResolvers() };
+        const entry: Entry = { record: decodeContainer(stored), exited: Promise.withResolvers() };
         if (this.#options.sandboxes.find(entry.record.sandboxId) === undefined) throw new Error("its sandbox is gone");
         this.#all.set(id, entry);
         this.#recover(entry.record);
         this.#reconcile(entry);
       } catch (error) {
-        this.#options.log.warn("Removing a partially created container", { containerID: id, err: message(error) });
+        this.#options.log.warn("Removing a partially created container", { containerID: id, err: errorMessage(error) });
         await this.#removeState(id);
       }
     }
@@ -120,7 +120,7 @@ export class Containers {
     return matching.map((e) => e.record);
   }
 
-  ofSandbox(sandboxId: string): ContainerRecord[] {
+  listBySandbox(sandboxId: string): ContainerRecord[] {
     return [...this.#all.values()].filter((e) => e.record.sandboxId === sandboxId).map((e) => e.record);
   }
 
@@ -143,7 +143,7 @@ export class Containers {
     // Protect the layers from deletion until the container is registered. Copying image volumes can make that take a while.
     const mounted = imagesOf(config, this.#options.images);
     const layers = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
-    using _hold = this.#options.images.hold(layers);
+    using _lease = this.#options.images.lease(layers);
     const id = newId();
     const dir = this.#dir(id);
     mkdirSync(dir, { recursive: true, mode: 0o711 });
@@ -187,7 +187,7 @@ export class Containers {
       if (logPath !== undefined) mkdirSync(dirname(logPath), { recursive: true, mode: 0o755 });
       writeFileSync(join(dir, "config.json"), JSON.stringify(spec), { mode: 0o600 });
       this.#save(record);
-      const entry: Entry = { record, ended: Promise.withResolvers() };
+      const entry: Entry = { record, exited: Promise.withResolvers() };
       entry.creating = this.#createProcess(entry, spec.process.terminal ?? false);
       // Avoid an unhandled rejection. StartContainer reports the error.
       entry.creating.catch(() => {});
@@ -215,7 +215,7 @@ export class Containers {
       startedAt = now();
       await this.#options.oci.start(record.id, record.init);
     } catch (error) {
-      const text = `failed to create containerd task: failed to create shim task: OCI runtime create failed: ${message(error)}: unknown`;
+      const text = `failed to create containerd task: failed to create shim task: OCI runtime create failed: ${errorMessage(error)}: unknown`;
       this.#finish(entry, { code: START_ERROR, at: now(), reason: "StartError", message: text });
       throw new RpcError(Code.Unknown, text, { cause: error });
     } finally {
@@ -241,6 +241,7 @@ export class Containers {
       return;
     }
     if (timeout > 0 && record.startedAt !== undefined) {
+      // `asked` persists that the stop signal was sent. Many programs exit immediately on a second one.
       if (!record.asked) {
         signalProcess(record.init, signalNumber(record.stopSignal) ?? "SIGTERM");
         record.asked = true;
@@ -280,7 +281,7 @@ export class Containers {
     const { record } = this.#entry(id);
     await this.#entry(id).creating;
     if (record.exit !== undefined) throw new RpcError(Code.Unknown, `container ${JSON.stringify(record.id)} is not running`);
-    await this.#options.oci.update(record.id, this.dir(record), dropUnsupportedLimits(resources(linux), hasController));
+    await this.#options.oci.update(record.id, this.dir(record), dropUnsupportedLimits(toOciResources(linux), hasController));
     if (record.config.linux !== undefined) record.config.linux.resources = mergeResources(record.config.linux.resources, linux);
     this.#save(record);
   }
@@ -295,7 +296,7 @@ export class Containers {
    * Returns a running container, for exec and attach.
    * @throws RpcError with containerd's message
    */
-  running(id: string): ContainerRecord {
+  getRunning(id: string): ContainerRecord {
     const entry = this.#entry(id);
     this.#reconcile(entry);
     if (stateOf(entry.record) !== 1) {
@@ -307,7 +308,7 @@ export class Containers {
 
   /** Returns the container whose PID namespace is to be joined. */
   #targetIn(sandbox: SandboxRecord, id: string): ContainerRecord {
-    const target = this.running(id);
+    const target = this.getRunning(id);
     if (target.sandboxId === sandbox.id) return target;
     const text = `container ${JSON.stringify(id)} does not belong to sandbox ${JSON.stringify(sandbox.id)}`;
     throw new RpcError(Code.InvalidArgument, `invalid target container: ${text}`);
@@ -439,7 +440,7 @@ export class Containers {
     entry.reaping = this.#reap(record).catch((error: unknown) => {
       this.#options.log.error("Failed to clean up exited container", error, { containerID: record.id });
     });
-    entry.ended.resolve();
+    entry.exited.resolve();
     this.#emit(record, ContainerEventType.CONTAINER_STOPPED_EVENT);
   }
 
@@ -454,9 +455,9 @@ export class Containers {
 
   async #exitsWithin(entry: Entry, timeout: number): Promise<boolean> {
     const timer = new AbortController();
-    const ended = await waitAtMost(Promise.race([entry.ended.promise.then(() => true), this.#watch(entry, timer.signal)]), timeout);
+    const exited = await waitAtMost(Promise.race([entry.exited.promise.then(() => true), this.#watch(entry, timer.signal)]), timeout);
     timer.abort();
-    return ended ?? false;
+    return exited ?? false;
   }
 
   /** Polls the process in case conmon is killed. */

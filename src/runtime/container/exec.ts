@@ -28,7 +28,7 @@ export interface Session {
   /** Kills the command itself, not just the OCI runtime. Never throws, because timers and abort handlers call it. */
   kill(): void;
   /** Returns the error if the command could not be started. */
-  failure(code: number): string | undefined;
+  startError(code: number): string | undefined;
   cleanup(): void;
 }
 
@@ -46,7 +46,7 @@ export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boo
   return {
     argv: [
       runtime.path,
-      ...[...runtime.globals, ...runtime.logTo(runtimeLog)],
+      ...[...runtime.globalFlags, ...runtime.logFlags(runtimeLog)],
       ...["exec", "--process", join(dir, "process.json"), "--pid-file", pidFile, target.id],
     ],
     kill() {
@@ -57,7 +57,7 @@ export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boo
         log.error("Failed to kill exec process", error, { containerID: target.id });
       }
     },
-    failure(code) {
+    startError(code) {
       // A PID file shows that the command started. Otherwise, the runtime's log has the error.
       if (code === 0 || readOr(pidFile, "") !== "") return undefined;
       return lastMessage(readOr(runtimeLog, "")) || `exec failed with exit code ${code}`;
@@ -120,7 +120,7 @@ export async function execSync(target: ExecTarget, cmd: readonly string[], timeo
         `failed to exec in container: timeout ${timeout / 1000}s exceeded: context deadline exceeded`,
       );
     }
-    const failure = session.failure(exitCode);
+    const failure = session.startError(exitCode);
     if (failure !== undefined)
       throw new RpcError(Code.Unknown, `failed to exec in container: OCI runtime exec failed: ${failure}: unknown`);
     return { stdout, stderr, exitCode };

@@ -55,7 +55,7 @@ export function containerUser(config: ContainerConfig, imageUser: string | undef
   );
 }
 
-export interface SpecParts {
+export interface PrepareSpecInput {
   id: string;
   config: ContainerConfig;
   image: ImageConfig;
@@ -69,7 +69,11 @@ export interface SpecParts {
 }
 
 /** Builds the OCI configuration, and creates mounts' missing host directories. `pidOf` returns a running container's PID. */
-export async function prepareSpec(parts: SpecParts, pidOf: (container: string) => number | undefined, log: Logger): Promise<OciSpec> {
+export async function prepareSpec(
+  parts: PrepareSpecInput,
+  pidOf: (container: string) => number | undefined,
+  log: Logger,
+): Promise<OciSpec> {
   const { id, config, sandbox, sandboxDir, image, user, rootfs, cgroupPath } = parts;
   const security = config.linux?.securityContext;
   for (const mount of config.mounts) {
@@ -96,7 +100,7 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
       hostname: podHostname(sandbox.config),
       namespaces: sandbox.namespaces,
       users: hostIdRangeOf(sandbox.config.linux?.securityContext?.namespaceOptions),
-      pidHolder: sandbox.holder?.pid,
+      pausePid: sandbox.holder?.pid,
       shm: sandbox.shm,
       resolvConf: resolvConfPath(sandboxDir),
       hostsFile: hostsPath(sandboxDir),

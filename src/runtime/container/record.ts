@@ -30,7 +30,7 @@ export interface ContainerRecord {
   logPath?: string;
   /** The image's stop signal, or SIGTERM. */
   stopSignal: string;
-  /** Whether the stop signal was sent. Many programs exit immediately on a second one. */
+  /** Whether the stop signal was sent. Many programs exit immediately on a second one. The name is a key of state.json. */
   asked?: boolean;
   /** The container's init process, once the OCI runtime has created it. */
   init?: ProcessId;

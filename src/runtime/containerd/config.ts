@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { which } from "../../platform/runtime/which.ts";
 import type { InstalledPluginsOptions } from "../cni/installed-plugins.ts";
 import { defaultConfigDirs } from "../images/registry-hosts.ts";
-import type { ProgramsOptions } from "./programs.ts";
+import type { CniShimOptions } from "./programs.ts";
 
 export interface ContainerdPaths {
   /** The directory for images and snapshots, which survives a reboot. */
@@ -20,8 +20,8 @@ export interface ContainerdOptions extends ContainerdPaths {
   cniConfDir: string;
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
-  ownPlugins?: ProgramsOptions | undefined;
-  /** Plugins that pods install. Their `searchDir` must be the directory that has the executables for `ownPlugins`. */
+  inProcessPlugins?: CniShimOptions | undefined;
+  /** Plugins that pods install. Their `searchDir` must be the directory that has the executables for `inProcessPlugins`. */
   installedPlugins?: InstalledPluginsOptions;
 }
 

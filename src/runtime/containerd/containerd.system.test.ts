@@ -4,16 +4,16 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type CniProgram, writeCniConfig } from "../../network/cni.ts";
+import { type InProcessCniPlugin, writeCniConfig } from "../../network/cni.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { ContainerState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { executable } from "../../testing/executable.ts";
 import { containers, lacks } from "../../testing/needs.ts";
 import { machineState, TestHost } from "../testing/host.ts";
-import { ended, logOf, runPod, startContainer } from "../testing/pods.ts";
+import { logOf, runPod, startContainer, waitForExit } from "../testing/pods.ts";
 import { Containerd } from "./mod.ts";
-import { programsDir } from "./programs.ts";
+import { cniShimDir } from "./programs.ts";
 
 test.skipIf(lacks(...containers, "containerd"))(
   "a private containerd runs kubun.dev/bun, is found again, and leaves nothing behind",
@@ -45,7 +45,7 @@ test.skipIf(lacks(...containers, "containerd"))(
       const mounts = [{ containerPath: "/app", hostPath: app, readonly: true }];
       const image = { image: "kubun.dev/bun" };
       const id = await startContainer(host, pod, "", { image, command: [], args: ["/app/main.ts", "x"], mounts } as never);
-      expect((await ended(host, id)).exitCode).toBe(0);
+      expect((await waitForExit(host, id)).exitCode).toBe(0);
       expect(await logOf(host, id)).toBe(`${Bun.version} x`);
 
       const pid = (await run(["cat", join(options.state, "containerd.pid")])).stdout;
@@ -91,7 +91,7 @@ test.skipIf(lacks(...containers, "containerd"))(
   async () => {
     await using host = new TestHost();
     const calls: string[] = [];
-    const own: CniProgram = async ({ command, netns, args }) => {
+    const own: InProcessCniPlugin = async ({ command, netns, args }) => {
       calls.push(`${command} ${args.K8S_POD_NAME}`);
       const interfaces = [{ name: "eth0", mac: "02:00:00:00:00:01", sandbox: netns }];
       return command === "ADD" ? { cniVersion: "1.0.0", interfaces, ips: [{ address: "10.1.2.3/32", interface: 0 }] } : undefined;
@@ -99,8 +99,8 @@ test.skipIf(lacks(...containers, "containerd"))(
     const dir = join("/run/kubun", host.id, "cni");
     const options = {
       ...{ root: join(host.dir, "root"), state: join("/run/kubun", host.id, "containerd"), socket: host.options.socketPath },
-      ...{ cniConfDir: host.options.cniConfDir, cniBinDirs: [programsDir(dir), "/usr/lib/cni"] },
-      ownPlugins: {
+      ...{ cniConfDir: host.options.cniConfDir, cniBinDirs: [cniShimDir(dir), "/usr/lib/cni"] },
+      inProcessPlugins: {
         ...{ dir, programs: new Map([["own", own]]) },
         command: (socket: string) => [executable, "calico", "cni", `--socket=${socket}`],
       },

@@ -9,10 +9,10 @@ import { digestOf, type Manifest, MediaType } from "../../api/rules/image-manife
 import { readText, writeAtomic } from "../../platform/files.ts";
 import type { Channel } from "../../rpc/client.ts";
 import { BUN_REPOSITORY, bunFingerprint, writeBunRoot } from "../images/bun.ts";
-import { binary } from "../images/bytes.ts";
+import { toByteString } from "../images/bytes.ts";
 import { hashed } from "../images/compression.ts";
 import { architecture, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
-import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
+import { endOfArchive, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";
 import { ContainerdStore, gcRefs } from "./store.ts";
@@ -24,8 +24,8 @@ async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
   for (const entry of readdirSync(join(root, under)).sort()) {
     const [name, path] = [join(under, entry), join(root, under, entry)];
     const stats = lstatSync(path);
-    const header = { name: binary(name), mode: stats.mode & 0o7777 };
-    if (stats.isSymbolicLink()) yield tarHeader({ ...header, type: "symlink", linkname: binary(readlinkSync(path)) });
+    const header = { name: toByteString(name), mode: stats.mode & 0o7777 };
+    if (stats.isSymbolicLink()) yield tarHeader({ ...header, type: "symlink", linkname: toByteString(readlinkSync(path)) });
     else if (stats.isDirectory()) {
       yield tarHeader({ ...header, name: `${header.name}/`, type: "directory" });
       yield* tarOf(root, name);
@@ -35,7 +35,7 @@ async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
       yield paddingOf(stats.size);
     }
   }
-  if (under === "") yield end;
+  if (under === "") yield endOfArchive;
 }
 
 /** Writes a directory as a layer, and returns the layer's digest and size. */
@@ -57,14 +57,14 @@ async function flush(file: string): Promise<void> {
 
 /**
  * Stores a single-layer image. `fill` writes its root and returns its process defaults. The image is usable
- * immediately; `settled` resolves once it is durable.
+ * immediately; `durable` resolves once it is durable.
  */
 async function putImage(
   paths: ContainerdPaths,
   channel: Channel,
   name: string,
   fill: (root: string) => ProcessDefaults,
-): Promise<{ id: string; settled: Promise<void> }> {
+): Promise<{ id: string; durable: Promise<void> }> {
   const scratch = join(paths.root, "kubun-import", digestOf(name).slice(-12));
   // Remove leftovers of an earlier import that was interrupted.
   rmSync(scratch, { recursive: true, force: true });
@@ -73,7 +73,7 @@ async function putImage(
   let defaults: ProcessDefaults = {};
   let size = 0;
   let id = "";
-  await ContainerdStore.leased(paths, channel, async (store) => {
+  await ContainerdStore.withLease(paths, channel, async (store) => {
     const layer = await store.putSnapshot(async (root) => {
       defaults = fill(root);
       const written = await writeLayer(root, file);
@@ -94,7 +94,7 @@ async function putImage(
     const digest = await store.putBytes(manifestBytes, gcRefs.content(id, layer));
     await store.putImage(name, MediaType.manifest, digest, manifestBytes.length);
   });
-  return { id, settled: flush(file).finally(() => rmSync(scratch, { recursive: true, force: true })) };
+  return { id, durable: flush(file).finally(() => rmSync(scratch, { recursive: true, force: true })) };
 }
 
 /** An image that is in containerd. */
@@ -103,7 +103,7 @@ export interface StoredImage {
   /** The digest of the image's config, which is its ID in the CRI. */
   id: string;
   /** Resolves once the image is durable. */
-  settled: Promise<void>;
+  durable: Promise<void>;
 }
 
 /** Stores the pause image: one program of a few hundred bytes. */
@@ -124,6 +124,6 @@ export const isBunCurrent = (paths: ContainerdPaths): boolean => readText(bunMar
 export async function putBun(paths: ContainerdPaths, channel: Channel): Promise<StoredImage> {
   const fingerprint = bunFingerprint();
   const name = `${BUN_REPOSITORY}:latest`;
-  const { id, settled } = await putImage(paths, channel, name, (root) => writeBunRoot(root).config ?? {});
-  return { name, id, settled: settled.then(() => writeAtomic(bunMarker(paths), fingerprint)) };
+  const { id, durable } = await putImage(paths, channel, name, (root) => writeBunRoot(root).config ?? {});
+  return { name, id, durable: durable.then(() => writeAtomic(bunMarker(paths), fingerprint)) };
 }

@@ -33,11 +33,11 @@ import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
 import { InstalledPlugins } from "../cni/installed-plugins.ts";
 import { BUN_REPOSITORY } from "../images/bun.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
 import { exitedContainers } from "./events.ts";
 import { isBunCurrent, putBun, putPause, type StoredImage } from "./images.ts";
-import { servePrograms } from "./programs.ts";
+import { serveCniShims } from "./programs.ts";
 
 export type { ContainerdOptions } from "./config.ts";
 
@@ -106,7 +106,7 @@ async function waitUntilReady(o: ContainerdOptions, process: ProcessId): Promise
   const status = async (): Promise<void> => {
     if (!existsSync(o.socket)) throw new Error(`containerd has no socket after ${START_TIMEOUT / 1000} s (log: ${logFile(o)})`);
     await withClients(o, ({ runtime }) => runtime.status({}, { timeout: 2000 })).catch((cause: unknown) => {
-      throw new Error(`containerd is not responding: ${message(cause)} (log: ${logFile(o)})`, { cause });
+      throw new Error(`containerd is not responding: ${errorMessage(cause)} (log: ${logFile(o)})`, { cause });
     });
   };
   await retry(status, { interval: 10, timeout: START_TIMEOUT, isRetriable: () => isProcessAlive(process) }).finally(() => {
@@ -136,17 +136,17 @@ async function launch(o: ContainerdOptions): Promise<void> {
 export class Containerd implements Component {
   readonly name = "containerd";
   readonly #options: ContainerdOptions;
-  #problem: string | undefined = "starting";
+  #notReadyReason: string | undefined = "starting";
   readonly #pendingSyncs: Promise<void>[] = [];
   readonly #stop = new AbortController();
   readonly #onExit: (containerId: string) => void;
   #plugins: HttpServer | undefined;
   #installed: InstalledPlugins | undefined;
 
-  /** `ended` is called when a container or sandbox exits, possibly before the CRI reports it. */
-  constructor(options: ContainerdOptions, ended: (containerId: string) => void = () => {}) {
+  /** `onExit` is called when a container or sandbox exits, possibly before the CRI reports it. */
+  constructor(options: ContainerdOptions, onExit: (containerId: string) => void = () => {}) {
     this.#options = withRealPaths(options);
-    this.#onExit = ended;
+    this.#onExit = onExit;
   }
 
   get address(): string {
@@ -154,7 +154,7 @@ export class Containerd implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#problem ?? (findDaemon(this.#options) ? undefined : "containerd has exited");
+    return this.#notReadyReason ?? (findDaemon(this.#options) ? undefined : "containerd has exited");
   }
 
   /** Adopts or starts containerd, and adds the built-in images. */
@@ -162,7 +162,7 @@ export class Containerd implements Component {
     const o = this.#options;
     try {
       // The plugins must exist before containerd starts.
-      if (o.ownPlugins) this.#plugins = servePrograms(o.ownPlugins, o.cniBinDirs);
+      if (o.inProcessPlugins) this.#plugins = serveCniShims(o.inProcessPlugins, o.cniBinDirs);
       this.#installed = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
       this.#installed?.start();
       // Older containerd versions leave the database, with each container's environment, and pods' /dev/shm accessible to all users
@@ -175,9 +175,9 @@ export class Containerd implements Component {
       await withClients(o, async ({ images, channel }) => {
         const idOf = async (name: string) => (await images.imageStatus({ image: { image: name } })).image?.id;
         const put = async (image: Promise<StoredImage>) => {
-          const { name, id, settled } = await image;
+          const { name, id, durable } = await image;
           this.#pendingSyncs.push(
-            settled.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
+            durable.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
           );
           // The CRI plugin learns of new images asynchronously.
           while ((await idOf(name)) !== id) await delay(2);
@@ -187,10 +187,10 @@ export class Containerd implements Component {
           idOf(`${BUN_REPOSITORY}:latest`).then((id) => (id === undefined || !isBunCurrent(o) ? put(putBun(o, channel)) : undefined)),
         ]);
       });
-      this.#problem = undefined;
+      this.#notReadyReason = undefined;
       void this.#supervise();
     } catch (error) {
-      this.#problem = message(error);
+      this.#notReadyReason = errorMessage(error);
       throw error;
     }
   }
@@ -205,7 +205,7 @@ export class Containerd implements Component {
       try {
         for await (const id of exitedContainers(channel, signal)) this.#onExit(id);
       } catch (error) {
-        if (!signal.aborted) log.info("containerd event stream closed", { err: message(error) }, 2);
+        if (!signal.aborted) log.info("containerd event stream closed", { err: errorMessage(error) }, 2);
       } finally {
         await channel.close();
       }
@@ -215,13 +215,13 @@ export class Containerd implements Component {
       if (signal.aborted) return;
       try {
         if (findDaemon(o) === undefined) {
-          this.#problem = "containerd exited and is being restarted";
-          log.warn(this.#problem, { log: logFile(o) });
+          this.#notReadyReason = "containerd exited and is being restarted";
+          log.warn(this.#notReadyReason, { log: logFile(o) });
         }
         await launch(o);
-        this.#problem = undefined;
+        this.#notReadyReason = undefined;
       } catch (error) {
-        this.#problem = message(error);
+        this.#notReadyReason = errorMessage(error);
         log.error("Failed to restart containerd", error);
       }
     }
@@ -230,7 +230,7 @@ export class Containerd implements Component {
   /** Leaves containerd and its containers running, for the next start. */
   async stop(): Promise<void> {
     this.#stop.abort();
-    this.#problem = "stopped";
+    this.#notReadyReason = "stopped";
     this.#installed?.stop();
     await Promise.all([...this.#pendingSyncs, this.#plugins?.stop()]);
   }
@@ -244,7 +244,7 @@ export class Containerd implements Component {
         await launch(o);
         await removePods(o);
       } catch (error) {
-        log.warn("Failed to remove pods through containerd; killing its processes instead", { err: message(error) });
+        log.warn("Failed to remove pods through containerd; killing its processes instead", { err: errorMessage(error) });
       }
       const daemon = findDaemon(o);
       if (daemon !== undefined) await terminate(daemon);

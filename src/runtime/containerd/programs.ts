@@ -2,15 +2,15 @@
 
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import type { CniCall, CniPrograms } from "../../network/cni.ts";
+import type { CniCall, InProcessCniPlugins } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 
-export interface ProgramsOptions {
+export interface CniShimOptions {
   /** A private directory whose path is short enough for a Unix socket. */
   dir: string;
-  programs: CniPrograms;
+  programs: InProcessCniPlugins;
   /** Returns the command that forwards a call to the socket. */
   command(socket: string): readonly string[];
 }
@@ -18,11 +18,11 @@ export interface ProgramsOptions {
 const socketIn = (dir: string) => join(dir, "socket");
 
 /** containerd's CNI plugin directory. */
-export const programsDir = (dir: string): string => join(dir, "bin");
+export const cniShimDir = (dir: string): string => join(dir, "bin");
 
 /** Writes the forwarding executables and links to the plugins in `binDirs`, and serves the calls until the server is stopped. */
-export function servePrograms({ dir, programs, command }: ProgramsOptions, binDirs: readonly string[]): HttpServer {
-  const [bin, unix] = [programsDir(dir), socketIn(dir)];
+export function serveCniShims({ dir, programs, command }: CniShimOptions, binDirs: readonly string[]): HttpServer {
+  const [bin, unix] = [cniShimDir(dir), socketIn(dir)];
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(bin, { recursive: true, mode: 0o700 });
   for (const name of programs.keys()) {

@@ -39,7 +39,7 @@ export class ContainerdStore {
   }
 
   /** Runs `use` under a lease that protects its writes from garbage collection. */
-  static async leased(paths: ContainerdPaths, channel: Channel, use: (store: ContainerdStore) => Promise<void>): Promise<void> {
+  static async withLease(paths: ContainerdPaths, channel: Channel, use: (store: ContainerdStore) => Promise<void>): Promise<void> {
     const leases = createClient(Leases, channel);
     const headers = { "containerd-namespace": NAMESPACE };
     const id = `kubun-${crypto.randomUUID()}`;

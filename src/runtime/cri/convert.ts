@@ -41,7 +41,7 @@ export const matchesContainer = (filter: ContainerQuery | undefined) => (record:
     record.sandboxId.startsWith(filter.podSandboxId) &&
     labelsMatch(record.config.labels, filter.labelSelector));
 
-export const hasStateOf = (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
+export const matchesContainerState = (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
   filter?.state === undefined || filter.state.state === stateOf(record);
 
 export function sandboxItem(record: SandboxRecord): MessageInitShape<typeof PodSandboxSchema> {
@@ -140,5 +140,5 @@ export function imageItem(record: ImageRecord, config: ImageConfig): MessageInit
 }
 
 /** The `info` field of a verbose response. */
-export const info = (verbose: boolean, name: string, content: () => unknown): Record<string, string> =>
+export const verboseInfo = (verbose: boolean, name: string, content: () => unknown): Record<string, string> =>
   verbose ? { [name]: JSON.stringify(content()) } : {};

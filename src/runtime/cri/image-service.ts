@@ -8,7 +8,7 @@ import type { Puller } from "../images/registry.ts";
 import type { ImageStore } from "../images/store.ts";
 import * as layout from "../model/layout.ts";
 import { inBatches } from "./batches.ts";
-import { imageItem, info } from "./convert.ts";
+import { imageItem, verboseInfo } from "./convert.ts";
 
 export interface ImageServiceOptions extends layout.RuntimePaths {
   images: ImageStore;
@@ -58,7 +58,7 @@ export function imageService(o: ImageServiceOptions): Service {
       const config = images.config(found);
       return {
         image: imageItem(found, config),
-        info: info(verbose, "info", () => ({ imageSpec: config, lowerDirs: images.lowerDirs(found) })),
+        info: verboseInfo(verbose, "info", () => ({ imageSpec: config, lowerDirs: images.lowerDirs(found) })),
       };
     },
 

@@ -4,7 +4,7 @@ import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ImageStore } from "../images/store.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 
 /** The number of files in one message. The event loop runs between messages. */
 const BATCH = 100;
@@ -18,7 +18,7 @@ export function importService(images: ImageStore, machineRoot = ""): Service {
         const added = await importArchive(images, machineRoot + path, names);
         return { images: added.map((i) => ({ id: i.id, names: i.tags })) };
       } catch (error) {
-        throw new RpcError(Code.InvalidArgument, message(error).replaceAll(machineRoot, ""), { cause: error });
+        throw new RpcError(Code.InvalidArgument, errorMessage(error).replaceAll(machineRoot, ""), { cause: error });
       }
     },
     async *listFiles({ image: name }) {
@@ -37,7 +37,7 @@ export function importService(images: ImageStore, machineRoot = ""): Service {
       const { repackLayer } = await import("../build/repack.ts");
       const layer = images.find(name)?.layers[index];
       if (layer === undefined) throw new RpcError(Code.NotFound, `no such image, or no layer ${index} in it: ${name}`);
-      using _hold = images.hold([layer]);
+      using _lease = images.lease([layer]);
       for await (const data of repackLayer(images.lowerDirs({ layers: [layer] })[0]!)) yield { data };
     },
     listTransfers: () => ({

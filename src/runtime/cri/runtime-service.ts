@@ -8,23 +8,23 @@ import type { Containers } from "../container/containers.ts";
 import { type ExecTarget, execSync } from "../container/exec.ts";
 import type { ContainerRecord } from "../container/record.ts";
 import type { StatsCollector } from "../container/stats.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import type { EventStream } from "../model/events.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
-import { handlers, type Sandboxes } from "../sandbox/sandboxes.ts";
+import { runtimeHandlerNames, type Sandboxes } from "../sandbox/sandboxes.ts";
 import { supportsUserNamespaces } from "../sandbox/users.ts";
 import type { StreamingServer } from "../streaming/server.ts";
 import { inBatches } from "./batches.ts";
-import { checkContainer, checkSandbox, shareProcesses } from "./checks.ts";
+import { checkContainer, checkSandbox, inheritSandboxPidMode } from "./checks.ts";
 import {
   containerItem,
   containerStatus,
-  hasStateOf,
-  info,
   matchesContainer,
+  matchesContainerState,
   matchesSandbox,
   sandboxItem,
   sandboxStatus,
+  verboseInfo,
 } from "./convert.ts";
 import { metricDescriptors, podMetrics } from "./metrics.ts";
 
@@ -57,8 +57,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
   async function stopSandbox(id: string): Promise<void> {
     const record = sandboxes.find(id);
     if (record === undefined) return;
-    sandboxes.close(record);
-    await Promise.all(containers.ofSandbox(record.id).map((c) => containers.stop(c.id, SANDBOX_STOP_GRACE_MS)));
+    sandboxes.markNotReady(record);
+    await Promise.all(containers.listBySandbox(record.id).map((c) => containers.stop(c.id, SANDBOX_STOP_GRACE_MS)));
     await sandboxes.stop(record);
   }
 
@@ -70,14 +70,14 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       return {
         status: false,
         reason: "NetworkPluginNotReady",
-        message: `Network plugin returns error: cni plugin not initialized: ${message(error)}`,
+        message: `Network plugin returns error: cni plugin not initialized: ${errorMessage(error)}`,
       };
     }
   }
 
   const sandboxStats = async (id: string) => {
     const record = sandboxes.get(id);
-    const liveContainers = containers.ofSandbox(record.id).filter((c) => c.exit === undefined);
+    const liveContainers = containers.listBySandbox(record.id).filter((c) => c.exit === undefined);
     return o.stats.sandbox(
       record,
       sandboxes.cgroupParent(record),
@@ -92,7 +92,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       .map(sandboxItem);
 
   const listContainers = (filter?: pb.ContainerFilter) =>
-    containers.list(matchesContainer(filter)).filter(hasStateOf(filter)).map(containerItem);
+    containers.list(matchesContainer(filter)).filter(matchesContainerState(filter)).map(containerItem);
 
   const listContainerStats = (filter?: pb.ContainerStatsFilter) =>
     Promise.all(
@@ -130,8 +130,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
             { type: "NetworkReady", ...net },
           ],
         },
-        info: info(verbose, "config", () => ({ ociRuntime: o.oci.path, cniConfDir: o.cniConfDir })),
-        runtimeHandlers: handlers.map((name) => ({
+        info: verboseInfo(verbose, "config", () => ({ ociRuntime: o.oci.path, cniConfDir: o.cniConfDir })),
+        runtimeHandlers: runtimeHandlerNames.map((name) => ({
           name,
           features: { recursiveReadOnlyMounts: true, userNamespaces: supportsUserNamespaces() },
         })),
@@ -157,7 +157,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       const record = sandboxes.find(podSandboxId);
       if (record === undefined) return {};
       await stopSandbox(record.id);
-      for (const c of containers.ofSandbox(record.id)) await containers.remove(c.id);
+      for (const c of containers.listBySandbox(record.id)) await containers.remove(c.id);
       await sandboxes.remove(record);
       o.stats.forget(record.id);
       return {};
@@ -167,8 +167,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       const record = sandboxes.get(podSandboxId);
       return {
         status: sandboxStatus(record),
-        info: info(verbose, "info", () => ({ namespaces: record.namespaces, network: record.network?.result })),
-        containersStatuses: containers.ofSandbox(record.id).map(containerStatus),
+        info: verboseInfo(verbose, "info", () => ({ namespaces: record.namespaces, network: record.network?.result })),
+        containersStatuses: containers.listBySandbox(record.id).map(containerStatus),
         timestamp: BigInt(Date.now()) * 1_000_000n,
       };
     },
@@ -180,7 +180,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       if (config === undefined) throw new RpcError(Code.InvalidArgument, "container config is missing");
       const sandbox = sandboxes.get(podSandboxId);
       checkContainer(config, sandboxConfig ?? sandbox.config);
-      shareProcesses(config, sandbox.config);
+      inheritSandboxPidMode(config, sandbox.config);
       return { containerId: (await containers.create(sandbox, config)).id };
     },
 
@@ -207,7 +207,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       const record = containers.get(containerId);
       return {
         status: containerStatus(record),
-        info: info(verbose, "info", () => ({ pid: record.init?.pid, runtimeSpec: containers.spec(record) })),
+        info: verboseInfo(verbose, "info", () => ({ pid: record.init?.pid, runtimeSpec: containers.spec(record) })),
       };
     },
 
@@ -222,16 +222,16 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     },
 
     async execSync({ containerId, cmd, timeout }) {
-      return await execSync(execTarget(containers.running(containerId)), cmd, Number(timeout) * 1000);
+      return await execSync(execTarget(containers.getRunning(containerId)), cmd, Number(timeout) * 1000);
     },
 
     exec: ({ containerId, cmd, tty, stdin, stdout, stderr }) => {
-      const target = execTarget(containers.running(containerId));
+      const target = execTarget(containers.getRunning(containerId));
       return { url: o.streaming.exec({ target, cmd, tty, stdin, stdout, stderr }) };
     },
 
     attach: ({ containerId, stdin, stdout, stderr, tty }) => {
-      const record = containers.running(containerId);
+      const record = containers.getRunning(containerId);
       return {
         url: o.streaming.attach({ bundle: containers.dir(record), tty, stdinOnce: record.config.stdinOnce, stdin, stdout, stderr }),
       };
@@ -264,7 +264,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
           containerEventType: event.type,
           createdAt: event.at,
           podSandboxStatus: sandbox === undefined ? undefined : sandboxStatus(sandbox),
-          containersStatuses: containers.ofSandbox(event.sandboxId).map(containerStatus),
+          containersStatuses: containers.listBySandbox(event.sandboxId).map(containerStatus),
         };
       }
     },

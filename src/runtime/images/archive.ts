@@ -16,13 +16,13 @@ import { rm } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { type Descriptor, digestOf, type Manifest } from "../../api/rules/image-manifest.ts";
 import { normalizeReference, parseReference } from "../../api/rules/image-reference.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import { bytesOf } from "./bytes.ts";
 import { decompressed } from "./compression.ts";
 import { resolveInside } from "./layer.ts";
-import { areStrings, digestHex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
-import { forThisMachine, noMatchingPlatform } from "./platforms.ts";
-import type { Hold, ImageRecord, ImageStore, NewImage } from "./store.ts";
+import { areStrings, digestHex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_INDEX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
+import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
+import type { ImageRecord, ImageStore, LayerLease, NewImage } from "./store.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";
 
 interface DockerEntry {
@@ -75,7 +75,7 @@ class Archive {
     try {
       return JSON.parse(text);
     } catch (error) {
-      throw new Error(`${name} in the archive is not valid JSON: ${message(error)}`, { cause: error });
+      throw new Error(`${name} in the archive is not valid JSON: ${errorMessage(error)}`, { cause: error });
     }
   }
 
@@ -137,14 +137,14 @@ function toArchivedImage(
 }
 
 function resolveManifest(archive: Archive, descriptor: Descriptor, depth = 0): { manifest: Manifest; bytes: Buffer } {
-  if (depth > MAX_DEPTH) throw new Error(`the archive has indexes within indexes more than ${MAX_DEPTH} deep`);
+  if (depth > MAX_INDEX_DEPTH) throw new Error(`the archive has indexes within indexes more than ${MAX_INDEX_DEPTH} deep`);
   const bytes = archive.bytes(blobName(descriptor.digest), MAX_MANIFEST, descriptor.digest);
   const value = JSON.parse(bytes.toString()) as unknown;
   if (isManifest(value)) return { manifest: value, bytes };
   if (!isIndex(value)) throw new Error(`${descriptor.digest} in the archive is neither a manifest nor an index`);
   // `docker save` keeps the whole index, but only the manifests of the platforms that were pulled.
   const present = value.manifests.filter(({ digest }) => isSha256(digest) && archive.has(blobName(digest)));
-  const chosen = forThisMachine({ manifests: present }) ?? forThisMachine(value);
+  const chosen = selectPlatformManifest({ manifests: present }) ?? selectPlatformManifest(value);
   if (chosen === undefined) throw new Error(noMatchingPlatform(value));
   return resolveManifest(archive, chosen, depth + 1);
 }
@@ -162,7 +162,7 @@ function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImag
   const named = namedManifests(archive);
   // Index entries with the same name are variants of one image for different platforms.
   const groups = named.length > 0 ? [...Map.groupBy(named, nameOf).values()] : [all];
-  const entries = groups.map((manifests) => forThisMachine({ manifests }) ?? manifests[0]);
+  const entries = groups.map((manifests) => selectPlatformManifest({ manifests }) ?? manifests[0]);
   return entries.map((entry) => {
     if (entry === undefined) throw new Error("the archive's index is empty");
     const { manifest, bytes } = resolveManifest(archive, entry);
@@ -196,15 +196,17 @@ function readImages(archive: Archive, names: readonly string[]): ArchivedImage[]
   return images;
 }
 
-async function importAll(store: ImageStore, images: readonly ArchivedImage[], hold: Hold): Promise<ImageRecord[]> {
+async function importAll(store: ImageStore, images: readonly ArchivedImage[], lease: LayerLease): Promise<ImageRecord[]> {
   const ready: NewImage[] = [];
   for (const { image, layers } of images) {
     const streams: ReadStream[] = [];
     const open = layers.map((file, i) => (file === undefined ? undefined : () => (streams[i] = createReadStream(file))));
-    const total = store.missing(image.config.rootfs.diff_ids).reduce((bytes, i) => bytes + (layers[i] ? statSync(layers[i]).size : 0), 0);
+    const total = store
+      .missingLayerIndexes(image.config.rootfs.diff_ids)
+      .reduce((bytes, i) => bytes + (layers[i] ? statSync(layers[i]).size : 0), 0);
     const done = () => streams.reduce((bytes, stream) => bytes + stream.bytesRead, 0);
     using _tracked = store.transfers.track(() => ({ name: image.names[0]!, done: done(), total }));
-    ready.push({ ...image, layers: await store.addLayers(image.config.rootfs.diff_ids, open, hold) });
+    ready.push({ ...image, layers: await store.addLayers(image.config.rootfs.diff_ids, open, lease) });
   }
   // Add the images last, so that a corrupt archive imports nothing.
   return ready.map((image) => ({ ...store.add(image), tags: image.names.map(normalizeReference) }));
@@ -225,14 +227,14 @@ export async function readArchive(file: string, directory: string, names: readon
  */
 export async function importArchive(store: ImageStore, file: string, names: readonly string[] = []): Promise<ImageRecord[]> {
   if (lstatSync(file, { throwIfNoEntry: false }) === undefined) throw new Error(`${file}: no such file`);
-  const work = store.temporary();
-  const hold = store.hold();
+  const work = store.makeTempDir();
+  const lease = store.lease();
   try {
-    return await importAll(store, await readArchive(file, work, names), hold);
+    return await importAll(store, await readArchive(file, work, names), lease);
   } catch (error) {
-    throw new Error(`${file} can't be imported: ${message(error)}`, { cause: error });
+    throw new Error(`${file} can't be imported: ${errorMessage(error)}`, { cause: error });
   } finally {
-    await store.drop(hold);
+    await store.releaseAndPrune(lease);
     await rm(work, { recursive: true, force: true });
   }
 }

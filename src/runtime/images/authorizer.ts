@@ -1,7 +1,7 @@
 // Answers the authentication challenges of registries: basic authentication, and bearer tokens by
 // GET or OAuth2 (https://distribution.github.io/distribution/spec/auth/).
 import type { Clock } from "../../platform/time/clock.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import { type Challenge, parseChallenges } from "./challenge.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 
@@ -114,7 +114,7 @@ export class Authorizer {
    * Answers a WWW-Authenticate challenge from `url`, with a bearer token or basic auth. Returns the new Authorization
    * header, or undefined if no challenge can be answered.
    */
-  async answer(url: URL, header: string, send: SendTokenRequest): Promise<string | undefined> {
+  async handleChallenge(url: URL, header: string, send: SendTokenRequest): Promise<string | undefined> {
     const challenges = parseChallenges(header);
     const credentials = this.#credentialsFor(url);
     const login = credentials === undefined ? anonymous : loginOf(credentials);
@@ -147,6 +147,6 @@ export class Authorizer {
     // An unsupported HTTP method does not mean that the credentials are wrong.
     const cause = failures.find((error) => !(error instanceof UnexpectedStatus && [404, 405].includes(error.status))) ?? failures[0];
     const kind = login.password || login.identityToken ? "oauth" : "anonymous";
-    throw new Error(`failed to authorize: failed to fetch ${kind} token: ${message(cause)}`, { cause });
+    throw new Error(`failed to authorize: failed to fetch ${kind} token: ${errorMessage(cause)}`, { cause });
   }
 }

@@ -12,12 +12,12 @@ class PartialBlob implements Disposable {
   readonly #blob: Descriptor;
   readonly #fd: number;
   readonly #hash: Hash;
-  readonly #received: ((bytes: number) => void) | undefined;
+  readonly #onProgress: ((bytes: number) => void) | undefined;
   /** Bytes in the file. */
   length = 0;
 
-  constructor(blob: Descriptor, file: string, received?: (bytes: number) => void) {
-    this.#received = received;
+  constructor(blob: Descriptor, file: string, onProgress?: (bytes: number) => void) {
+    this.#onProgress = onProgress;
     this.#blob = blob;
     this.#hash = createHash(algorithmOf(blob.digest));
     this.#fd = openSync(file, "a");
@@ -51,7 +51,7 @@ class PartialBlob implements Disposable {
   #count(chunk: Uint8Array): void {
     this.#hash.update(chunk);
     this.length += chunk.length;
-    this.#received?.(chunk.length);
+    this.#onProgress?.(chunk.length);
   }
 
   /** The digest of the bytes so far. */
@@ -73,9 +73,9 @@ export async function download(
   blob: Descriptor,
   file: string,
   signal: AbortSignal,
-  received?: (bytes: number) => void,
+  onProgress?: (bytes: number) => void,
 ): Promise<void> {
-  using partial = new PartialBlob(blob, file, received);
+  using partial = new PartialBlob(blob, file, onProgress);
   await partial.resume(file);
   const isComplete = () => partial.digest() === blob.digest;
   const read = async (reply: Reply) => {

@@ -5,7 +5,7 @@ import { lookup } from "../../platform/runtime/lookup.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { Authorizer, type Credentials, type SendTokenRequest } from "./authorizer.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
-import { exchange, type HttpRequest, type ReadReply, readAll } from "./exchange.ts";
+import { type HttpRequest, type ReadReply, readAll, roundTrip } from "./exchange.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 
 /** The limit on challenges per origin and request. A token may be rejected once, for example because it has just expired. */
@@ -58,9 +58,9 @@ export class Endpoint {
         challenges.set(origin, (challenges.get(origin) ?? 0) + 1);
         if (challenges.get(origin)! > MAX_CHALLENGES || challenges.size > MAX_ORIGINS) throw error;
         const header = error.headers.get("www-authenticate") ?? "";
-        const answer = await this.#authorizer.answer(error.url, header, this.#tokenSender(request.signal));
+        const authorization = await this.#authorizer.handleChallenge(error.url, header, this.#tokenSender(request.signal));
         // Do not resend a rejected password, which could trigger an account lockout.
-        if (answer === undefined || (answer.startsWith("Basic ") && answer === sent.get(origin))) throw error;
+        if (authorization === undefined || (authorization.startsWith("Basic ") && authorization === sent.get(origin))) throw error;
       }
     }
   }
@@ -72,7 +72,7 @@ export class Endpoint {
       if (this.host.mirrorOf !== undefined) url.searchParams.set("ns", this.host.mirrorOf);
       if (this.#api === undefined && this.host.dialTimeout !== undefined && !proxyFor(url))
         await dial(url, this.host.dialTimeout).catch((error: unknown) => Promise.reject(new ConnectionError(request.method, url, error)));
-      const hop = (at: URL): PerUrlOptions => {
+      const optionsFor = (at: URL): PerUrlOptions => {
         const authorization = this.#authorizer.authorization(at, at.origin === api.origin);
         sent.set(at.origin, authorization);
         return { authorization, tls: this.#tls(at, api) };
@@ -82,7 +82,12 @@ export class Endpoint {
         return read(reply);
       };
       try {
-        return await exchange({ ...request, url, headers: { ...this.host.headers, ...request.headers } }, hop, onReply, this.#clock);
+        return await roundTrip(
+          { ...request, url, headers: { ...this.host.headers, ...request.headers } },
+          optionsFor,
+          onReply,
+          this.#clock,
+        );
       } catch (error) {
         // An error status confirms the scheme, except for 400, which HTTPS servers also return for a plain HTTP request.
         if (error instanceof UnexpectedStatus && error.status !== 400) this.#api = api;
@@ -115,7 +120,7 @@ export class Endpoint {
 
   #tokenSender(signal: AbortSignal | undefined): SendTokenRequest {
     return (request) =>
-      exchange(
+      roundTrip(
         { ...request, headers: { ...this.host.headers, ...request.headers }, signal },
         (url) => ({ tls: this.#tls(url, this.#api ?? new URL(this.host.api)) }),
         (reply) => readAll(reply, "token response", MAX_TOKEN_RESPONSE),

@@ -2,7 +2,7 @@
 
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 
 /** The registry does not have the image. */
 export class ImageNotFound extends Error {
@@ -94,7 +94,7 @@ export class ConnectionError extends Error {
 
   constructor(method: string, url: URL, cause: unknown) {
     const code = String((cause as { code?: unknown }).code ?? "");
-    const reason = connectionFailure(code, url) ?? message(cause);
+    const reason = connectionFailure(code, url) ?? errorMessage(cause);
     super(`failed to do request: ${method[0]}${method.slice(1).toLowerCase()} ${JSON.stringify(redacted(url))}: ${reason}`, { cause });
     this.code = code;
     this.isCertificateError = reason.startsWith(NOT_VERIFIED);
@@ -112,15 +112,15 @@ export function wrapPullError(name: string, error: unknown): RpcError {
   try {
     reference = normalizeReference(name);
   } catch {
-    return new RpcError(Code.InvalidArgument, message(error), { cause: error });
+    return new RpcError(Code.InvalidArgument, errorMessage(error), { cause: error });
   }
   const code = error instanceof ImageNotFound ? Code.NotFound : Code.Unknown;
-  return new RpcError(code, `failed to pull and unpack image ${JSON.stringify(reference)}: ${message(error)}`, { cause: error });
+  return new RpcError(code, `failed to pull and unpack image ${JSON.stringify(reference)}: ${errorMessage(error)}`, { cause: error });
 }
 
 /** The error for a missing image that a command needs. `error` says why it cannot be pulled either. */
 export const missingImageError = (name: string, error?: unknown) =>
   new Error(
-    `image ${JSON.stringify(normalizeReference(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${message(error)}`}; 'kubun image list' shows the available images`,
+    `image ${JSON.stringify(normalizeReference(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${errorMessage(error)}`}; 'kubun image list' shows the available images`,
     { cause: error },
   );

@@ -45,10 +45,15 @@ export async function readAll({ body }: Pick<Reply, "body">, what: string, limit
 
 /**
  * Sends a request, follows redirects, and passes a successful response to `read`.
- * @param hop gives the credentials and TLS settings for each URL in the redirect chain
+ * @param optionsFor gives the credentials and TLS settings for each URL in the redirect chain
  * @throws UnexpectedStatus, ConnectionError
  */
-export async function exchange<T>(request: HttpRequest, hop: (url: URL) => PerUrlOptions, read: ReadReply<T>, clock: Clock): Promise<T> {
+export async function roundTrip<T>(
+  request: HttpRequest,
+  optionsFor: (url: URL) => PerUrlOptions,
+  read: ReadReply<T>,
+  clock: Clock,
+): Promise<T> {
   const { method, signal } = request;
   let url = request.url;
   const abort = new AbortController();
@@ -76,7 +81,7 @@ export async function exchange<T>(request: HttpRequest, hop: (url: URL) => PerUr
       signal: signal ? AbortSignal.any([signal, abort.signal]) : abort.signal,
       optionsForUrl(next) {
         url = next;
-        return hop(next);
+        return optionsFor(next);
       },
     }).catch((error: unknown) => Promise.reject(failure(error)));
     const reply = { url, status: response.status, headers: response.headers, body: bodyOf(response) };

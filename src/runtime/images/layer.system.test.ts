@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { getXattr } from "../../platform/ffi.ts";
 import { lacks } from "../../testing/needs.ts";
 import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
-import { binary, bytesOf } from "./bytes.ts";
+import { bytesOf, toByteString } from "./bytes.ts";
 import { unpackLayer } from "./layer.ts";
 import { MergedLayers } from "./merged-layers.ts";
 
@@ -63,7 +63,7 @@ describe.skipIf(lacks("root"))("a layer", () => {
 
   test("keeps attributes and names as the bytes that they are", async () => {
     const capability = Buffer.from("0100000280040000000000000000000000000000", "hex");
-    const name = `${binary("ä")}\xff`;
+    const name = `${toByteString("ä")}\xff`;
     const [top] = await unpacked([
       file("prog", {
         xattrs: new Map([
@@ -78,7 +78,7 @@ describe.skipIf(lacks("root"))("a layer", () => {
     expect(getXattr(join(top!, "prog"), "security.capability")).toEqual(capability);
     // An overlayfs attribute would redirect the kernel's lookups.
     expect(getXattr(join(top!, "prog"), "trusted.overlay.opaque")).toBeUndefined();
-    expect(lstatSync(bytesOf(`${binary(top!)}/${name}`)).isFile()).toBe(true);
+    expect(lstatSync(bytesOf(`${toByteString(top!)}/${name}`)).isFile()).toBe(true);
     expect(readdirSync(join(top!, "long/".repeat(40)), { encoding: "latin1" })).toEqual([name]);
   });
 

@@ -18,8 +18,16 @@ import {
 import { posix } from "node:path";
 import { getXattr, listXattrs, mkfifo, mknod, SystemError, setFileTimes, setXattr } from "../../platform/ffi.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
-import { binary, bytesOf, follow, quoted } from "./bytes.ts";
-import { type Found, isWhiteout, linkTarget, type MergedLayers, opaqueAttribute, overlayAttributes, statOf } from "./merged-layers.ts";
+import { bytesOf, quoted, resolveSymlinks, toByteString } from "./bytes.ts";
+import {
+  isWhiteout,
+  linkTarget,
+  type MergedEntry,
+  type MergedLayers,
+  opaqueAttribute,
+  overlayAttributes,
+  statOf,
+} from "./merged-layers.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";
 
 const WHITEOUT = ".wh.";
@@ -27,8 +35,8 @@ const OPAQUE_MARK = ".wh..wh..opq";
 
 /** Resolves symbolic links and ".." as in a chroot, never leaving `root`. Missing components are kept as written. */
 export function resolveInside(root: string, path: string): string {
-  const base = binary(root);
-  return root + bytesOf(follow(binary(path), (at) => linkTarget(base + at))).toString();
+  const base = toByteString(root);
+  return root + bytesOf(resolveSymlinks(toByteString(path), (at) => linkTarget(base + at))).toString();
 }
 
 /** Sets an extended attribute. trusted.* and overlayfs attributes are skipped, because they could expose files outside the layer. */
@@ -55,7 +63,7 @@ class LayerWriter {
   size = 0;
 
   constructor(root: string, lowerLayers?: MergedLayers) {
-    this.#root = binary(root);
+    this.#root = toByteString(root);
     this.#lowerLayers = lowerLayers;
   }
 
@@ -80,7 +88,7 @@ class LayerWriter {
     if (entryDir === "/") return "";
     let real = this.#resolvedDirs.get(entryDir);
     if (real === undefined) {
-      real = follow(entryDir, (at) => linkTarget(this.#root + at));
+      real = resolveSymlinks(entryDir, (at) => linkTarget(this.#root + at));
       this.#createImplicitDir(real);
       this.#resolvedDirs.set(entryDir, real);
     }
@@ -101,10 +109,10 @@ class LayerWriter {
     if (lowerDir?.stats.isDirectory()) this.#copyAttributes(lowerDir, path);
   }
 
-  #copyAttributes({ path: from, stats }: Found, path: string): void {
+  #copyAttributes({ path: from, stats }: MergedEntry, path: string): void {
     lchownSync(bytesOf(path), Number(stats.uid), Number(stats.gid));
     if (!stats.isSymbolicLink()) chmodSync(bytesOf(path), Number(stats.mode) & 0o7777);
-    for (const name of listXattrs(bytesOf(from))) setAttribute(path, binary(name), getXattr(bytesOf(from), name) ?? Buffer.alloc(0));
+    for (const name of listXattrs(bytesOf(from))) setAttribute(path, toByteString(name), getXattr(bytesOf(from), name) ?? Buffer.alloc(0));
     if (stats.isDirectory()) this.#dirTimes.set(path, stats.mtimeNs);
     else setFileTimes(bytesOf(path), stats.mtimeNs);
   }
@@ -173,7 +181,7 @@ class LayerWriter {
 
   #link(path: string, linkname: string): void {
     const target = posix.normalize(`/${linkname}`);
-    const directory = follow(posix.dirname(target), (at) => linkTarget(this.#root + at));
+    const directory = resolveSymlinks(posix.dirname(target), (at) => linkTarget(this.#root + at));
     const real = `${directory}/${posix.basename(target)}`;
     if (statOf(this.#root + real) === undefined) this.#copyUp(target);
     linkSync(bytesOf(this.#root + real), bytesOf(path));

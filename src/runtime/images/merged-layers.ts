@@ -3,7 +3,7 @@
 import { type BigIntStats, lstatSync, readlinkSync } from "node:fs";
 import { getXattr } from "../../platform/ffi.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
-import { binary, bytesOf, follow } from "./bytes.ts";
+import { bytesOf, resolveSymlinks, toByteString } from "./bytes.ts";
 
 /** In a user namespace, overlays are mounted with `userxattr`. */
 export const overlayAttributes: string = isInUserNamespace() ? "user.overlay." : "trusted.overlay.";
@@ -26,7 +26,7 @@ export const linkTarget = (path: string): string | undefined =>
 /** Whether a file is an overlayfs whiteout. */
 export const isWhiteout = (stats: BigIntStats): boolean => stats.isCharacterDevice() && stats.rdev === 0n;
 
-export interface Found {
+export interface MergedEntry {
   /** The host path. */
   path: string;
   stats: BigIntStats;
@@ -39,13 +39,13 @@ export class MergedLayers {
 
   /** Takes the host paths of the layers, topmost first. */
   constructor(dirs: readonly string[]) {
-    this.#dirs = dirs.map(binary);
+    this.#dirs = dirs.map(toByteString);
   }
 
   /** Looks up a path such as "/usr/bin" without following symbolic links. */
-  find(path: string): Found | undefined {
+  find(path: string): MergedEntry | undefined {
     this.wasRead = true;
-    let found: Found | undefined;
+    let found: MergedEntry | undefined;
     let dirs = this.#dirs;
     for (const part of path.split("/").slice(1)) {
       found = undefined;
@@ -66,7 +66,7 @@ export class MergedLayers {
 
   /** Returns the path with all symbolic links resolved. */
   resolve(path: string): string {
-    return follow(path, (at) => {
+    return resolveSymlinks(path, (at) => {
       const found = this.find(at);
       return found?.stats.isSymbolicLink() ? linkTarget(found.path) : undefined;
     });

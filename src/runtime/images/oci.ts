@@ -38,7 +38,7 @@ export const architecture: string = process.arch === "x64" ? "amd64" : process.a
 export const MAX_MANIFEST = 4 * 1048 * 1048;
 export const MAX_CONFIG = 16 << 20;
 /** The maximum nesting depth of indexes. */
-export const MAX_DEPTH = 8;
+export const MAX_INDEX_DEPTH = 8;
 /** The maximum number of layers that overlayfs can mount. */
 const MAX_LAYERS = 500;
 
@@ -57,7 +57,7 @@ export function isManifest(value: unknown): value is Manifest {
 }
 
 /** The expected types of optional config fields. */
-const fieldTypes: readonly [what: string, holds: (value: unknown) => boolean, fields: readonly (keyof ProcessDefaults)[]][] = [
+const fieldTypes: readonly [what: string, isValid: (value: unknown) => boolean, fields: readonly (keyof ProcessDefaults)[]][] = [
   ["a list of strings", areStrings, ["Env", "Entrypoint", "Cmd", "Shell"]],
   ["a string", (value) => typeof value === "string", ["User", "WorkingDir", "StopSignal"]],
   ["an object", isObject, ["ExposedPorts", "Volumes", "Labels"]],
@@ -70,18 +70,18 @@ const fieldTypes: readonly [what: string, holds: (value: unknown) => boolean, fi
  */
 export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.config): ImageConfig {
   const config = JSON.parse(Buffer.from(bytes).toString()) as Unknown<ImageConfig> | null;
-  const refuse = (field: string, what: string) => new Error(`invalid image config: ${field} is not ${what}`);
-  if (!isObject(config)) throw refuse("the top level", "an object");
+  const invalidField = (field: string, what: string) => new Error(`invalid image config: ${field} is not ${what}`);
+  if (!isObject(config)) throw invalidField("the top level", "an object");
   if (config.rootfs === undefined && mediaType !== MediaType.config && mediaType !== MediaType.dockerConfig)
     throw new Error(`not a container image: its config has the media type ${mediaType}`);
   if (!areStrings((config.rootfs as Unknown<ImageConfig["rootfs"]> | undefined)?.diff_ids))
-    throw refuse("rootfs.diff_ids", "a list of strings");
+    throw invalidField("rootfs.diff_ids", "a list of strings");
   const processDefaults = config.config ?? {};
-  if (!isObject(processDefaults)) throw refuse("config", "an object");
-  for (const [what, holds, fields] of fieldTypes)
+  if (!isObject(processDefaults)) throw invalidField("config", "an object");
+  for (const [what, isValid, fields] of fieldTypes)
     for (const field of fields) {
       const value = (processDefaults as Unknown<ProcessDefaults>)[field] ?? undefined;
-      if (value !== undefined && !holds(value)) throw refuse(`config.${field}`, what);
+      if (value !== undefined && !isValid(value)) throw invalidField(`config.${field}`, what);
     }
   const layers = new Set((config as ImageConfig).rootfs.diff_ids).size;
   if (layers > MAX_LAYERS) throw new Error(`the image has ${layers} layers, and a container can have at most ${MAX_LAYERS}`);
@@ -104,7 +104,7 @@ export function algorithmOf(digest: string): string {
 }
 
 /** Returns `bytes`. @throws DigestMismatch if they do not have the digest. */
-export function verified(bytes: Buffer, digest: string): Buffer {
+export function verifyDigest(bytes: Buffer, digest: string): Buffer {
   const actual = digestOf(bytes, algorithmOf(digest));
   if (actual !== digest) throw new DigestMismatch(`unexpected digest ${actual}, expected ${digest}`);
   return bytes;

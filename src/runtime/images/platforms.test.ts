@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Index } from "../../api/rules/image-manifest.ts";
-import { forThisMachine, platformsOf } from "./platforms.ts";
+import { platformsOf, selectPlatformManifest } from "./platforms.ts";
 
 const V2 = "processor\t: 0\nflags\t\t: fpu cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3 avx\n";
 
@@ -28,7 +28,7 @@ test.each([
   ["arm64", "linux/arm/v5 linux/arm/6", "linux/arm/6"],
   ["arm64", "linux/amd64 linux/arm64/v9", undefined],
 ])("on %s, of %s, the choice is %s", (arch, entries, expected) => {
-  expect(forThisMachine(indexOf(entries), platformsOf(arch, arch === "amd64" ? V2 : ""))?.digest).toBe(expected);
+  expect(selectPlatformManifest(indexOf(entries), platformsOf(arch, arch === "amd64" ? V2 : ""))?.digest).toBe(expected);
 });
 
 test("an entry that needs features of the operating system is passed over", () => {
@@ -37,5 +37,5 @@ test("an entry that needs features of the operating system is passed over", () =
     { digest: "erofs", size: 1, platform: { ...platform, "os.features": ["erofs"] } },
     { digest: "plain", size: 1, platform },
   ];
-  expect(forThisMachine({ manifests }, ["linux/amd64"])?.digest).toBe("plain");
+  expect(selectPlatformManifest({ manifests }, ["linux/amd64"])?.digest).toBe("plain");
 });

@@ -50,7 +50,7 @@ export function platformsOf(arch: string, cpuinfo: string): string[] {
 let ownPlatforms: readonly string[] | undefined;
 
 /** The entry of an index that fits best; undefined if none does. An entry without a platform is the last resort. */
-export function forThisMachine({ manifests }: Index, platforms?: readonly string[]): Descriptor | undefined {
+export function selectPlatformManifest({ manifests }: Index, platforms?: readonly string[]): Descriptor | undefined {
   ownPlatforms ??= platformsOf(architecture, readText("/proc/cpuinfo") ?? "");
   for (const wanted of platforms ?? ownPlatforms) {
     const found = manifests.find(({ platform }) => platform && !platform["os.features"]?.length && formatPlatform(platform) === wanted);

@@ -8,7 +8,7 @@ import type { Manifest } from "../../api/rules/image-manifest.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { type Clock, SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
-import { type Intercept, MockRegistry, type Received } from "../testing/registry.ts";
+import { type Intercept, MockRegistry, type ReceivedRequest } from "../testing/registry.ts";
 import { ImageNotFound } from "./errors.ts";
 import { HEADER_TIMEOUT } from "./exchange.ts";
 import { architecture } from "./oci.ts";
@@ -176,7 +176,7 @@ describe("authentication", () => {
   const login = { username: "me", password: "se:cret" };
 
   /** Makes a registry demand the token "good", which `issueToken` answers requests for. */
-  function demandToken(server: MockRegistry, issueToken: (request: Received) => Response, extra = ""): void {
+  function demandToken(server: MockRegistry, issueToken: (request: ReceivedRequest) => Response, extra = ""): void {
     const challenge = `Bearer realm="${server.origin}/token?tenant=1",service="mock",scope="aws"${extra}`;
     server.intercept = (request) => {
       if (request.kind === "token") return issueToken(request);
@@ -199,8 +199,9 @@ describe("authentication", () => {
     ]);
   });
 
-  const byGet = (expected: string) => (r: Received) => tokenIf(r.method === "GET" && r.headers.get("authorization") === expected, 404);
-  const byPost = (grant: string, field: string, value: string) => (r: Received) =>
+  const byGet = (expected: string) => (r: ReceivedRequest) =>
+    tokenIf(r.method === "GET" && r.headers.get("authorization") === expected, 404);
+  const byPost = (grant: string, field: string, value: string) => (r: ReceivedRequest) =>
     tokenIf(r.form.get("grant_type") === grant && r.form.get(field) === value && r.form.get("service") === "mock", 405);
 
   test.each([

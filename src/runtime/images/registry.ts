@@ -8,17 +8,17 @@ import type { Descriptor, Manifest } from "../../api/rules/image-manifest.ts";
 import { formatReference, parseReference, type Reference, repository } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import type { Credentials } from "./authorizer.ts";
 import { parseChallenges } from "./challenge.ts";
 import { download } from "./download.ts";
 import { DigestMismatch, ImageNotFound, UnexpectedStatus } from "./errors.ts";
 import { readAll } from "./exchange.ts";
-import { isIndex, isManifest, MAX_CONFIG, MAX_DEPTH, parseConfig, verified } from "./oci.ts";
-import { forThisMachine, noMatchingPlatform } from "./platforms.ts";
+import { isIndex, isManifest, MAX_CONFIG, MAX_INDEX_DEPTH, parseConfig, verifyDigest } from "./oci.ts";
+import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
 import { hostsOf } from "./registry-hosts.ts";
-import { type Resolved, Session } from "./session.ts";
-import type { Hold, ImageRecord, ImageStore } from "./store.ts";
+import { type ResolvedReference, Session } from "./session.ts";
+import type { ImageRecord, ImageStore, LayerLease } from "./store.ts";
 
 export type { Credentials } from "./authorizer.ts";
 
@@ -28,7 +28,8 @@ const MAX_PARALLEL_DOWNLOADS = 3;
 const LAYER_TYPE = /^application\/vnd\.(oci\.image\.layer|docker\.image\.rootfs)\./;
 
 /** Returns the content that is embedded in a descriptor's `data` field. */
-const embedded = ({ data, digest }: Descriptor): Buffer | undefined => (data ? verified(Buffer.from(data, "base64"), digest) : undefined);
+const embedded = ({ data, digest }: Descriptor): Buffer | undefined =>
+  data ? verifyDigest(Buffer.from(data, "base64"), digest) : undefined;
 
 function parseManifest(bytes: Buffer): unknown {
   try {
@@ -45,7 +46,7 @@ function unsupportedManifest(value: unknown): Error {
 
 /** Wraps a failure to resolve an image reference, using containerd's error messages. */
 function resolveError(name: string, error: unknown): Error {
-  let reason = message(error);
+  let reason = errorMessage(error);
   if (error instanceof UnexpectedStatus && error.status === 401) {
     const explanation = parseChallenges(error.headers.get("www-authenticate") ?? "").find(({ parameters }) => parameters.has("error"));
     const detail = explanation ? `server message: ${explanation.parameters.get("error")}: ` : "";
@@ -89,7 +90,7 @@ export class Puller {
   async #pull(reference: Reference, credentials: Credentials | undefined): Promise<ImageRecord> {
     const name = formatReference(reference);
     let session: Session;
-    let resolved: Resolved;
+    let resolved: ResolvedReference;
     try {
       session = new Session(reference, this.#hosts(reference.domain), credentials, this.#clock);
       resolved = await session.resolve(reference.digest ?? reference.tag!, name);
@@ -105,7 +106,7 @@ export class Puller {
     const layers = manifest.layers.filter(({ mediaType = "" }) => manifest.layers.length === ids.length || LAYER_TYPE.test(mediaType));
     if (layers.length !== ids.length)
       throw new Error(`the image's manifest lists ${layers.length} layers, but its config lists ${ids.length}`);
-    using hold = this.#store.hold(ids);
+    using lease = this.#store.lease(ids);
     return this.#store.add({
       config,
       configBytes,
@@ -114,7 +115,7 @@ export class Puller {
       nestedManifests: nested,
       names: reference.digest === undefined ? [name] : [],
       repositories: [repository(reference)],
-      layers: await this.#layers(name, session, ids, layers, hold),
+      layers: await this.#layers(name, session, ids, layers, lease),
     });
   }
 
@@ -124,15 +125,15 @@ export class Puller {
 
   /** The manifest for this machine, and the manifests and indexes below `top` that lead to it. */
   async #selectManifest(session: Session, top: Buffer): Promise<{ manifest: Manifest; nested: Buffer[] }> {
-    for (const nested: Buffer[] = []; nested.length <= MAX_DEPTH; ) {
+    for (const nested: Buffer[] = []; nested.length <= MAX_INDEX_DEPTH; ) {
       const value = parseManifest(nested.at(-1) ?? top);
       if (isManifest(value)) return { manifest: value, nested };
       if (!isIndex(value)) throw unsupportedManifest(value);
-      const chosen = forThisMachine(value);
+      const chosen = selectPlatformManifest(value);
       if (chosen === undefined) throw new ImageNotFound(`${noMatchingPlatform(value)}: not found`);
       nested.push(embedded(chosen) ?? (await this.#manifest(session, chosen.digest)));
     }
-    throw new Error(`the image has more than ${MAX_DEPTH} nested indexes`);
+    throw new Error(`the image has more than ${MAX_INDEX_DEPTH} nested indexes`);
   }
 
   async #config(session: Session, descriptor: Descriptor, domain: string): Promise<Buffer> {
@@ -142,22 +143,28 @@ export class Puller {
     const isKnown = this.#store.list().some(({ id, digests }) => id === digest && digests.some((name) => name.startsWith(`${domain}/`)));
     const local = (isKnown ? this.#store.readBlob(digest) : undefined) ?? embedded(descriptor);
     return (
-      local ?? (await session.blob(descriptor, async (reply) => verified(await readAll(reply, `config ${digest}`, MAX_CONFIG), digest)))
+      local ?? (await session.blob(descriptor, async (reply) => verifyDigest(await readAll(reply, `config ${digest}`, MAX_CONFIG), digest)))
     );
   }
 
   /** Unpacks layers from the lowest up while later ones download. Returns their names. */
-  async #layers(name: string, session: Session, ids: readonly string[], layers: readonly Descriptor[], hold: Hold): Promise<string[]> {
+  async #layers(
+    name: string,
+    session: Session,
+    ids: readonly string[],
+    layers: readonly Descriptor[],
+    lease: LayerLease,
+  ): Promise<string[]> {
     const failed = new AbortController();
-    const todo = this.#store.missing(ids);
+    const todo = this.#store.missingLayerIndexes(ids);
     const transfer = { name, done: 0, total: todo.reduce((bytes, i) => bytes + layers[i]!.size, 0) };
     using _tracked = this.#store.transfers.track(() => transfer);
-    const received = (bytes: number) => {
+    const onProgress = (bytes: number) => {
       transfer.done += bytes;
     };
     const downloads = new Map<number, Promise<string>>();
     const blob = (i: number): Promise<string> => {
-      const dir = downloads.get(i) ?? this.#blob(session, layers[i]!, failed.signal, received);
+      const dir = downloads.get(i) ?? this.#blob(session, layers[i]!, failed.signal, onProgress);
       downloads.set(i, dir);
       return dir;
     };
@@ -167,7 +174,7 @@ export class Puller {
     const open = ids.map((_, i) => async () => openBlob(await blob(i)));
     try {
       const [names] = await Promise.all([
-        this.#store.addLayers(ids, open, hold),
+        this.#store.addLayers(ids, open, lease),
         ...Array.from({ length: MAX_PARALLEL_DOWNLOADS }, worker),
       ]);
       return names;
@@ -182,12 +189,12 @@ export class Puller {
   }
 
   /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the directory that it is in. */
-  async #blob(session: Session, layer: Descriptor, signal: AbortSignal, received: (bytes: number) => void): Promise<string> {
-    const dir = this.#partialDownloads.get(layer.digest) ?? this.#store.temporary();
+  async #blob(session: Session, layer: Descriptor, signal: AbortSignal, onProgress: (bytes: number) => void): Promise<string> {
+    const dir = this.#partialDownloads.get(layer.digest) ?? this.#store.makeTempDir();
     this.#partialDownloads.delete(layer.digest);
     try {
       const content = embedded(layer);
-      if (content === undefined) await download(session, layer, join(dir, "blob"), signal, received);
+      if (content === undefined) await download(session, layer, join(dir, "blob"), signal, onProgress);
       else await writeFile(join(dir, "blob"), content);
       return dir;
     } catch (error) {

@@ -4,12 +4,12 @@ import { type Descriptor, digestOf, MediaType } from "../../api/rules/image-mani
 import type { Reference } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 import type { Credentials } from "./authorizer.ts";
 import { Endpoint } from "./endpoint.ts";
 import { ImageNotFound, UnexpectedStatus } from "./errors.ts";
-import { exchange, type ReadReply, readAll } from "./exchange.ts";
-import { algorithmOf, isSha256, MAX_MANIFEST, verified } from "./oci.ts";
+import { type ReadReply, readAll, roundTrip } from "./exchange.ts";
+import { algorithmOf, isSha256, MAX_MANIFEST, verifyDigest } from "./oci.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 import { isTransientStatus, type RetryOptions, withRetries } from "./retry.ts";
 
@@ -17,7 +17,7 @@ const manifestHeaders = {
   accept: [MediaType.index, MediaType.manifest, MediaType.dockerIndex, MediaType.dockerManifest, "*/*"].join(", "),
 };
 
-export interface Resolved {
+export interface ResolvedReference {
   readonly digest: string;
   /** The manifest, if it had to be fetched to learn its digest. */
   readonly bytes?: Buffer;
@@ -33,8 +33,8 @@ const isNotFound = (error: unknown): boolean => error instanceof UnexpectedStatu
 /** Picks the error to report after all hosts failed. An HTTP error such as 401 outranks a mirror's 404 or connection error. */
 function mostRelevant(failures: readonly unknown[], what: string): unknown {
   const others = failures.filter((error) => !isNotFound(error));
-  const refusal = others.find((error) => error instanceof UnexpectedStatus);
-  return refusal ?? (others.length === 0 || isNotFound(failures.at(-1)) ? new ImageNotFound(`${what}: not found`) : others[0]);
+  const statusError = others.find((error) => error instanceof UnexpectedStatus);
+  return statusError ?? (others.length === 0 || isNotFound(failures.at(-1)) ? new ImageNotFound(`${what}: not found`) : others[0]);
 }
 
 export class Session {
@@ -52,10 +52,10 @@ export class Session {
    * the credentials give access to the image.
    * @param name of the image, for errors
    */
-  resolve(tagOrDigest: string, name: string): Promise<Resolved> {
+  resolve(tagOrDigest: string, name: string): Promise<ResolvedReference> {
     const isTag = !tagOrDigest.includes(":");
     const request = { path: `manifests/${tagOrDigest}`, headers: manifestHeaders };
-    const attempt = async (endpoint: Endpoint, isLastHost: boolean): Promise<Resolved> => {
+    const attempt = async (endpoint: Endpoint, isLastHost: boolean): Promise<ResolvedReference> => {
       try {
         const header = await endpoint.request({ ...request, method: "HEAD" }, ({ headers }) => headers.get("docker-content-digest") ?? "");
         if (!isTag) return { digest: tagOrDigest };
@@ -66,7 +66,7 @@ export class Session {
         if (!isLastHost && error.status === 401) throw error;
       }
       const bytes = await endpoint.request({ ...request, method: "GET" }, (reply) => readAll(reply, "manifest", MAX_MANIFEST));
-      return isTag ? { digest: digestOf(bytes), bytes } : { digest: tagOrDigest, bytes: verified(bytes, tagOrDigest) };
+      return isTag ? { digest: digestOf(bytes), bytes } : { digest: tagOrDigest, bytes: verifyDigest(bytes, tagOrDigest) };
     };
     return this.#tryHosts(isTag ? "resolves" : "pulls", name, attempt);
   }
@@ -76,7 +76,7 @@ export class Session {
     algorithmOf(digest);
     const request = { method: "GET", path: `manifests/${digest}`, headers: manifestHeaders } as const;
     return this.#tryHosts("pulls", `manifest ${digest}`, async (endpoint) =>
-      verified(await endpoint.request(request, (reply) => readAll(reply, "manifest", MAX_MANIFEST)), digest),
+      verifyDigest(await endpoint.request(request, (reply) => readAll(reply, "manifest", MAX_MANIFEST)), digest),
     );
   }
 
@@ -97,7 +97,7 @@ export class Session {
     );
     for (const url of (Array.isArray(urls) ? urls : []).map((text) => URL.parse(text))) {
       if (url === null || !/^https?:$/.test(url.protocol)) continue;
-      const attempt = () => exchange({ ...request(), url }, () => ({}), read, this.#clock);
+      const attempt = () => roundTrip({ ...request(), url }, () => ({}), read, this.#clock);
       result = result.catch(() => withRetries(attempt, { ...retry, clock: this.#clock, isLastHost: true }));
     }
     return await result;
@@ -119,7 +119,7 @@ export class Session {
         retry.signal?.throwIfAborted();
         failures.push(error);
         if (!isLastHost && !isNotFound(error))
-          logger("cri-runtime").info("Registry mirror failed; trying the next host", { host: endpoint.host.api, err: message(error) });
+          logger("cri-runtime").info("Registry mirror failed; trying the next host", { host: endpoint.host.api, err: errorMessage(error) });
       }
     }
     throw mostRelevant(failures, what);

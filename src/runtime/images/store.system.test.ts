@@ -201,8 +201,8 @@ describe.skipIf(lacks("root"))("the store", () => {
     const [one, two, three] = tars as [Buffer, Buffer, Buffer];
     let held: Disposable;
     {
-      using _hold = store.hold([digestOf(three)]);
-      held = store.hold([digestOf(three)]);
+      using _hold = store.lease([digestOf(three)]);
+      held = store.lease([digestOf(three)]);
       for (const tar of tars) await store.addLayer(digestOf(tar), () => Readable.from([tar]));
     }
     store.add({ config: configOf([one, two]), names: ["a:1"] });
@@ -282,10 +282,10 @@ describe.skipIf(lacks("root"))("the store", () => {
     writeFileSync(marks()[1]!, "");
     writeFileSync(join(store.lowerDirs(image!)[0]!, "etc/two"), "");
     const booted = new ImageStore(at);
-    expect([booted.list(), booted.missing(image!.layers)]).toEqual([[], [1]]);
+    expect([booted.list(), booted.missingLayerIndexes(image!.layers)]).toEqual([[], [1]]);
     await importArchive(booted, file);
     expect(readFileSync(join(booted.lowerDirs(booted.find("a:1")!)[0]!, "etc/two"), "utf8")).toBe("22");
-    await booted.settled();
+    await booted.waitForSync();
     expect(marks()).toEqual([]);
   });
 

@@ -26,7 +26,7 @@ import { unpackLayer } from "./layer.ts";
 import { MergedLayers } from "./merged-layers.ts";
 import { digestHex, type ImageConfig, isSha256 } from "./oci.ts";
 import { Transfers } from "./transfers.ts";
-import { Unsynced } from "./unsynced.ts";
+import { LayerSyncer } from "./unsynced.ts";
 
 export interface ImageRecord {
   /** The digest of the image's config. */
@@ -69,10 +69,10 @@ export interface NewImage {
 export type OpenLayer = () => Readable | Promise<Readable>;
 
 /** Protects layers that no image refers to yet from garbage collection, until it is disposed of. */
-export interface Hold extends Disposable {
+export interface LayerLease extends Disposable {
   /** Names of the layers; more may be added. */
   readonly layers: string[];
-  /** The layers that were unpacked under this hold. */
+  /** The layers that were unpacked under this lease. */
   readonly unpackedLayers: string[];
 }
 
@@ -89,9 +89,9 @@ export class ImageStore {
   readonly #images = new Map<string, ImageRecord>();
   /** Layers being unpacked now, by `chainedName`, so that two pulls share the work. */
   readonly #unpacking = new Map<string, Promise<string>>();
-  readonly #holds = new Set<Hold>();
+  readonly #leases = new Set<LayerLease>();
   readonly #configs = new Map<string, ImageConfig>();
-  readonly #unsynced: Unsynced;
+  readonly #syncer: LayerSyncer;
 
   /** Opens or creates a store. Only one process may have it open. */
   constructor(root: string) {
@@ -102,7 +102,7 @@ export class ImageStore {
     const table = readJson<Table>(join(root, "images.json"));
     if (table !== undefined && table.version !== 1)
       throw new Error(`${root}/images.json was written by a newer version (${table.version})`);
-    this.#unsynced = new Unsynced(root);
+    this.#syncer = new LayerSyncer(root);
     this.#invalidateUnsyncedLayers();
     for (const image of table?.images ?? []) {
       if (image.layers.every((layer) => this.hasLayer(layer))) this.#images.set(image.id, image);
@@ -118,14 +118,14 @@ export class ImageStore {
     for (const entry of readdirSync(join(this.root, "layers"))) {
       const mark = join(this.root, "layers", entry, "unsynced");
       const boot = readText(mark);
-      if (boot === bootId()) this.#unsynced.add(mark);
+      if (boot === bootId()) this.#syncer.add(mark);
       else if (boot !== undefined) rmSync(join(this.root, "layers", entry, "size"), { force: true });
     }
   }
 
   /** Waits until all unpacked layers are synced to disk. */
-  settled(): Promise<void> {
-    return this.#unsynced.settled();
+  waitForSync(): Promise<void> {
+    return this.#syncer.waitForSync();
   }
 
   list(): ImageRecord[] {
@@ -185,7 +185,7 @@ export class ImageStore {
   }
 
   /** Returns the indexes of the layers to unpack. It may include stored layers, whose names depend on a lower layer that is missing. */
-  missing(diffIds: readonly string[]): number[] {
+  missingLayerIndexes(diffIds: readonly string[]): number[] {
     const names: string[] = [];
     return diffIds.flatMap((diffId, i) => {
       const found = this.findLayer(diffId, names);
@@ -194,15 +194,15 @@ export class ImageStore {
     });
   }
 
-  /** Protects layers from garbage collection. Take the hold before adding them, and keep it until their image is added. */
-  hold(layers: readonly string[] = []): Hold {
-    const hold: Hold = { layers: [...layers], unpackedLayers: [], [Symbol.dispose]: () => void this.#holds.delete(hold) };
-    this.#holds.add(hold);
-    return hold;
+  /** Protects layers from garbage collection. Take the lease before adding them, and keep it until their image is added. */
+  lease(layers: readonly string[] = []): LayerLease {
+    const lease: LayerLease = { layers: [...layers], unpackedLayers: [], [Symbol.dispose]: () => void this.#leases.delete(lease) };
+    this.#leases.add(lease);
+    return lease;
   }
 
   /** A directory for work in progress, on the store's file system. */
-  temporary(): string {
+  makeTempDir(): string {
     return mkdtempSync(join(this.root, "tmp", "w-"));
   }
 
@@ -211,15 +211,15 @@ export class ImageStore {
    * taken from an existing image.
    * @throws Error if no image has them, or a digest does not match.
    */
-  async addLayers(diffIds: readonly string[], open: readonly (OpenLayer | undefined)[], hold: Hold): Promise<string[]> {
+  async addLayers(diffIds: readonly string[], open: readonly (OpenLayer | undefined)[], lease: LayerLease): Promise<string[]> {
     const firstWithOpener = diffIds.findIndex((_, i) => open[i] !== undefined);
     const names = this.#storedBaseLayers(diffIds.slice(0, firstWithOpener < 0 ? diffIds.length : firstWithOpener));
-    hold.layers.push(...names);
+    lease.layers.push(...names);
     for (const diffId of diffIds.slice(names.length)) {
-      hold.layers.push(diffId, chainedName(names, diffId));
+      lease.layers.push(diffId, chainedName(names, diffId));
       const before = this.findLayer(diffId, names);
       const name = before ?? (await this.addLayer(diffId, open[names.length] ?? missingLayerOpener(diffId), names));
-      if (before === undefined) hold.unpackedLayers.push(name);
+      if (before === undefined) lease.unpackedLayers.push(name);
       names.push(name);
     }
     return names;
@@ -278,7 +278,7 @@ export class ImageStore {
     fill: (diff: string) => Promise<number> | number,
     placement: () => { fits: string; names: string[] },
   ): Promise<string> {
-    const work = this.temporary();
+    const work = this.makeTempDir();
     try {
       mkdirSync(join(work, "diff"), { mode: 0o755 });
       const size = await fill(join(work, "diff"));
@@ -291,17 +291,17 @@ export class ImageStore {
       if (name === undefined) return names.at(-1)!;
       rmSync(this.#layer(name), { recursive: true, force: true });
       renameSync(work, this.#layer(name));
-      this.#unsynced.add(join(this.#layer(name), "unsynced"));
+      this.#syncer.add(join(this.#layer(name), "unsynced"));
       return name;
     } finally {
       await rm(work, { recursive: true, force: true });
     }
   }
 
-  /** Removes the layers unpacked under a hold, unless they are now used elsewhere. */
-  async drop(hold: Hold): Promise<void> {
-    hold[Symbol.dispose]();
-    for (const layer of hold.unpackedLayers) await this.#removeLayer(digestHex(layer), new Set());
+  /** Removes the layers unpacked under a lease, unless they are now used elsewhere. */
+  async releaseAndPrune(lease: LayerLease): Promise<void> {
+    lease[Symbol.dispose]();
+    for (const layer of lease.unpackedLayers) await this.#removeLayer(digestHex(layer), new Set());
   }
 
   /** Adds or renames an image whose layers are already stored. */
@@ -371,10 +371,10 @@ export class ImageStore {
 
   async #removeLayer(entry: string, inUse: ReadonlySet<string>): Promise<void> {
     // Recomputed per layer, because images may be added between removals.
-    const used = [...inUse, ...this.list().flatMap((i) => i.layers), ...[...this.#holds].flatMap((h) => h.layers)];
+    const used = [...inUse, ...this.list().flatMap((i) => i.layers), ...[...this.#leases].flatMap((h) => h.layers)];
     const layer = join(this.root, "layers", entry);
     if (used.some((l) => digestHex(l) === entry) || !existsSync(layer)) return;
-    const trash = this.temporary();
+    const trash = this.makeTempDir();
     renameSync(layer, join(trash, "layer"));
     await rm(trash, { recursive: true, force: true });
   }

@@ -1,6 +1,6 @@
 // A tar reader for ustar, GNU and pax headers, base-256 numbers and sparse files (POSIX pax(1); GNU tar manual, "Basic
 // Tar Format" and "Storing Sparse Files"). Names and attributes stay raw bytes, as in bytes.ts.
-import { binary, bytesOf, quoted } from "./bytes.ts";
+import { bytesOf, quoted, toByteString } from "./bytes.ts";
 
 const BLOCK = 512;
 /** The size limit of extended headers and sparse maps, in bytes. */
@@ -25,10 +25,10 @@ export interface TarEntry {
   size: number;
   xattrs: ReadonlyMap<string, Uint8Array>;
   /** Yields the file's data with offsets. Gaps are zeros, and unread data is skipped. */
-  content(): AsyncGenerator<Piece>;
+  content(): AsyncGenerator<ContentChunk>;
 }
 
-export interface Piece {
+export interface ContentChunk {
   at: number;
   bytes: Uint8Array;
 }
@@ -60,7 +60,7 @@ class Input {
   }
 
   /** The next bytes, at most `limit`; undefined at the end. */
-  async some(limit: number): Promise<Uint8Array | undefined> {
+  async readUpTo(limit: number): Promise<Uint8Array | undefined> {
     while (this.#chunk.length === 0) {
       const next = await this.#source.next();
       if (next.done) return undefined;
@@ -72,14 +72,14 @@ class Input {
   }
 
   /** Reads an exact number of bytes. Returns undefined if the archive ends before the first of them. */
-  async exactly(length: number, truncated = "the archive ends in the middle of an entry"): Promise<Buffer | undefined> {
-    const first = (length === 0 ? new Uint8Array() : await this.some(length)) as Uint8Array | undefined;
+  async readFull(length: number, truncated = "the archive ends in the middle of an entry"): Promise<Buffer | undefined> {
+    const first = (length === 0 ? new Uint8Array() : await this.readUpTo(length)) as Uint8Array | undefined;
     if (first === undefined) return undefined;
     if (first.length === length) return Buffer.from(first.buffer, first.byteOffset, length);
     const all = Buffer.alloc(length);
     all.set(first);
     for (let at = first.length; at < length; ) {
-      const part = await this.some(length - at);
+      const part = await this.readUpTo(length - at);
       if (part === undefined) throw new TarError(truncated);
       all.set(part, at);
       at += part.length;
@@ -90,7 +90,7 @@ class Input {
   /** Skips `length` bytes. Returns false if the archive ends before that. */
   async skip(length: number): Promise<boolean> {
     for (let left = length; left > 0; ) {
-      const part = await this.some(left);
+      const part = await this.readUpTo(left);
       if (part === undefined) return false;
       left -= part.length;
     }
@@ -99,7 +99,7 @@ class Input {
 
   /** Consumes the remaining input, so that a hash of the source is complete. */
   async drain(): Promise<void> {
-    while ((await this.some(Number.MAX_SAFE_INTEGER)) !== undefined);
+    while ((await this.readUpTo(Number.MAX_SAFE_INTEGER)) !== undefined);
   }
 
   async close(): Promise<void> {
@@ -227,14 +227,14 @@ class Reader {
   }
 
   async #header(): Promise<Buffer | undefined> {
-    const block = await this.#input.exactly(BLOCK, this.#hasReadHeader ? undefined : "not a tar archive");
+    const block = await this.#input.readFull(BLOCK, this.#hasReadHeader ? undefined : "not a tar archive");
     this.#hasReadHeader = true;
     if (block === undefined) return undefined;
     if (block.some((byte) => byte !== 0)) {
       checkSum(block);
       return block;
     }
-    const second = await this.#input.exactly(BLOCK);
+    const second = await this.#input.readFull(BLOCK);
     if (second?.some((byte) => byte !== 0)) throw new TarError("the archive has data after its end marker");
     return undefined;
   }
@@ -251,7 +251,7 @@ class Reader {
   }
 
   async #take(length: number): Promise<Buffer> {
-    const content = length > this.#left ? undefined : await this.#input.exactly(length);
+    const content = length > this.#left ? undefined : await this.#input.readFull(length);
     if (content === undefined) throw new TarError("the archive ends in the middle of an entry");
     this.#left -= length;
     return content;
@@ -285,10 +285,10 @@ class Reader {
     };
   }
 
-  async *#content(map: readonly Extent[]): AsyncGenerator<Piece> {
+  async *#content(map: readonly Extent[]): AsyncGenerator<ContentChunk> {
     for (const [start, length] of map) {
       for (let at = start; at < start + length; ) {
-        const bytes = this.#left === 0 ? undefined : await this.#input.some(Math.min(start + length - at, this.#left));
+        const bytes = this.#left === 0 ? undefined : await this.#input.readUpTo(Math.min(start + length - at, this.#left));
         if (bytes === undefined) throw new TarError("the archive ends in the middle of a file");
         this.#left -= bytes.length;
         yield { at, bytes };
@@ -323,7 +323,7 @@ class Reader {
     };
     read(header, 386, 4);
     for (let more = header[482] !== 0; more; ) {
-      const block = await this.#input.exactly(BLOCK);
+      const block = await this.#input.readFull(BLOCK);
       if (block === undefined) throw new TarError("the archive ends in the middle of an entry");
       read(block, 0, 21);
       more = block[504] !== 0;
@@ -337,7 +337,7 @@ class Reader {
     const numbers: number[] = [];
     let rest = "";
     for (let bytes = 0; bytes <= MAX_EXTENDED; bytes += BLOCK) {
-      const lines = (rest + binary(await this.#take(BLOCK))).split("\n");
+      const lines = (rest + toByteString(await this.#take(BLOCK))).split("\n");
       rest = lines.pop()!;
       for (const line of lines) {
         // Zero padding follows the last number.

@@ -20,7 +20,7 @@ export type TarHeader = Pick<TarEntry, "name" | "type"> & Partial<Omit<TarEntry,
 export const paddingOf = (size: number): Buffer => Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
 
 /** Ends an archive. */
-export const end: Buffer = Buffer.alloc(2 * BLOCK);
+export const endOfArchive: Buffer = Buffer.alloc(2 * BLOCK);
 
 /** Encodes a pax record, "length key=value". The length includes its own digits. */
 function record(key: string, value: Buffer): Buffer {

@@ -41,5 +41,5 @@ test.skipIf(lacks("root"))("an import and a pull count the bytes of their layers
   const bytes = { done: 512 + 102_400 + 1024, total: 512 + 102_400 + 1024 };
   expect(tracked.map((track) => track.mock.calls[0]![0]())).toMatchObject([bytes, bytes]);
   expect([imported.transfers.list(), pulled.transfers.list()]).toEqual([[], []]);
-  await Promise.all([imported.settled(), pulled.settled()]);
+  await Promise.all([imported.waitForSync(), pulled.waitForSync()]);
 });

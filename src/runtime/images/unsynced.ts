@@ -4,12 +4,12 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 
 /** Milliseconds to batch layers into one sync. */
 const SYNC_DELAY = 5000;
 
-export class Unsynced {
+export class LayerSyncer {
   readonly #root: string;
   readonly #marks = new Set<string>();
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -23,11 +23,11 @@ export class Unsynced {
   /** Schedules a sync, after which the marker is removed. */
   add(mark: string): void {
     this.#marks.add(mark);
-    this.#timer ??= setTimeout(() => void this.settled(), SYNC_DELAY).unref();
+    this.#timer ??= setTimeout(() => void this.waitForSync(), SYNC_DELAY).unref();
   }
 
   /** Syncs all layers. On failure, logs the error and keeps the markers. */
-  settled(): Promise<void> {
+  waitForSync(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#work = this.#work.then(() => this.#sync());
@@ -44,7 +44,7 @@ export class Unsynced {
       await Promise.all(marks.map((mark) => rm(mark, { force: true })));
     } catch (error) {
       logger("cri-runtime").warn("Failed to sync image layers to disk; they will have to be pulled again after a power failure", {
-        err: message(error),
+        err: errorMessage(error),
       });
     }
   }

@@ -2,14 +2,14 @@ import { describe, expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
 import { SecurityProfile_ProfileType as Type } from "../../rpc/gen/cri/runtime_pb.ts";
 import { lacks } from "../../testing/needs.ts";
-import { AppArmor, allBut, defaultProfile, removeProfile } from "./apparmor.ts";
+import { AppArmor, defaultProfile, globsExcept, removeProfile } from "./apparmor.ts";
 
 const apparmor = new AppArmor("kubun-test", logger("test"));
 const profile = (profileType: Type, localhostRef = "") => ({ profileType, localhostRef }) as never;
 
 test("patterns exclude one directory", () => {
   const refuses = (path: string) =>
-    allBut("/sys/", "fs/cgroup").some((pattern) => new RegExp(`^${pattern.replaceAll("**", ".*")}$`).test(path));
+    globsExcept("/sys/", "fs/cgroup").some((pattern) => new RegExp(`^${pattern.replaceAll("**", ".*")}$`).test(path));
   expect(["/sys/kernel/mm/ksm/run", "/sys/fs/ext4/x", "/sys/fs/cgr"].map(refuses)).toEqual([true, true, false]);
   expect(["/sys/fs/cgroup", "/sys/fs/cgroup/memory/x"].map(refuses)).toEqual([false, false]);
 });

@@ -9,7 +9,7 @@ import { type SecurityProfile, SecurityProfile_ProfileType as Type } from "../..
 const APPARMOR_FS = "/sys/kernel/security/apparmor";
 
 /** Patterns that match everything in a directory except a prefix. AppArmor has no negation. */
-export const allBut = (directory: string, text: string): string[] =>
+export const globsExcept = (directory: string, text: string): string[] =>
   [...text].map((letter, i) => `${directory}${text.slice(0, i)}[^${letter}]**`);
 
 /**
@@ -21,10 +21,10 @@ export function defaultProfile(name: string, daemon = "unconfined", abi?: string
   const denied = [
     // Deny writes to /proc, except for /proc/<pid>/ and /proc/sys/kernel/shm*.
     "/proc/* w",
-    ...["/proc/[^1-9s]**", "/proc/s[^y]**", "/proc/sy[^s]**", ...allBut("/proc/sys/", "kernel/shm")].map((path) => `${path} w`),
+    ...["/proc/[^1-9s]**", "/proc/s[^y]**", "/proc/sy[^s]**", ...globsExcept("/proc/sys/", "kernel/shm")].map((path) => `${path} w`),
     ...["/proc/kcore", "/proc/sysrq-trigger"].map((path) => `${path} rwklx`),
     // Deny writes to /sys, except for /sys/fs/cgroup.
-    ...allBut("/sys/", "fs/cgroup").map((path) => `${path} wklx`),
+    ...globsExcept("/sys/", "fs/cgroup").map((path) => `${path} wklx`),
     ...["/sys/firmware/**", "/sys/kernel/security/**", "/sys/devices/virtual/powercap/**"].map((path) => `${path} rwklx`),
     "mount",
   ];

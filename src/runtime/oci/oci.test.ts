@@ -8,7 +8,7 @@ import { ContainerConfigSchema, LinuxContainerResourcesSchema, MountPropagation,
 import { signalNumber } from "../model/signals.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { capabilitySets } from "./capabilities.ts";
-import { dropUnsupportedLimits, resources } from "./resources.ts";
+import { dropUnsupportedLimits, toOciResources } from "./resources.ts";
 import { lastMessage, OciRuntime } from "./runtime.ts";
 import { defaultProfile } from "./seccomp.ts";
 import { commandLine, containerSpec, environment, type SpecInput } from "./spec.ts";
@@ -105,7 +105,7 @@ describe("the configuration", () => {
       (n) => n.type === "pid",
     );
   test("PID namespaces are the container's own, the pod's, another container's or the host's", () => {
-    const shared = { ...input().sandbox, pidHolder: 5 };
+    const shared = { ...input().sandbox, pausePid: 5 };
     expect(pid(NamespaceMode.CONTAINER)).toEqual({ type: "pid" });
     expect(pid(NamespaceMode.POD)).toEqual({ type: "pid" });
     expect(pid(NamespaceMode.POD, { sandbox: shared })).toEqual({ type: "pid", path: "/proc/5/ns/pid" });
@@ -130,7 +130,9 @@ describe("the configuration", () => {
   });
 
   test("limits that no cgroup controller supports are omitted", () => {
-    const requested = resources(create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }));
+    const requested = toOciResources(
+      create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }),
+    );
     expect(dropUnsupportedLimits(requested, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
     expect(dropUnsupportedLimits(requested, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
   });
@@ -332,6 +334,6 @@ test("the default seccomp profile allows every socket family but AF_ALG and AF_V
 });
 
 test("crun is told that its log is a file, whose path may have a colon", () => {
-  const logs = ["/usr/bin/crun", "/usr/sbin/runc"].map((path) => new OciRuntime(path, "/state").logTo("/a:b/log")[1]);
+  const logs = ["/usr/bin/crun", "/usr/sbin/runc"].map((path) => new OciRuntime(path, "/state").logFlags("/a:b/log")[1]);
   expect(logs).toEqual(["file:/a:b/log", "/a:b/log"]);
 });

@@ -5,7 +5,7 @@ import type { OciResources } from "./types.ts";
 const positive = (n: bigint | undefined) => (n !== undefined && n > 0n ? Number(n) : undefined);
 
 /** Converts CRI resources to OCI resources, omitting unset values. */
-export function resources(r: LinuxContainerResources | undefined): OciResources {
+export function toOciResources(r: LinuxContainerResources | undefined): OciResources {
   const out: OciResources = {};
   if (r === undefined) return out;
   const memory = positive(r.memoryLimitInBytes);

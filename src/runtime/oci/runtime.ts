@@ -44,22 +44,22 @@ export class OciRuntime {
   }
 
   /** The global flags, which precede the subcommand. */
-  get globals(): string[] {
+  get globalFlags(): string[] {
     return ["--root", this.root];
   }
 
   /** The global flags that send the runtime's log to a file. crun needs "file:", because it parses a colon as the end of the log driver. */
-  logTo(file: string): string[] {
+  logFlags(file: string): string[] {
     return ["--log", this.path.endsWith("/crun") ? `file:${file}` : file];
   }
 
   /** The global flags for `create`. Without a log file, runc would log to the container's stderr. Errors go to both. */
-  createGlobals(bundle: string): string[] {
-    return [...this.globals, ...(this.#isRunc ? this.logTo(join(bundle, "runtime.log")) : [])];
+  globalFlagsForCreate(bundle: string): string[] {
+    return [...this.globalFlags, ...(this.#isRunc ? this.logFlags(join(bundle, "runtime.log")) : [])];
   }
 
   command(...args: string[]): string[] {
-    return [this.path, ...this.globals, ...args];
+    return [this.path, ...this.globalFlags, ...args];
   }
 
   /** Lets a created container's process run. */

@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { type ContainerConfig, MountPropagation, NamespaceMode, SecurityProfile_ProfileType } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import { capabilitySets } from "./capabilities.ts";
-import { resources } from "./resources.ts";
+import { toOciResources } from "./resources.ts";
 import { defaultProfile } from "./seccomp.ts";
 import type { OciDevice, OciMount, OciNamespace, OciSeccomp, OciSpec } from "./types.ts";
 import type { ResolvedUser } from "./user.ts";
@@ -16,7 +16,7 @@ export interface SandboxView {
   /** The host ID range of the pod's user namespace, if any. */
   users?: { hostId: number; length: number } | undefined;
   /** The process whose PID namespace the pod shares. */
-  pidHolder?: number;
+  pausePid?: number;
   /** A directory that all containers of the pod see as /dev/shm. */
   shm?: string;
   resolvConf: string;
@@ -179,8 +179,8 @@ function namespaces(input: SpecInput): OciNamespace[] {
   list.push(...sharedNamespaces(sandbox.namespaces));
   const mode = options?.pid ?? NamespaceMode.POD;
   if (mode === NamespaceMode.TARGET && input.pidTarget !== undefined) list.push({ type: "pid", path: `/proc/${input.pidTarget}/ns/pid` });
-  else if (mode === NamespaceMode.POD && sandbox.pidHolder !== undefined)
-    list.push({ type: "pid", path: `/proc/${sandbox.pidHolder}/ns/pid` });
+  else if (mode === NamespaceMode.POD && sandbox.pausePid !== undefined)
+    list.push({ type: "pid", path: `/proc/${sandbox.pausePid}/ns/pid` });
   else if (mode !== NamespaceMode.NODE) list.push({ type: "pid" });
   // Privileged containers stay in the host's cgroup namespace, because node agents need to see the cgroups of other pods.
   if (input.cgroupVersion === 2 && !input.config.linux?.securityContext?.privileged) list.push({ type: "cgroup" });
@@ -211,7 +211,7 @@ export function containerSpec(input: SpecInput): OciSpec {
     ambient: security?.capabilities?.addAmbientCapabilities ?? [],
   });
   const requestedOomScore = Number(config.linux?.resources?.oomScoreAdj ?? 0n);
-  const limits = resources(config.linux?.resources);
+  const limits = toOciResources(config.linux?.resources);
   const access = (device: OciDevice) =>
     config.devices.find((d) => device.path === d.containerPath || device.path.startsWith(`${d.containerPath}/`))?.permissions || "rwm";
   limits.devices = privileged

@@ -71,10 +71,10 @@ export async function startPauseContainer(
   if ((await runToExit(runtime.command("create", "--bundle", bundle(dir), "--pid-file", pidFile, id), logFile)) !== 0) {
     throw new Error(`can't make the pod's PID namespace: ${lastMessage(readFileSync(logFile, "utf8"))}`);
   }
-  const holder = identifyProcess(Number(readFileSync(pidFile, "utf8")));
-  if (holder === undefined) throw new Error("the init process of the pod's PID namespace exited immediately");
-  await runtime.start(id, holder);
-  return holder;
+  const pauseProcess = identifyProcess(Number(readFileSync(pidFile, "utf8")));
+  if (pauseProcess === undefined) throw new Error("the init process of the pod's PID namespace exited immediately");
+  await runtime.start(id, pauseProcess);
+  return pauseProcess;
 }
 
 /** Returns the exit code. stderr is a file, because the container inherits it and would keep a pipe open. */

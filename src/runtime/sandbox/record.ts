@@ -19,7 +19,7 @@ export interface SandboxRecord {
   ips: string[];
   /** The CNI configuration and result of ADD, kept for DEL. */
   network?: { config: CniConfig; result?: CniResult };
-  /** First process of the PID namespace that the pod's containers share. */
+  /** The pause process, PID 1 of the PID namespace that the pod's containers share. The name is a key of state.json. */
   holder?: ProcessId;
 }
 

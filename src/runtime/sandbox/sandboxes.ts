@@ -35,12 +35,12 @@ import {
   type CniTarget,
   delNetwork,
   garbageCollectNetwork,
-  negotiate,
+  negotiateVersion,
   networkStatus,
   type PluginSources,
   type PortMapping,
 } from "../cni/invoke.ts";
-import { message, notFound, wrap } from "../model/errors.ts";
+import { errorMessage, notFound, wrap } from "../model/errors.ts";
 import type { EventStream } from "../model/events.ts";
 import { newId } from "../model/ids.ts";
 import * as layout from "../model/layout.ts";
@@ -62,7 +62,7 @@ export interface SandboxOptions extends layout.RuntimePaths, PluginSources {
 }
 
 /** RuntimeClass handlers that exist; all run on the same OCI runtime. */
-export const handlers = ["", "bun"] as const;
+export const runtimeHandlerNames = ["", "bun"] as const;
 
 const IF_NAME = "eth0";
 const SHM_SIZE = "65536k";
@@ -83,7 +83,7 @@ export class Sandboxes implements AttachmentSource {
   /** In-flight teardowns by sandbox ID. A concurrent stop of the same sandbox awaits the existing promise. */
   readonly #stopping = new Map<string, Promise<void>>();
   /** The CNI garbage collection in progress. Other CNI calls must wait for it. */
-  #collecting: Promise<void> | undefined;
+  #networkGc: Promise<void> | undefined;
 
   constructor(options: SandboxOptions) {
     this.#options = options;
@@ -102,27 +102,27 @@ export class Sandboxes implements AttachmentSource {
         if (gone) record.ready = false;
         this.#all.set(id, record);
       } catch (error) {
-        this.#options.log.warn("Removing a partially created sandbox", { podSandboxID: id, err: message(error) });
-        await this.#leaveNetwork(id);
+        this.#options.log.warn("Removing a partially created sandbox", { podSandboxID: id, err: errorMessage(error) });
+        await this.#tearDownOrphanedNetwork(id);
         await this.#removeState(id);
       }
     }
-    this.#collecting = this.#collectNetwork();
+    this.#networkGc = this.#runNetworkGc();
   }
 
   /** Runs CNI GC, because a power failure can lose the record of a sandbox whose address a plugin still holds. */
-  async #collectNetwork(): Promise<void> {
+  async #runNetworkGc(): Promise<void> {
     const valid = Array.from(this.#all.keys(), (containerID) => ({ containerID, ifname: IF_NAME }));
     try {
       await garbageCollectNetwork(await this.#network(), this.#options, valid);
     } catch (error) {
       // This is normal on a node whose CNI plugin is not installed yet.
-      this.#options.log.info("Skipped the garbage collection of the CNI network", { err: message(error) }, 2);
+      this.#options.log.info("Skipped the garbage collection of the CNI network", { err: errorMessage(error) }, 2);
     }
   }
 
   async #network(): Promise<CniConfig> {
-    return negotiate(loadConfig(this.#options.cniConfDir), this.#options);
+    return negotiateVersion(loadConfig(this.#options.cniConfDir), this.#options);
   }
 
   /** @throws Error saying why pods cannot be connected now. */
@@ -152,8 +152,8 @@ export class Sandboxes implements AttachmentSource {
     return this.list().flatMap((record) => (record.ready && record.network ? [attachmentOf(record)] : []));
   }
 
-  disconnected(id: string): void {
-    this.close(this.get(id));
+  markDisconnected(id: string): void {
+    this.markNotReady(this.get(id));
   }
 
   dir(record: SandboxRecord): string {
@@ -165,7 +165,7 @@ export class Sandboxes implements AttachmentSource {
   }
 
   async run(config: PodSandboxConfig, handler: string): Promise<SandboxRecord> {
-    if (!(handlers as readonly string[]).includes(handler)) {
+    if (!(runtimeHandlerNames as readonly string[]).includes(handler)) {
       throw new RpcError(Code.Unknown, `failed to get sandbox runtime: no runtime for ${JSON.stringify(handler)} is configured`);
     }
     const id = newId();
@@ -194,14 +194,14 @@ export class Sandboxes implements AttachmentSource {
     try {
       checkSysctls(Object.keys(config.linux?.sysctls ?? {}), new Set(Object.keys(record.namespaces)));
     } catch (error) {
-      throw new RpcError(Code.InvalidArgument, message(error), { cause: error });
+      throw new RpcError(Code.InvalidArgument, errorMessage(error), { cause: error });
     }
     mkdirSync(dir, { recursive: true, mode: 0o711 });
     try {
       if (!hostNetwork) record.network = { config: await this.#network() };
       this.#save(record);
       await this.#makeNamespaces(record);
-      const joined = hostNetwork ? undefined : this.#joinNetwork(record);
+      const joined = hostNetwork ? undefined : this.#setUpNetwork(record);
       // Avoid an unhandled rejection before it is awaited below.
       joined?.catch(() => {});
       try {
@@ -240,7 +240,7 @@ export class Sandboxes implements AttachmentSource {
   }
 
   /** Marks the sandbox not ready, so that it accepts no containers and their exits are not mistaken for crashes. */
-  close(record: SandboxRecord): void {
+  markNotReady(record: SandboxRecord): void {
     if (!record.ready) return;
     record.ready = false;
     this.#save(record);
@@ -322,15 +322,15 @@ export class Sandboxes implements AttachmentSource {
       },
       portMappings: portMappings(record.config),
       capabilities: capabilitiesOf(record.config),
-      programs: this.#options.cniPrograms,
+      inProcessPlugins: this.#options.cniPrograms,
     };
   }
 
-  async #joinNetwork(record: SandboxRecord): Promise<void> {
+  async #setUpNetwork(record: SandboxRecord): Promise<void> {
     const { config } = record.network!;
     const target = this.#target(record, record.namespaces.net!);
     try {
-      await this.#collecting;
+      await this.#networkGc;
       const result = await addNetwork(config, target, this.#options.cniBinDirs);
       record.network = { config, result };
       record.ips = addressesOf(result, IF_NAME);
@@ -343,7 +343,7 @@ export class Sandboxes implements AttachmentSource {
   }
 
   /** Releases the IPs and host ports of a sandbox whose record is lost. */
-  async #leaveNetwork(id: string): Promise<void> {
+  async #tearDownOrphanedNetwork(id: string): Promise<void> {
     const net = layout.netnsFile(this.#options, id);
     const target = {
       containerId: id,
@@ -351,18 +351,18 @@ export class Sandboxes implements AttachmentSource {
       ifName: IF_NAME,
       args: {},
       portMappings: [],
-      programs: this.#options.cniPrograms,
+      inProcessPlugins: this.#options.cniPrograms,
     };
     try {
       await removeHostPorts(this.#options.clusterId, id);
       await delNetwork(await this.#network(), target, this.#options.cniBinDirs);
     } catch (error) {
-      this.#options.log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: message(error) });
+      this.#options.log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: errorMessage(error) });
     }
   }
 
   async #teardown(record: SandboxRecord): Promise<void> {
-    this.close(record);
+    this.markNotReady(record);
     if (record.holder !== undefined) {
       await removePauseContainer(this.#options.oci, record.id, this.dir(record));
       delete record.holder;
@@ -375,7 +375,7 @@ export class Sandboxes implements AttachmentSource {
       const ports = portMappings(record.config);
       if (ports.length > 0) await removeHostPorts(this.#options.clusterId, record.id, ports);
       try {
-        await this.#collecting;
+        await this.#networkGc;
         const target = this.#target(record, netns);
         await delNetwork(config, target, this.#options.cniBinDirs, result).catch(async (error: unknown) => {
           // Retry with the current CNI config if it has changed since ADD. Otherwise the pod could never be restarted or deleted.

@@ -7,7 +7,7 @@ import { retry } from "../../platform/time/wait.ts";
 import type { ExecSession } from "../../rpc/remotecommand/exec-server.ts";
 import { failureStatus, successStatus } from "../../rpc/remotecommand/protocol.ts";
 import { connectAttach, resizeTerminal, STDERR } from "../container/conmon.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 
 export interface AttachRequest {
   /** Directory of the container. */
@@ -49,7 +49,7 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
     }
     client.finish(successStatus);
   } catch (error) {
-    client.finish(failureStatus(message(error)));
+    client.finish(failureStatus(errorMessage(error)));
   }
 }
 

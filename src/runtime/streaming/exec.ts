@@ -3,7 +3,7 @@ import { spawnInTerminal, spawnPiped } from "../../platform/runtime/spawn.ts";
 import type { ExecSession, Sink } from "../../rpc/remotecommand/exec-server.ts";
 import { exitStatus, failureStatus } from "../../rpc/remotecommand/protocol.ts";
 import { type ExecTarget, prepareExec, type Session } from "../container/exec.ts";
-import { message } from "../model/errors.ts";
+import { errorMessage } from "../model/errors.ts";
 
 export interface ExecRequest {
   target: ExecTarget;
@@ -17,10 +17,10 @@ export async function serveExec(client: ExecSession, request: ExecRequest): Prom
   try {
     session = prepareExec(request.target, request.cmd, request.tty);
     const code = request.tty ? await runInTerminal(client, session) : await runWithPipes(client, session);
-    const failure = session.failure(code);
+    const failure = session.startError(code);
     client.finish(failure === undefined ? exitStatus(code) : failureStatus(`error executing command in container: ${failure}`));
   } catch (error) {
-    client.finish(failureStatus(message(error)));
+    client.finish(failureStatus(errorMessage(error)));
   } finally {
     session?.cleanup();
   }
@@ -37,7 +37,7 @@ async function runWithPipes(client: ExecSession, session: Session): Promise<numb
         await stdin.end();
       } catch (error) {
         // A command may close its stdin before the client has finished writing.
-        if ((error as NodeJS.ErrnoException).code !== "EPIPE") client.finish(failureStatus(message(error)));
+        if ((error as NodeJS.ErrnoException).code !== "EPIPE") client.finish(failureStatus(errorMessage(error)));
       }
     })();
   }

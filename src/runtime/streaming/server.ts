@@ -31,7 +31,7 @@ export const MAX_EXECS = 500;
 
 export class StreamingServer {
   readonly #log: Logger;
-  readonly #pending = new Map<string, { what: Pending; until: number }>();
+  readonly #pending = new Map<string, { session: Pending; expiresAt: number }>();
   #server: Server | undefined;
   #base = "";
   #runningExecs = 0;
@@ -78,13 +78,13 @@ export class StreamingServer {
     return this.#url({ kind: "portforward", request });
   }
 
-  #url(what: Pending): string {
+  #url(session: Pending): string {
     const now = performance.now();
-    for (const [token, { until }] of this.#pending) if (until < now) this.#pending.delete(token);
+    for (const [token, { expiresAt }] of this.#pending) if (expiresAt < now) this.#pending.delete(token);
     if (this.#pending.size >= MAX_PENDING) throw new RpcError(Code.ResourceExhausted, "maximum number of in-flight requests exceeded");
     const token = randomBytes(24).toString("base64url");
-    this.#pending.set(token, { what, until: now + TOKEN_TTL });
-    return `${this.#base}/${what.kind}/${token}`;
+    this.#pending.set(token, { session, expiresAt: now + TOKEN_TTL });
+    return `${this.#base}/${session.kind}/${token}`;
   }
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
@@ -93,27 +93,27 @@ export class StreamingServer {
     this.#pending.delete(token);
     const upgrade = { request, socket, head };
     const { acceptExec, acceptPortForward, rejectUpgrade } = await import("../../rpc/remotecommand/mod.ts");
-    if (pending === undefined || pending.until < performance.now() || pending.what.kind !== kind) {
+    if (pending === undefined || pending.expiresAt < performance.now() || pending.session.kind !== kind) {
       rejectUpgrade(upgrade, 404, "no such session, or it has expired");
       return;
     }
-    const { what } = pending;
-    if (what.kind === "portforward") {
+    const { session } = pending;
+    if (session.kind === "portforward") {
       const { servePortForward } = await import("./port-forward.ts");
-      return await servePortForward(upgrade, what.request, acceptPortForward);
+      return await servePortForward(upgrade, session.request, acceptPortForward);
     }
-    const { stdin, stdout, stderr, tty } = what.request;
+    const { stdin, stdout, stderr, tty } = session.request;
     const accept = () => acceptExec(upgrade, { stdin, stdout, stderr: stderr && !tty, tty });
-    if (what.kind === "attach") {
+    if (session.kind === "attach") {
       const client = await accept();
-      return client && (await import("./attach.ts")).serveAttach(client, what.request);
+      return client && (await import("./attach.ts")).serveAttach(client, session.request);
     }
     if (this.#runningExecs >= MAX_EXECS) return rejectUpgrade(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
     this.#runningExecs++;
     // A command that outlives its client must not count toward the limit.
     try {
       const client = await accept();
-      if (client) await unlessAborted((await import("./exec.ts")).serveExec(client, what.request), client.signal).catch(() => undefined);
+      if (client) await unlessAborted((await import("./exec.ts")).serveExec(client, session.request), client.signal).catch(() => undefined);
     } finally {
       this.#runningExecs--;
     }

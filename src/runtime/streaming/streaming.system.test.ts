@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { dialExec, dialPortForward, type ExecStreams, exitCode, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import { containers, lacks } from "../../testing/needs.ts";
 import { TestHost } from "../testing/host.ts";
-import { ended, logOf, runPod, startContainer, until } from "../testing/pods.ts";
+import { logOf, runPod, startContainer, until, waitForExit } from "../testing/pods.ts";
 
 const utf8 = new TextEncoder();
 async function all(stream: AsyncIterable<Uint8Array> | undefined): Promise<string> {
@@ -122,7 +122,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     session.stdin!.end();
     const [out, err, status] = await Promise.all([all(session.stdout), all(session.stderr), session.status]);
     expect([out, err, exitCode(status)]).toEqual(["got one\ngot err\nover\n", "oops\n", 0]);
-    expect((await ended(host, id)).exitCode).toBe(5);
+    expect((await waitForExit(host, id)).exitCode).toBe(5);
     // The order of lines between stdout and stderr is undefined.
     expect((await logOf(host, id)).split("\n").sort()).toEqual(["got err", "got one", "oops", "over"]);
   });
@@ -152,7 +152,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     const text = await all(session.stdout);
     expect(text).toContain("33 99");
     expect(text).toContain("<hi>");
-    await ended(host, id);
+    await waitForExit(host, id);
   });
 
   test("a failed terminal resize does not end the session", async () => {
@@ -166,7 +166,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     session.resize({ width: 99, height: 33 });
     session.stdin!.write(utf8.encode("hi\n"));
     expect(await all(session.stdout)).toContain("<hi>");
-    await ended(host, id);
+    await waitForExit(host, id);
   });
 
   test("port-forward reaches a listener on the pod's loopback, and says when there is none", async () => {

@@ -14,8 +14,8 @@ import { readArchive, unpackArchive } from "../images/archive.ts";
 import { compressionOfFile } from "../images/compression.ts";
 import { missingImageError } from "../images/errors.ts";
 import { digestHex, type ImageConfig, isIndex, isManifest } from "../images/oci.ts";
-import { forThisMachine } from "../images/platforms.ts";
-import { message } from "../model/errors.ts";
+import { selectPlatformManifest } from "../images/platforms.ts";
+import { errorMessage } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";
 import type { ImageTarget } from "./target.ts";
 
@@ -46,7 +46,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
         await ctr("import", isPlain && isNamedInIndex ? file : rewriteArchive(join(scratch, "plain.tar"), images));
         return images.flatMap(({ image }) => image.names.map(normalizeReference));
       } catch (error) {
-        throw new Error(`${file} can't be imported: ${message(error).replace(/^ctr .*: ctr: /s, "")}`, { cause: error });
+        throw new Error(`${file} can't be imported: ${errorMessage(error).replace(/^ctr .*: ctr: /s, "")}`, { cause: error });
       } finally {
         rmSync(scratch, { recursive: true, force: true });
       }
@@ -67,7 +67,7 @@ function takeFromLayout(layout: string, dir: string): ExportedImage {
   const read = (path: string) => JSON.parse(readFileSync(path, "utf8")) as unknown;
   let found: Index | Manifest = read(join(layout, "index.json")) as Index;
   while (isIndex(found)) {
-    const next = forThisMachine(found) ?? found.manifests[0];
+    const next = selectPlatformManifest(found) ?? found.manifests[0];
     if (next === undefined) throw new Error("the image has no manifest");
     found = read(blob(next.digest)) as Index | Manifest;
   }

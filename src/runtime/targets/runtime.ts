@@ -179,7 +179,7 @@ export async function localTarget(root: string): Promise<ImageTarget> {
     },
     transfers: async () => store.transfers.list(),
     async [Symbol.asyncDispose]() {
-      await store.settled();
+      await store.waitForSync();
       lock[Symbol.dispose]();
     },
   };

@@ -1,4 +1,4 @@
-import type { Base, ExportedImage, LayerFile } from "../build/archive.ts";
+import type { BaseImage, ExportedImage, LayerFile } from "../build/archive.ts";
 import type { Transfer } from "../images/transfers.ts";
 
 export interface ListedImage {
@@ -44,6 +44,6 @@ export interface NodeImages extends AsyncDisposable {
 /** The images of a node on this machine, in whichever runtime it uses. */
 export interface ImageTarget extends NodeImages {
   /** Returns an image as a base for FROM. `scratch` is a temporary directory. */
-  base(name: string, scratch: string): Promise<Base>;
+  base(name: string, scratch: string): Promise<BaseImage>;
   export(name: string, options: ExportOptions): Promise<ExportedImage>;
 }

@@ -55,7 +55,7 @@ export async function statusOf(host: TestHost, containerId: string): Promise<Con
 }
 
 /** Waits for a container's end. Rejects after 30 s. */
-export async function ended(host: TestHost, containerId: string): Promise<ContainerStatus> {
+export async function waitForExit(host: TestHost, containerId: string): Promise<ContainerStatus> {
   return await until(async () => {
     const status = await statusOf(host, containerId);
     return status.state === ContainerState.CONTAINER_EXITED ? status : undefined;

@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { getXattr, listXattrs } from "../../platform/ffi.ts";
-import { binary, bytesOf } from "../images/bytes.ts";
+import { bytesOf, toByteString } from "../images/bytes.ts";
 import type { EntryType } from "../images/tar-reader.ts";
-import { end, paddingOf, type TarHeader, tarHeader } from "../images/tar-writer.ts";
+import { endOfArchive, paddingOf, type TarHeader, tarHeader } from "../images/tar-writer.ts";
 
 export interface RandomEntry extends TarHeader {
   content?: Buffer;
@@ -17,10 +17,10 @@ export function rawTar(entries: readonly RandomEntry[]): Buffer {
     content,
     paddingOf(content.length),
   ]);
-  return Buffer.concat([...parts.flat(), end]);
+  return Buffer.concat([...parts.flat(), endOfArchive]);
 }
 
-const allNames = ["a", "b", "bin", "x y", "\xff\xfe", binary("ä"), "n".repeat(120)];
+const allNames = ["a", "b", "bin", "x y", "\xff\xfe", toByteString("ä"), "n".repeat(120)];
 const types: readonly EntryType[] = ["directory", "directory", "file", "file", "file", "symlink", "link", "fifo", "character-device"];
 
 /** Returns a path's parent directories. */
@@ -113,9 +113,9 @@ export function listing(root: string, untimed: ReadonlySet<string>): Record<stri
   const found: Record<string, string> = {};
   const inodes = new Map<bigint, string>();
   const visit = (at: string) => {
-    for (const name of (readdirSync(bytesOf(binary(root) + at), { encoding: "latin1" as BufferEncoding }) as string[]).sort()) {
+    for (const name of (readdirSync(bytesOf(toByteString(root) + at), { encoding: "latin1" as BufferEncoding }) as string[]).sort()) {
       const path = `${at}/${name}`;
-      const real = bytesOf(binary(root) + path);
+      const real = bytesOf(toByteString(root) + path);
       const s = lstatSync(real, { bigint: true, throwIfNoEntry: false });
       // overlayfs returns whiteouts from readdir in a non-merged directory.
       if (s === undefined) continue;

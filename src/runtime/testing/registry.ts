@@ -4,7 +4,7 @@ import { type Descriptor, digestOf, MediaType, type Platform } from "../../api/r
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { ociParts, tarOf } from "./archives.ts";
 
-export interface Received {
+export interface ReceivedRequest {
   readonly method: string;
   readonly url: URL;
   readonly headers: Headers;
@@ -16,10 +16,10 @@ export interface Received {
 }
 
 /** Returns a response in place of the registry's own, or undefined. */
-export type Intercept = (request: Received) => Response | undefined | Promise<Response | undefined>;
+export type Intercept = (request: ReceivedRequest) => Response | undefined | Promise<Response | undefined>;
 
 export class MockRegistry implements Disposable {
-  readonly requests: Received[] = [];
+  readonly requests: ReceivedRequest[] = [];
   /** Blobs and manifests by digest or tag. All repositories share them. */
   readonly content = new Map<string, Buffer>();
   intercept: Intercept = () => undefined;
@@ -67,7 +67,7 @@ export class MockRegistry implements Disposable {
   async #respond(request: Request): Promise<Response> {
     const url = new URL(request.url);
     const parts = url.pathname.split("/");
-    const received: Received = {
+    const received: ReceivedRequest = {
       method: request.method,
       url,
       headers: request.headers,

@@ -9,7 +9,7 @@ import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { executable } from "../../testing/executable.ts";
 import { lacks } from "../../testing/needs.ts";
-import { Collector } from "../../testing/store-contract.ts";
+import { WatchRecorder } from "../../testing/store-contract.ts";
 import { Store } from "../mod.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-way-out-"));
@@ -63,12 +63,12 @@ describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", (
       expect(plain(after)).toEqual(plain(before));
       expect(await hashOf(etcd.endpoint)).toEqual({ ...(await hashOf(ours)), header: expect.anything() });
 
-      const [fromOurs, fromTheirs] = [new Collector(), new Collector()];
+      const [fromOurs, fromTheirs] = [new WatchRecorder(), new WatchRecorder()];
       client.watch(all.key, { end: all.end, startRevision: 151 }, fromOurs);
       theirs.watch(all.key, { end: all.end, startRevision: 151 }, fromTheirs);
-      const sawLastEvent = (c: Collector) => c.seen.some((e) => text(e.kv.key) === "empty");
+      const sawLastEvent = (c: WatchRecorder) => c.seen.some((e) => text(e.kv.key) === "empty");
       for (const collector of [fromOurs, fromTheirs]) await collector.until(sawLastEvent, 20_000);
-      const eventLines = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
+      const eventLines = (c: WatchRecorder) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
       expect(eventLines(fromTheirs)).toEqual(eventLines(fromOurs));
       await expect(theirs.range(bytes("k1"), { revision: 140 })).rejects.toThrow("required revision has been compacted");
 

@@ -8,7 +8,7 @@ import type { RangeResult, StoreClient } from "../../client/etcd.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { executable } from "../../testing/executable.ts";
 import { lacks } from "../../testing/needs.ts";
-import { Collector } from "../../testing/store-contract.ts";
+import { WatchRecorder } from "../../testing/store-contract.ts";
 import { Store } from "../mod.ts";
 import { restoreSnapshot } from "./restore.ts";
 
@@ -51,11 +51,11 @@ async function fill(client: StoreClient): Promise<bigint> {
 }
 
 const sameHistory = async (a: StoreClient, b: StoreClient, from: number, last: string) => {
-  const collectors = [new Collector(), new Collector()] as const;
+  const collectors = [new WatchRecorder(), new WatchRecorder()] as const;
   for (const [i, client] of [a, b].entries()) client.watch(all.key, { end: all.end, startRevision: from }, collectors[i]!);
-  const sawLastEvent = (c: Collector) => c.seen.some((e) => e.type === "delete" && text(e.kv.key) === last);
+  const sawLastEvent = (c: WatchRecorder) => c.seen.some((e) => e.type === "delete" && text(e.kv.key) === last);
   for (const c of collectors) await c.until(sawLastEvent, 20_000);
-  const summary = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
+  const summary = (c: WatchRecorder) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
   expect(summary(collectors[1])).toEqual(summary(collectors[0]));
 };
 
@@ -167,10 +167,10 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
       const found = await client.range(all.key, { end: all.end });
       expect(found.revision).toBe(range.revision + 1_000_000);
       expect(plain(found)).toEqual(plain(range));
-      const watch = new Collector();
+      const watch = new WatchRecorder();
       client.watch(all.key, { end: all.end, startRevision: range.revision + 1 }, watch);
-      await watch.until((c) => c.end !== undefined, 20_000);
-      expect(watch.end!.compacted).toBe(found.revision);
+      await watch.until((c) => c.closeReason !== undefined, 20_000);
+      expect(watch.closeReason!.compacted).toBe(found.revision);
       expect((await client.txn([], [{ type: "put", key: bytes("next"), value: bytes("1") }])).revision).toBe(found.revision + 1);
     } finally {
       await store.stop();

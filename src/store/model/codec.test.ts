@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { damaged } from "../../testing/damaged.ts";
+import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
 import { PutInPlace } from "../mvcc/types.ts";
 import { decodeCommand, encodeCommand } from "./codec.ts";
@@ -28,7 +28,7 @@ test("a damaged command is quickly rejected or decoded as another", () => {
   const random = seeded();
   let refused = 0;
   for (let round = rounds(3000); round > 0; round--) {
-    const corrupted = damaged(encodeCommand(commands[round % commands.length]!), random);
+    const corrupted = corruptBytes(encodeCommand(commands[round % commands.length]!), random);
     const startedAt = performance.now();
     try {
       decodeCommand(corrupted);

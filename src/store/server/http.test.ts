@@ -7,7 +7,7 @@ import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { type Family, parseMetrics } from "../../testing/prometheus.ts";
-import { Collector } from "../../testing/store-contract.ts";
+import { WatchRecorder } from "../../testing/store-contract.ts";
 import { Store, type StoreOptions } from "../mod.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-http-"));
@@ -74,7 +74,7 @@ test.skipIf(lacks("etcd"))(
     const clients = [etcd.client(), new EtcdClient({ endpoints: [ours.address!] })];
     const endpoints = [etcd.endpoint, ours.address!];
     const before = await Promise.all(endpoints.map(metrics));
-    const collectors = clients.map(() => new Collector());
+    const collectors = clients.map(() => new WatchRecorder());
     const watches = clients.map((client, i) => client.watch(bytes("k"), { end: bytes("l") }, collectors[i]!));
     for (const [i, client] of clients.entries()) {
       await collectors[i]!.until((c) => c.createdAt !== undefined, 20_000);

@@ -13,7 +13,7 @@ import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
-import { Collector } from "../../testing/store-contract.ts";
+import { WatchRecorder } from "../../testing/store-contract.ts";
 import { Store, type StoreOptions } from "../mod.ts";
 import { serveHealth } from "./http.ts";
 
@@ -358,7 +358,7 @@ test("a client's watch survives a server restart, and fails over to another endp
   const client = new EtcdClient({ endpoints: [`unix://${join(dir, "nobody.sock")}`, server.address!] });
   try {
     const put = (v: string) => client.txn([], [{ type: "put", key: bytes("a"), value: bytes(v) }]);
-    const w = new Collector();
+    const w = new WatchRecorder();
     await put("1");
     const { id } = await client.leaseGrant(60);
     expect(await client.leaseKeepAlive(id)).toEqual({ ttl: 60 });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { Collector } from "../../testing/store-contract.ts";
+import { WatchRecorder } from "../../testing/store-contract.ts";
 import { Store } from "../mod.ts";
 import { MemberMetrics } from "../model/metrics.ts";
 import { StateMachine } from "../state/machine.ts";
@@ -43,7 +43,7 @@ test("repeated compactions each free their history", async () => {
 test("a watch gets events that are compacted in the same batch", async () => {
   await using store = await open();
   const { mvcc } = store.member.state;
-  const seen = new Collector();
+  const seen = new WatchRecorder();
   store.client.watch(bytes("k"), {}, seen);
   await store.put("0");
   await seen.until((s) => s.seen.length === 1);

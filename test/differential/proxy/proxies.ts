@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { plan } from "../../../src/gateway/core/plan.ts";
+import { buildPlan } from "../../../src/gateway/core/plan.ts";
 import { Balancer } from "../../../src/gateway/data/balancer.ts";
 import { Port } from "../../../src/gateway/data/port.ts";
 import { Router } from "../../../src/gateway/data/router.ts";
@@ -24,7 +24,7 @@ export async function startKubun(sites: readonly Site[], backends: readonly numb
       paths.map(({ path, pathType, backend }) => `${host} ${pathType} ${path} b${backend}`),
     ),
   );
-  const { frontends } = plan(snapshot({ ingresses, services: backends.map((_, i) => service(`b${i}`)) }));
+  const { frontends } = buildPlan(snapshot({ ingresses, services: backends.map((_, i) => service(`b${i}`)) }));
   const balancer = new Balancer((key) => [slice(backends[Number(key.at(-1))]!)]);
   const path = { balancer, telemetry: new Telemetry(false), trustedProxies: [], maxHeaderBytes: 65_536, clientTimeout: 60_000 };
   const port = new Port(path, new Router(frontends.filter(({ tls }) => !tls)), { tls: false });

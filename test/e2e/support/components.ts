@@ -9,9 +9,9 @@ import { type KeyPair, Pki } from "../../../src/cluster/certificates/pki.ts";
 import { writeKubeconfig } from "../../../src/cluster/kubeconfig/kubeconfig.ts";
 import { nodeAddress } from "../../../src/cluster/machine/address.ts";
 import { removeBridge } from "../../../src/cluster/machine/bridge.ts";
-import { restoreMachine } from "../../../src/cluster/machine/machine.ts";
+import { restoreHostSettings } from "../../../src/cluster/machine/machine.ts";
 import { shareMounts } from "../../../src/cluster/machine/shared-mounts.ts";
-import { forwarding, setSysctl } from "../../../src/cluster/machine/sysctls.ts";
+import { forwardingSysctlsV4, setSysctl } from "../../../src/cluster/machine/sysctls.ts";
 import { removeAllPods } from "../../../src/kubelet/mod.ts";
 import { bridge, bridgePlugin, prepareBridge } from "../../../src/network/bridge.ts";
 import { writeCniConfig } from "../../../src/network/cni.ts";
@@ -163,7 +163,7 @@ export class ComponentCluster implements AsyncDisposable {
       if (name === "monitoring") this.#monitoring = pair;
     }
     shareMounts();
-    for (const [key, value] of Object.entries({ ...forwarding, ...bridge.sysctls })) setSysctl(key, value);
+    for (const [key, value] of Object.entries({ ...forwardingSysctlsV4, ...bridge.sysctls })) setSysctl(key, value);
     const node = { clusterId: this.id, podCidr: this.podCidr, clusterPodCidr: this.podCidr, ipamDir: join(this.dir, "ipam") };
     await prepareBridge(node);
     writeCniConfig(join(this.dir, "net.d"), [bridgePlugin(node)]);
@@ -260,7 +260,7 @@ export class ComponentCluster implements AsyncDisposable {
     // On a busy machine, a killed process is slow to leave its cgroup.
     await step(() => removeCgroup(this.cgroup, 20_000));
     for (const dir of [this.runDir, this.dir]) await step(() => rmSync(dir, { recursive: true, force: true }));
-    await step(restoreMachine);
+    await step(restoreHostSettings);
     if (failures.length > 0) throw new Error(`the cluster left something behind:\n${failures.join("\n")}`, { cause: failures[0] });
   }
 }

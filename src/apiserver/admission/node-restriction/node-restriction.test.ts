@@ -8,7 +8,7 @@ import { MirrorPods, staticPod } from "../../../kubelet/config/static-pods.ts";
 import { TokenManager } from "../../../kubelet/config/tokens.ts";
 import type { Cri } from "../../../kubelet/cri/client.ts";
 import { NodeAgent } from "../../../kubelet/node/agent.ts";
-import { machine } from "../../../kubelet/node/machine.ts";
+import { readMachineInfo } from "../../../kubelet/node/machine.ts";
 import { StatusManager } from "../../../kubelet/pod/status-manager.ts";
 import { logger } from "../../../platform/log.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
@@ -47,7 +47,7 @@ beforeAll(async () => {
   };
   [ownPod, other] = [await pod("mine", "one", "robot", "mine"), await pod("other", "two", "foreign", "foreign")];
   agent = new NodeAgent({
-    ...{ transport: one, cri, log, machine: machine(), name: "one", ips: ["192.0.2.1"], labels: {}, taints: [], register: true },
+    ...{ transport: one, cri, log, machine: readMachineInfo(), name: "one", ips: ["192.0.2.1"], labels: {}, taints: [], register: true },
     ...{
       events: { event() {} },
       maxPods: 110,
@@ -55,10 +55,10 @@ beforeAll(async () => {
       port: () => 10_250,
       runtimeVersion: "test://1",
       allocatable: {},
-      pressure: () => [],
+      pressureConditions: () => [],
       devices: () => ({ capacity: {}, allocatable: {} }),
       volumesInUse: async () => [],
-      problems: () => [],
+      notReadyReasons: () => [],
     },
   });
   await agent.start();
@@ -129,7 +129,7 @@ test("a kubelet stops reporting a pod that was recreated on another node", async
   const statuses = new StatusManager(one, log);
   const before = { ...other, metadata: { ...other.metadata, uid: "of the one before" }, spec: { ...other.spec, nodeName: "one" } };
   statuses.set(before, { phase: "Failed" });
-  await statuses.flushed("of the one before");
+  await statuses.waitForFlush("of the one before");
   await statuses.stop();
   expect((await s.call("GET", "/api/v1/namespaces/team/pods/other")).body.status.phase).toBe("Pending");
 });

@@ -4,7 +4,7 @@ import { type BfdInterface, defaultTimers } from "../../bfd/interfaces.ts";
 import { matches } from "../../felix/model/selector.ts";
 import { parseSelector } from "../../felix/model/selector-text.ts";
 import type { BgpNode } from "./node.ts";
-import type { Problems } from "./problems.ts";
+import type { ConfigWarnings } from "./problems.ts";
 import type { BfdConfiguration } from "./resources.ts";
 
 type Fields = NonNullable<NonNullable<BfdConfiguration["spec"]>["interfaces"]>[number];
@@ -32,11 +32,11 @@ function interfaceOf(fields: Fields): BfdInterface {
 }
 
 /** Returns the interfaces of all configurations that select the node, ordered by configuration name. */
-export const bfdInterfaces = (configurations: readonly BfdConfiguration[], self: BgpNode, problems: Problems): BfdInterface[] =>
+export const bfdInterfaces = (configurations: readonly BfdConfiguration[], self: BgpNode, problems: ConfigWarnings): BfdInterface[] =>
   configurations
     .toSorted((a, b) => ((a.metadata?.name ?? "") < (b.metadata?.name ?? "") ? -1 : 1))
     .flatMap(({ metadata, spec }) =>
-      problems.orSkip(`BFDConfiguration ${metadata?.name}`, () =>
+      problems.skipOnError(`BFDConfiguration ${metadata?.name}`, () =>
         matches(parseSelector(spec?.nodeSelector ?? ""), [self.labels]) ? (spec?.interfaces ?? []).map(interfaceOf) : [],
       ),
     )

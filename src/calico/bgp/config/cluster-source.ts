@@ -4,7 +4,7 @@ import { InformerFactory } from "../../../client/informer.ts";
 import { type Collection, collection, endpointSlices, nodes, secrets, services } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { type Clock, realClock } from "../../../platform/time/clock.ts";
-import { followServed } from "../../model/served-kinds.ts";
+import { watchServedKinds } from "../../model/served-kinds.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 import type { ResourceSource } from "./source.ts";
 
@@ -48,9 +48,9 @@ export class ClusterSource implements ResourceSource {
     this.#watch("nodes", nodes);
     const keyOf = (watchedCollection: Collection) =>
       (Object.keys(calicoCollections) as (keyof Resources)[]).find((key) => calicoCollections[key] === watchedCollection)!;
-    const crdsSynced = followServed(this.#informers, Object.values(calicoCollections), {
-      served: (watchedCollection) => this.#watch(keyOf(watchedCollection), watchedCollection),
-      gone: (watchedCollection) => {
+    const crdsSynced = watchServedKinds(this.#informers, Object.values(calicoCollections), {
+      onServed: (watchedCollection) => this.#watch(keyOf(watchedCollection), watchedCollection),
+      onRemoved: (watchedCollection) => {
         this.#watched.delete(keyOf(watchedCollection));
         void this.#informers.drop(watchedCollection);
         this.#scheduleUpdate();

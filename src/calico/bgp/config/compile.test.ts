@@ -22,7 +22,8 @@ const of = (name: string, ...items: object[]) => compile(parseResources(items.ma
 /** Describes each of a node's peers in a line such as "Mesh_10_0_0_2 64512 waits". */
 const peersOf = (name: string, ...items: object[]) =>
   of(name, ...items).speaker.neighbors.map(
-    (n) => `${n.name} ${n.remoteAs}${n.passive ? " waits" : ""}${n.client ? " client" : ""}${n.localAs ? ` as ${n.localAs}` : ""}`,
+    (n) =>
+      `${n.name} ${n.remoteAs}${n.passive ? " waits" : ""}${n.isReflectorClient ? " client" : ""}${n.localAs ? ` as ${n.localAs}` : ""}`,
   );
 
 describe("peers of a node", () => {
@@ -160,7 +161,7 @@ test("only pools and Service ranges are exported, unless a filter says otherwise
   const attributes = { origin: 0, asPath: [], nextHop: new Uint8Array(0) };
   const verdict = (third: number, second = 1) => {
     const network = { family: "IPv4" as const, base: BigInt((10 << 24) | (second << 16) | (third << 8)), prefix: 26 };
-    const result = neighbor!.export[0].verdict({ network, attributes, internal: false, fromPeer: true, links: [], priority: 1024 });
+    const result = neighbor!.export[0].evaluate({ network, attributes, internal: false, fromPeer: true, links: [], priority: 1024 });
     return result === null ? "no" : result?.communities ? "tagged" : "yes";
   };
   expect([verdict(5), verdict(5, 2), verdict(1, 9), verdict(2, 9)]).toEqual(["yes", "no", "tagged", "no"]);
@@ -171,7 +172,7 @@ test("routes into pools that Felix programs are not installed", () => {
     calico("IPPool", "plain", { cidr: "10.1.0.0/16" }),
     calico("IPPool", "vxlan", { cidr: "10.2.0.0/16", vxlanMode: "CrossSubnet" }),
   ];
-  const left = (...overrides: object[]) => of("n1", node(1), ...pools, ...overrides).speaker.others.map(formatNetwork);
+  const left = (...overrides: object[]) => of("n1", node(1), ...pools, ...overrides).speaker.fibExcludedCidrs.map(formatNetwork);
   expect([left(), left(calico("BGPConfiguration", "default", { programClusterRoutes: "Disabled" }))]).toEqual([
     ["10.2.0.0/16"],
     ["10.1.0.0/16", "10.2.0.0/16"],

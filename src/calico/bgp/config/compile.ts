@@ -6,14 +6,14 @@ import { type Family, families } from "../model/family.ts";
 import { Filter, type Rule } from "../policy/filter.ts";
 import type { NeighborConfig, SpeakerConfig, Transport } from "../speaker/config.ts";
 import { bfdInterfaces } from "./bfd.ts";
-import { defaultExport, noDefaultRoute, rulesOf } from "./filters.ts";
-import { type BgpNode, bgpNode, identifierFrom, identifierOf, parseAs } from "./node.ts";
-import { type Peering, peerings } from "./peers.ts";
-import { Problems } from "./problems.ts";
+import { defaultExportRules, rejectDefaultRoute, rulesOf } from "./filters.ts";
+import { type BgpNode, bgpNode, parseAs, parseIdentifier, routerIdFromName } from "./node.ts";
+import { computePeerings, type Peering } from "./peers.ts";
+import { ConfigWarnings } from "./problems.ts";
 import type { BgpConfiguration, IpPool, Password, Resources } from "./resources.ts";
-import { ownRoutes, serviceNetworks } from "./routes.ts";
+import { originatedRoutes, serviceNetworks } from "./routes.ts";
 
-export interface Compiled {
+export interface CompiledConfig {
   speaker: SpeakerConfig;
   transports: Map<string, Transport>;
   pools: Network[];
@@ -59,8 +59,8 @@ function configurationFor(configurations: readonly BgpConfiguration[], node: str
 }
 
 /** Throws if the node does not exist, or if it or the global configuration is invalid. */
-export function compile(resources: Resources, nodeName: string, { defaults = {}, podCidrs = true }: CompileOptions = {}): Compiled {
-  const problems = new Problems();
+export function compile(resources: Resources, nodeName: string, { defaults = {}, podCidrs = true }: CompileOptions = {}): CompiledConfig {
+  const problems = new ConfigWarnings();
   const configuration = configurationFor(resources.configurations, nodeName, defaults);
   const { spec = {} } = configuration;
   const as = spec.asNumber ? parseAs(spec.asNumber) : DEFAULT_AS;
@@ -68,7 +68,7 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   if (!localNode) throw new RangeError(`node ${JSON.stringify(nodeName)} not found`);
   const self = { ...bgpNode(localNode, as), ...(podCidrs ? {} : { podCidrs: [] }) };
   const others = resources.nodes.filter((node) => node !== localNode);
-  const nodes = [self, ...others.flatMap((node) => problems.orSkip(`Node ${node.metadata?.name}`, () => bgpNode(node, as)))];
+  const nodes = [self, ...others.flatMap((node) => problems.skipOnError(`Node ${node.metadata?.name}`, () => bgpNode(node, as)))];
   for (const field of unsupported.configuration) if (spec[field]) problems.add(`BGPConfiguration: ${field} is not supported`);
   if (!/^(info)?$/i.test(spec.logSeverityScreen ?? ""))
     problems.add("BGPConfiguration: logSeverityScreen has no effect: use -v to set the log verbosity");
@@ -80,8 +80,8 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
     return !field;
   });
   const bfd = bfdInterfaces(resources.bfdConfigurations, self, problems);
-  const neighbors = peerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
-    problems.orSkip(peering.name, () => ({
+  const neighbors = computePeerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
+    problems.skipOnError(peering.name, () => ({
       transport: {
         ...transport(peering, resources),
         ...(peering.peer?.failureDetectionMode === "BFDIfDirectlyConnected" ? { bfd } : {}),
@@ -90,12 +90,12 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
     })),
   );
   const [ipv4, ipv6] = self.addresses;
-  const identifier = ipv4 ? Number(ipv4.value) : identifierFrom(self.name);
+  const identifier = ipv4 ? Number(ipv4.value) : routerIdFromName(self.name);
   return {
     speaker: {
-      others: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
-      ...{ as: self.as, identifier, clusterId: self.clusterId ? identifierOf(self.clusterId) : identifier },
-      ...{ neighbors: neighbors.map(({ config }) => config), routes: ownRoutes(resources, self, configuration) },
+      fibExcludedCidrs: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
+      ...{ as: self.as, identifier, clusterId: self.clusterId ? parseIdentifier(self.clusterId) : identifier },
+      ...{ neighbors: neighbors.map(({ config }) => config), routes: originatedRoutes(resources, self, configuration) },
       addresses: [ipv4 && bytesOf(ipv4), ipv6 && bytesOf(ipv6)],
       priority: [spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY, spec.ipv6NormalRoutePriority ?? DEFAULT_PRIORITY],
       maxPaths: MAX_PATHS,
@@ -136,8 +136,8 @@ function policies(
       (family) => new Filter([...named.flatMap((f) => rulesOf(f, family, direction)), ...defaultRules(family)]),
     ) as unknown as readonly [Filter, Filter];
   return {
-    import: policy("import", (family) => [noDefaultRoute(family)]),
-    export: policy("export", (family) => defaultExport(family, pools, ranges)),
+    import: policy("import", (family) => [rejectDefaultRoute(family)]),
+    export: policy("export", (family) => defaultExportRules(family, pools, ranges)),
   };
 }
 
@@ -153,14 +153,14 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
     ...(peer.keepaliveTime ? { keepaliveTime: milliseconds(peer.keepaliveTime) } : {}),
     restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART_TIME,
     // A reflector's clients are its iBGP peers, except for reflectors with the same cluster ID.
-    client: self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
+    isReflectorClient: self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
     nextHop: nextHop.toLowerCase() as "auto" | "self" | "keep",
     ...{ allowedLocalAs: peer.numAllowedLocalASNumbers ?? 0, addPaths: true },
   };
 }
 
 /** Returns the pools whose routes Felix programs: VXLAN pools, and those selected by `programClusterRoutes`. */
-function poolsRoutedByFelix(pools: readonly IpPool[], programClusterRoutes: string | undefined, problems: Problems): Network[] {
+function poolsRoutedByFelix(pools: readonly IpPool[], programClusterRoutes: string | undefined, problems: ConfigWarnings): Network[] {
   const isOn = (mode: string | undefined) => mode === "Always" || mode === "CrossSubnet";
   return pools.flatMap(({ metadata, spec = {} }) => {
     const isIpip = isOn(spec.ipipMode);

@@ -1,6 +1,6 @@
 // Converts BGPFilters and the default policies to filter rules.
 import { addressBits, type Network, parseNetwork } from "../../../api/rules/ip.ts";
-import { type Family, IPV4, names } from "../model/family.ts";
+import { type Family, familyNames, IPV4 } from "../model/family.ts";
 import type { CommunityValue, Operation, Rule } from "../policy/filter.ts";
 import { parseAs } from "./node.ts";
 import type { BgpConfiguration, BgpFilter, FilterRule, IpPool } from "./resources.ts";
@@ -50,16 +50,16 @@ const rangeRule = (range: Network, accept: boolean): Rule => ({
   operations: [],
 });
 
-const hasFamily = (family: Family) => (network: Network) => network.family === names[family];
+const hasFamily = (family: Family) => (network: Network) => network.family === familyNames[family];
 
 /** Rejects a peer's default route. */
-export const noDefaultRoute = (family: Family): Rule => {
+export const rejectDefaultRoute = (family: Family): Rule => {
   const range = parseNetwork(family === IPV4 ? "0.0.0.0/0" : "::/0");
   return { accept: false, network: { range, operator: "Equal", lengths: [0, 0] }, operations: [] };
 };
 
 /** By default, only pools and Service ranges are exported. If there are no IP pools, all routes are exported. */
-export function defaultExport(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
+export function defaultExportRules(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
   const familyPools = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))
     .filter(({ range }) => hasFamily(family)(range));

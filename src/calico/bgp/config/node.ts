@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { type Address, formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { isSimulatedAddress } from "../../../api/rules/simulated.ts";
-import { byName, type Family, IPV4, IPV6 } from "../model/family.ts";
+import { type Family, familyByName, IPV4, IPV6 } from "../model/family.ts";
 
 const PREFIX = "projectcalico.org/";
 
@@ -34,9 +34,9 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
     .map((a) => parseAddress(a.address ?? ""));
   const addressOf = (family: Family) => {
     const annotation = annotations[`${PREFIX}IPv${family === IPV4 ? 4 : 6}Address`];
-    if (annotation === undefined) return internal.find((a) => a && byName(a.family) === family);
+    if (annotation === undefined) return internal.find((a) => a && familyByName(a.family) === family);
     const address = parseAddress(annotation.split("/")[0]!);
-    if (!address || byName(address.family) !== family) throw new RangeError(`invalid address ${JSON.stringify(annotation)}`);
+    if (!address || familyByName(address.family) !== family) throw new RangeError(`invalid address ${JSON.stringify(annotation)}`);
     return address;
   };
   const as = annotations[`${PREFIX}ASNumber`];
@@ -51,14 +51,14 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
 }
 
 /** Converts an IPv4 address to a 32-bit identifier. Throws a RangeError. */
-export function identifierOf(text: string): number {
+export function parseIdentifier(text: string): number {
   const address = parseAddress(text);
   if (address?.family !== "IPv4") throw new RangeError(`${JSON.stringify(text)} is not an IPv4 address`);
   return Number(address.value);
 }
 
 /** Derives a router ID from the node's name (FNV-1a), for nodes without an IPv4 address. */
-export function identifierFrom(name: string): number {
+export function routerIdFromName(name: string): number {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(name)) hash = Math.imul(hash ^ byte, 0x01000193);
   return hash >>> 0 || 1;

@@ -2,9 +2,9 @@
 import { type Address, bytesOf, parseAddress } from "../../../api/rules/ip.ts";
 import { matches } from "../../felix/model/selector.ts";
 import { parseSelector } from "../../felix/model/selector-text.ts";
-import { type Family, families, IPV4, IPV6, names } from "../model/family.ts";
+import { type Family, families, familyNames, IPV4, IPV6 } from "../model/family.ts";
 import { type BgpNode, parseAs, textOf } from "./node.ts";
-import type { Problems } from "./problems.ts";
+import type { ConfigWarnings } from "./problems.ts";
 import type { BgpConfiguration, BgpPeer, Password } from "./resources.ts";
 
 export interface Peering {
@@ -40,18 +40,18 @@ export function parseEndpoint(text: string): { address: Address; port?: number }
 const nameOf = (kind: "Mesh" | "Global" | "Node", address: Address, port?: number) =>
   `${kind}_${textOf(address).replace(/[.:]/g, "_")}${port === undefined ? "" : `_port_${port}`}`;
 
-export interface Cluster {
+export interface PeeringContext {
   self: BgpNode;
   nodes: readonly BgpNode[];
   configuration: BgpConfiguration;
   peers: readonly BgpPeer[];
-  problems: Problems;
+  problems: ConfigWarnings;
   /** Returns a node's BGP port. */
   portOf(node: BgpNode): number;
 }
 
 /** A session carries routes of its own address family. An IPv6 session also carries IPv4 if either end has no IPv4 address (RFC 8950). */
-const familiesOver = (family: Family, self: BgpNode, other?: BgpNode): readonly Family[] =>
+const sessionFamilies = (family: Family, self: BgpNode, other?: BgpNode): readonly Family[] =>
   family === IPV6 && (!self.addresses[IPV4] || (other && !other.addresses[IPV4])) ? families : [family];
 
 /** Returns a peering for each family in which both nodes have an address. */
@@ -63,7 +63,7 @@ function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "N
       {
         ...{
           name: nameOf(kind, other),
-          families: familiesOver(family, self, node),
+          families: sessionFamilies(family, self, node),
           address: bytesOf(other),
           port,
           source: bytesOf(localAddress),
@@ -78,7 +78,7 @@ function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "N
 }
 
 /** Route reflectors are not part of the mesh. Their clients peer with them explicitly. */
-function mesh({ self, nodes, configuration: { spec = {} }, portOf }: Cluster): Peering[] {
+function mesh({ self, nodes, configuration: { spec = {} }, portOf }: PeeringContext): Peering[] {
   if (spec.nodeToNodeMeshEnabled === false || self.clusterId) return [];
   return nodes
     .filter((node) => node.name !== self.name && !node.clusterId)
@@ -89,11 +89,11 @@ function mesh({ self, nodes, configuration: { spec = {} }, portOf }: Cluster): P
 const appliesTo = ({ spec = {} }: BgpPeer, node: BgpNode) =>
   spec.node ? spec.node === node.name : spec.nodeSelector ? selects(spec.nodeSelector, node) : true;
 
-function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
+function fromPeer(peer: BgpPeer, cluster: PeeringContext): Peering[] {
   const { self, nodes, portOf } = cluster;
   const { spec = {} } = peer;
   const kind = spec.node || spec.nodeSelector ? "Node" : "Global";
-  const rest = { ...(spec.password ? { password: spec.password } : {}), peer: spec };
+  const peerSettings = { ...(spec.password ? { password: spec.password } : {}), peer: spec };
   if (spec.peerSelector) {
     const others = nodes.filter((node) => node.name !== self.name);
     const selected = appliesTo(peer, self) ? others.filter((node) => selects(spec.peerSelector, node)) : [];
@@ -101,12 +101,12 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
     const reverse =
       spec.reversePeering !== "Manual" && selects(spec.peerSelector, self) ? others.filter((node) => appliesTo(peer, node)) : [];
     return [...new Set([...selected, ...reverse])].flatMap((node) =>
-      peeringsWith(self, node, kind, portOf(node)).map((p) => ({ ...p, ...rest })),
+      peeringsWith(self, node, kind, portOf(node)).map((p) => ({ ...p, ...peerSettings })),
     );
   }
   if (!spec.peerIP || !appliesTo(peer, self)) return [];
   const { address, port } = parseEndpoint(spec.peerIP);
-  const family: Family = names[0] === address.family ? 0 : 1;
+  const family: Family = familyNames[0] === address.family ? 0 : 1;
   const localAddress = self.addresses[family];
   if (localAddress?.value === address.value) return [];
   const node = nodes.find((n) => n.addresses[family]?.value === address.value);
@@ -114,24 +114,26 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
     {
       ...{
         name: nameOf(kind, address, port),
-        families: familiesOver(family, self, node),
+        families: sessionFamilies(family, self, node),
         address: bytesOf(address),
         port: port ?? (node ? portOf(node) : 179),
       },
       ...(localAddress && spec.sourceAddress !== "None" ? { source: bytesOf(localAddress) } : {}),
       as: spec.asNumber ? parseAs(spec.asNumber) : (node?.as ?? self.as),
       ...(node?.clusterId ? { clusterId: node.clusterId } : {}),
-      ...{ passive: false, ...rest },
+      ...{ passive: false, ...peerSettings },
     },
   ];
 }
 
 /** Returns a node's peerings. For one peer address, a node-specific BGPPeer overrides a global BGPPeer, which overrides the mesh. */
-export function peerings(cluster: Cluster): Peering[] {
+export function computePeerings(cluster: PeeringContext): Peering[] {
   const byAddress = new Map<string, Peering>();
   const found = [
     ...mesh(cluster),
-    ...cluster.peers.flatMap((peer) => cluster.problems.orSkip(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster)).flat()),
+    ...cluster.peers.flatMap((peer) =>
+      cluster.problems.skipOnError(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster)).flat(),
+    ),
   ];
   const order = ["Mesh", "Global", "Node"];
   const rank = ({ name }: Peering) => order.indexOf(name.split("_")[0]!);

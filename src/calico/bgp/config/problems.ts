@@ -1,5 +1,5 @@
 /** Collects configuration warnings, so that one invalid resource does not affect the others. */
-export class Problems {
+export class ConfigWarnings {
   readonly list: string[] = [];
 
   add(problem: string): void {
@@ -7,7 +7,7 @@ export class Problems {
   }
 
   /** Returns `[make()]`. If `make` throws, records the error as a warning and returns an empty array. */
-  orSkip<T>(what: string, make: () => T): T[] {
+  skipOnError<T>(what: string, make: () => T): T[] {
     try {
       return [make()];
     } catch (error) {

@@ -102,7 +102,7 @@ export interface Resources {
 }
 
 /** Maps each kind to the property of `Resources` that holds its objects. */
-export const listOf: Readonly<Record<string, keyof Resources>> = {
+export const resourceKeyByKind: Readonly<Record<string, keyof Resources>> = {
   Node: "nodes",
   BGPConfiguration: "configurations",
   BFDConfiguration: "bfdConfigurations",

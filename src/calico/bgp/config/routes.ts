@@ -1,7 +1,7 @@
 // Computes the routes that a node originates: its pod networks and Service addresses.
 import { addressBits, contains, formatNetwork, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import { Origin } from "../model/attributes.ts";
-import type { OwnRoute } from "../speaker/config.ts";
+import type { OriginatedRoute } from "../speaker/config.ts";
 import { communitiesFor } from "./filters.ts";
 import type { BgpNode } from "./node.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
@@ -27,13 +27,13 @@ const networks = (list: readonly { cidr?: string }[] | undefined): Network[] =>
 export interface ServiceNetworks {
   cluster: Network[];
   external: Network[];
-  balancer: Network[];
+  loadBalancer: Network[];
 }
 
 export const serviceNetworks = ({ spec = {} }: BgpConfiguration): ServiceNetworks => ({
   cluster: networks(spec.serviceClusterIPs),
   external: networks(spec.serviceExternalIPs),
-  balancer: networks(spec.serviceLoadBalancerIPs),
+  loadBalancer: networks(spec.serviceLoadBalancerIPs),
 });
 
 /**
@@ -54,7 +54,7 @@ const servicesWithLocalEndpoints = (node: BgpNode, { endpointSlices }: Pick<Reso
 
 /** Returns the addresses that are advertised as host routes, because externalTrafficPolicy is Local or their range is not aggregated. */
 function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNetworks, aggregates: boolean): string[] {
-  const served = servicesWithLocalEndpoints(node, resources);
+  const localServices = servicesWithLocalEndpoints(node, resources);
   return resources.services.flatMap((service) => {
     const { spec = {}, status } = service;
     const isLocal = spec.externalTrafficPolicy === "Local";
@@ -62,7 +62,7 @@ function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNe
       ...(isLocal ? [[ranges.cluster, spec.clusterIPs ?? [spec.clusterIP ?? ""]] as const] : []),
       [isLocal ? ranges.external : ranges.external.filter(isSingleAddress), spec.externalIPs ?? []] as const,
       [
-        isLocal || !aggregates ? ranges.balancer : ranges.balancer.filter(isSingleAddress),
+        isLocal || !aggregates ? ranges.loadBalancer : ranges.loadBalancer.filter(isSingleAddress),
         (status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip),
       ] as const,
     ];
@@ -72,23 +72,23 @@ function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNe
         return address && within.some((network) => contains(network, address));
       }),
     );
-    return texts.length > 0 && (!isLocal || served.has(keyOf(service.metadata?.namespace, service.metadata?.name))) ? texts : [];
+    return texts.length > 0 && (!isLocal || localServices.has(keyOf(service.metadata?.namespace, service.metadata?.name))) ? texts : [];
   });
 }
 
-export function ownRoutes(resources: Resources, node: BgpNode, configuration: BgpConfiguration): OwnRoute[] {
+export function originatedRoutes(resources: Resources, node: BgpNode, configuration: BgpConfiguration): OriginatedRoute[] {
   const ranges = serviceNetworks(configuration);
   const aggregates = configuration.spec?.serviceLoadBalancerAggregation !== "Disabled";
   const rangeRoutes = [
     ...ranges.cluster,
-    ...[...ranges.external, ...(aggregates ? ranges.balancer : [])].filter((range) => !isSingleAddress(range)),
+    ...[...ranges.external, ...(aggregates ? ranges.loadBalancer : [])].filter((range) => !isSingleAddress(range)),
   ];
   const hostRoutes = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
     return { family: address.family, base: address.value, prefix: addressBits(address.family) };
   });
   const services = EXCLUDE_FROM_LB_LABEL in node.labels ? [] : [...rangeRoutes, ...hostRoutes];
-  const found = new Map<string, OwnRoute>();
+  const found = new Map<string, OriginatedRoute>();
   const add = (network: Network, priority?: number) => {
     const communities = communitiesFor(network, configuration);
     const standard = communities.filter((c) => c.length === 2).map(([high = 0, low = 0]) => high * 65_536 + low);

@@ -8,12 +8,12 @@ const TIMEOUT = 5000;
 export function sendCommand(path: string, command: string): Promise<string[]> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(path);
-    const found: string[] = [];
+    const replyLines: string[] = [];
     let [text, hasGreeting] = ["", false];
     const end = (error?: Error) => {
       socket.destroy();
       if (error) reject(error);
-      else resolve(found);
+      else resolve(replyLines);
     };
     socket.setTimeout(TIMEOUT, () => end(new Error(`no response from ${path}`)));
     socket.once("error", end);
@@ -30,7 +30,7 @@ export function sendCommand(path: string, command: string): Promise<string[]> {
           socket.write(`${command}\n`);
         } else if (Number(code) >= 8000) return end(new Error(rest));
         else {
-          if (rest !== "") found.push(rest!);
+          if (rest !== "") replyLines.push(rest!);
           if (mark === " ") return end();
         }
       }

@@ -4,7 +4,7 @@ import type { Neighbor } from "../speaker/neighbor.ts";
 import type { Speaker } from "../speaker/speaker.ts";
 
 /** BIRD's reply codes. Codes from 8000 are errors. */
-export const Code = {
+export const ReplyCode = {
   status: 1000,
   protocol: 1002,
   details: 1006,
@@ -20,10 +20,10 @@ export const Code = {
 export interface ControlContext {
   speaker: Speaker;
   /** The Unix time, in milliseconds, that corresponds to 0 on the speaker's monotonic clock. */
-  epoch: number;
+  timeOrigin: number;
   now(): number;
   /** Schedules the speaker's pending work. */
-  changed(): void;
+  scheduleWork(): void;
   /** Returns the BFD sessions. */
   bfdSessions(): Iterable<BfdStatus>;
 }
@@ -37,8 +37,8 @@ export class CommandError extends Error {
   }
 }
 
-export const tables = ["master4", "master6"] as const;
-export const channels = ["ipv4", "ipv6"] as const;
+export const tableNames = ["master4", "master6"] as const;
+export const channelNames = ["ipv4", "ipv6"] as const;
 
 /** Returns the named neighbour, or all neighbours if the name is empty or "all". Throws CommandError for an unknown name. */
 export function findNeighbors({ speaker }: ControlContext, name = ""): Neighbor[] {

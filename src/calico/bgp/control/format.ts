@@ -1,10 +1,10 @@
 // Formats replies exactly like BIRD 2, so that birdc and other tools can parse them.
 import { formatAddress } from "../../../api/rules/ip.ts";
 import { type AsSegment, type Attributes, Segment } from "../model/attributes.ts";
-import { names } from "../model/family.ts";
+import { familyNames } from "../model/family.ts";
 import { DEFAULT_LOCAL_PREF } from "../rib/decision.ts";
 
-export interface Line {
+export interface ReplyLine {
   code: number;
   text: string;
 }
@@ -24,7 +24,7 @@ export function timeText(at: number, now: number, length = 12): string {
 
 export function addressText(bytes: Uint8Array): string {
   const value = bytes.subarray(0, 16).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-  return formatAddress({ family: bytes.length === 4 ? names[0]! : names[1]!, value });
+  return formatAddress({ family: bytes.length === 4 ? familyNames[0]! : familyNames[1]!, value });
 }
 
 /** Formats a 32-bit identifier, such as a router ID, as an IPv4 address. */

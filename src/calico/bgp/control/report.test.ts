@@ -13,9 +13,9 @@ test("a node reports the requested classes: agent, peers and routes", () => {
   network.run(5000);
   const context = {
     speaker: a!.speaker,
-    epoch: Date.UTC(2026, 0, 1),
+    timeOrigin: Date.UTC(2026, 0, 1),
     now: () => Date.UTC(2026, 0, 1) + network.now,
-    changed: () => {},
+    scheduleWork: () => {},
     bfdSessions: () => [],
   };
   const all = nodeReport(context, ["Agent", "BGP", "Routes"]);

@@ -10,25 +10,25 @@ const types = { Mesh: "NodeMesh", Node: "NodePeer", Global: "GlobalPeer" } as co
 const typeOf = ({ config }: Neighbor) => types[config.name.split("_")[0] as keyof typeof types] ?? "GlobalPeer";
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 19)}Z`;
 
-const peersOf = ({ speaker, epoch }: ControlContext, width: 4 | 16): PeerStatus[] =>
+const peersOf = ({ speaker, timeOrigin }: ControlContext, width: 4 | 16): PeerStatus[] =>
   [...speaker.neighbors]
     .filter(({ config }) => config.address.length === width)
     .map((neighbor) => ({
       ...{ peerIP: addressText(neighbor.config.address), type: typeOf(neighbor), state: neighbor.peer.state },
-      since: timeOf(epoch + neighbor.since),
+      since: timeOf(timeOrigin + neighbor.since),
     }));
 
 function routesOf({ speaker }: ControlContext, family: Family): RouteStatus[] {
   const rib = speaker.ribs[family];
   const { prefixes, paths } = rib;
   const found: RouteStatus[] = [];
-  for (let prefix = 1; prefix < prefixes.end; prefix++) {
+  for (let prefix = 1; prefix < prefixes.idLimit; prefix++) {
     const best = rib.bestOf(prefix);
     for (const path of rib.pathsTo(prefix)) {
-      const id = paths.accepted[path]!;
+      const id = paths.acceptedAttributes[path]!;
       if (id === 0) continue;
       const source = speaker.sourceOf(paths.source[path]!);
-      const [gateway] = speaker.attributes.hopOf(id).gateways ?? [];
+      const [gateway] = speaker.attributes.nextHopOf(id).gateways ?? [];
       found.push({
         type: path === best ? "FIB" : "RIB",
         destination: prefixes.textOf(prefix),
@@ -44,13 +44,13 @@ function routesOf({ speaker }: ControlContext, family: Family): RouteStatus[] {
 }
 
 export function nodeReport(context: ControlContext, classes: readonly ReportClass[]): NodeReport {
-  const { speaker, epoch } = context;
+  const { speaker, timeOrigin } = context;
   const [peersV4, peersV6] = [peersOf(context, 4), peersOf(context, 16)];
   const established = (peers: readonly PeerStatus[]) => peers.filter(({ state }) => state === "Established").length;
   // One speaker holds the routes of both IP families.
   const agent: AgentStatus = {
     state: speaker.isRestarting ? "NotReady" : "Ready",
-    ...{ version: `kubun ${VERSION}`, routerID: identifierText(speaker.identifier), lastBootTime: timeOf(epoch) },
+    ...{ version: `kubun ${VERSION}`, routerID: identifierText(speaker.identifier), lastBootTime: timeOf(timeOrigin) },
   };
   const bgp = {
     ...{ numberEstablishedV4: established(peersV4), numberNotEstablishedV4: peersV4.length - established(peersV4) },

@@ -5,15 +5,15 @@ import { dirname } from "node:path";
 import { VERSION } from "../../../platform/version.ts";
 import { runCommand } from "./commands.ts";
 import type { ControlContext } from "./context.ts";
-import type { Line } from "./format.ts";
+import type { ReplyLine } from "./format.ts";
 
 const MAX_COMMAND_LENGTH = 4096;
 
 const code = (n: number) => String(n).padStart(4, "0");
 
 /** Adds BIRD's line prefixes. A "-" after the code means that more lines follow. */
-export function* encodeLines(lines: Iterable<Line>): Generator<string> {
-  let before: Line | undefined;
+export function* encodeLines(lines: Iterable<ReplyLine>): Generator<string> {
+  let before: ReplyLine | undefined;
   for (const line of lines) {
     if (before) yield `${code(before.code)}-${before.text}\n`;
     before = line;
@@ -24,7 +24,7 @@ export function* encodeLines(lines: Iterable<Line>): Generator<string> {
 /** Rejects if another process is listening on the path. */
 export async function serveControl(path: string, context: ControlContext): Promise<{ close(): Promise<void> }> {
   mkdirSync(dirname(path), { recursive: true });
-  if (await isServed(path)) throw new Error(`another daemon is listening on ${path}`);
+  if (await hasListener(path)) throw new Error(`another daemon is listening on ${path}`);
   rmSync(path, { force: true });
   const clients = new Set<Socket>();
   const server: Server = createServer((socket) => {
@@ -67,7 +67,7 @@ async function reply(socket: Socket, lines: Iterable<string>): Promise<void> {
   socket.write(chunk.join(""));
 }
 
-const isServed = (path: string) =>
+const hasListener = (path: string) =>
   new Promise<boolean>((resolve) => {
     const socket = createConnection(path);
     socket.once("connect", () => {

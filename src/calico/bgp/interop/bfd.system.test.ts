@@ -94,6 +94,6 @@ router bgp 64512
       () => ours.birdc("show status"),
       (t) => t.includes("up and running"),
     );
-    expect(await ping.lost()).toBe(0);
+    expect(await ping.stopAndCountLost()).toBe(0);
   }, 60_000);
 });

@@ -151,7 +151,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
       () => ours.log("kubun"),
       (t) => (t.match(/session established/g) ?? []).length === 4,
     );
-    expect(await ping.lost()).toBe(0);
+    expect(await ping.stopAndCountLost()).toBe(0);
   }, 60_000);
 
   test("we restart without a lost packet", async () => {
@@ -164,7 +164,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
       () => ours.birdc("show status"),
       (t) => t.includes("up and running"),
     );
-    expect(await ping.lost()).toBe(0);
+    expect(await ping.stopAndCountLost()).toBe(0);
   }, 60_000);
 
   test("shutdown communications are sent and shown by both sides", async () => {

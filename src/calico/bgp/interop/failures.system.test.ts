@@ -52,7 +52,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
       await lab.link(`link set h${host.n} up`);
       await until(`a way by n${host.n}`, nextHops, listsAllServers);
     }
-    expect(await ping.looped()).toBe(false);
+    expect(await ping.sawTtlExceeded()).toBe(false);
     const silence = await ping.longestGap();
 
     // BGP alone would take its hold time, which is 90 s.

@@ -71,7 +71,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       (p) => p === "Node 1, Node 2",
     );
     for (const host of hosts) await until(`routes of n${host.n}`, () => routesOf(host), hasAll);
-    expect(await Promise.all(pings.map((p) => p.lost()))).toEqual([0, 0, 0]);
+    expect(await Promise.all(pings.map((p) => p.stopAndCountLost()))).toEqual([0, 0, 0]);
   }, 60_000);
 
   test("survive the loss of a reflector, and withdraw the routes of a dead node", async () => {
@@ -90,6 +90,6 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       (t) => !t.includes("10.1.0.0") && t.includes("10.4.0.0"),
       30,
     );
-    expect(await ping.lost()).toBe(0);
+    expect(await ping.stopAndCountLost()).toBe(0);
   }, 60_000);
 });

@@ -45,7 +45,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
       () => ours.run("ip", "route", "show", "10.2.0.0/24"),
       (t) => !listsBothHops(t) && t.includes(birds[1]!.addressV6),
     );
-    expect(await (await ours.ping("10.2.0.1")).lost()).toBe(0);
+    expect(await (await ours.ping("10.2.0.1")).stopAndCountLost()).toBe(0);
   });
 
   test("that become unreachable lose their routes until they return", async () => {

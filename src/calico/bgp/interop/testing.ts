@@ -25,9 +25,9 @@ export interface Ping {
   /** Returns the longest gap between two replies, in milliseconds. */
   longestGap(): Promise<number>;
   /** Whether any packet's TTL expired. */
-  looped(): Promise<boolean>;
+  sawTtlExceeded(): Promise<boolean>;
   /** Stops pinging, and returns the number of lost packets. */
-  lost(): Promise<number>;
+  stopAndCountLost(): Promise<number>;
 }
 
 export class Host {
@@ -124,7 +124,7 @@ export class Host {
     return this.spawn("gobgpd", ["gobgpd", "-f", this.write("gobgpd.toml", config)]);
   }
 
-  /** Pings an address 100 times a second until lost() is called. Resolves after the first reply. */
+  /** Pings an address 100 times a second until stopAndCountLost() is called. Resolves after the first reply. */
   async ping(to: string, from = `10.${this.n}.0.1`): Promise<Ping> {
     const name = `ping ${this.#children.size}`;
     const ping = this.spawn(name, ["ping", "-D", "-i", "0.01", "-I", from, to]);
@@ -136,8 +136,8 @@ export class Host {
         const times = Array.from((await this.log(name)).matchAll(/^\[([\d.]+)\] .* ttl/gm), ([, time]) => Number(time) * 1000);
         return Math.max(...times.slice(1).map((time, i) => time - times[i]!));
       },
-      looped: async () => (await this.log(name)).includes("Time to live exceeded"),
-      lost: async () => {
+      sawTtlExceeded: async () => (await this.log(name)).includes("Time to live exceeded"),
+      stopAndCountLost: async () => {
         // Wait for one more reply, to distinguish lost packets from pending ones.
         const before = (await replies()).length;
         await until("one more answer", replies, (found) => found.length > before);
@@ -156,7 +156,7 @@ export class Host {
     await child.exited;
   }
 
-  async end(): Promise<void> {
+  async killAll(): Promise<void> {
     await Promise.all([...this.#children.keys()].map((name) => this.kill(name)));
   }
 }
@@ -207,7 +207,7 @@ export class Lab implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const host of this.hosts) await host.end();
+    for (const host of this.hosts) await host.killAll();
     for (const namespace of [this.#name, ...this.hosts.map((h) => h.netns)]) await run(["ip", "netns", "delete", namespace]);
     if (!process.env.KUBUN_KEEP) rmSync(this.#dir, { recursive: true, force: true });
   }

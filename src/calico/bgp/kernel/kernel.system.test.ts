@@ -34,14 +34,14 @@ test.skipIf(lacks("root"))("routes of both families are added, changed and remov
     const [rib, fib] = [speaker.ribs[family], speaker.fibs[family]];
     const { network } = ownRoute(prefix);
     const place = { bytes: address(prefix.split("/")[0]!), at: 0, length: network.prefix };
-    rib.drop(1);
+    rib.removeRoutesFrom(1);
     for (const [i, hop] of hops.entries()) {
       const id = speaker.attributes.add({ origin: 0, asPath: [], nextHop: address(hop) });
       rib.announce(1, place, i, id, id, 0);
       speaker.attributes.release(id);
     }
-    for (const hop of speaker.attributes.hops.takeFresh()) speaker.resolved(hop, kernel.routeTo(hop.address)?.gateways, 0);
-    speaker.settle();
+    for (const hop of speaker.attributes.hops.takeUnresolved()) speaker.setGateways(hop, kernel.routeTo(hop.address)?.gateways, 0);
+    speaker.processChanges();
     const refused = kernel.apply(fib, rib.prefixes) ?? [];
     const listed = await ip(family === 0 ? "-4" : "-6", "route", "show", prefix);
     const [first = "", ...rest] = listed.trim().split("\n\t");
@@ -74,12 +74,12 @@ test.skipIf(lacks("root"))("routes of both families are added, changed and remov
 
 test.skipIf(lacks("root"))("other programs' changes are reported, and the speaker's own are not", async () => {
   using kernel = inNamespace("net", `/run/netns/${space}`, () => new Kernel(108));
-  using events = inNamespace("net", `/run/netns/${space}`, () => kernel.events());
+  using events = inNamespace("net", `/run/netns/${space}`, () => kernel.subscribeToRouteEvents());
   const speaker = new Speaker(speakerConfig("10.0.0.1", { routes: [ownRoute("10.7.0.0/16", { priority: 9 })] }), {
     now: () => 0,
     random: Math.random,
   });
-  speaker.settle();
+  speaker.processChanges();
   expect([kernel.apply(speaker.fibs[0], speaker.ribs[0].prefixes), events.changed()]).toEqual([[], false]);
   expect(await ip("route", "show", "10.7.0.0/16")).toContain("blackhole 10.7.0.0/16");
   await ip("route", "delete", "blackhole", "10.7.0.0/16");

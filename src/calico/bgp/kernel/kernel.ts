@@ -2,7 +2,7 @@
 import { contains, type Network, networkOf } from "../../../api/rules/ip.ts";
 import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
 import { RouteEvents } from "../../../platform/linux/route-events.ts";
-import { type Family, families, names } from "../model/family.ts";
+import { type Family, families, familyNames } from "../model/family.ts";
 import type { Fib, RouteChange, Target } from "../rib/fib.ts";
 import type { Gateway } from "../rib/hops.ts";
 import type { Prefixes } from "../rib/prefixes.ts";
@@ -45,7 +45,7 @@ export class Kernel implements Disposable {
   }
 
   /** Subscribes to other programs' route changes. */
-  events(): RouteEvents {
+  subscribeToRouteEvents(): RouteEvents {
     return new RouteEvents(this.#netlink.portId);
   }
 
@@ -82,13 +82,13 @@ export class Kernel implements Disposable {
   /** Returns the device routes to local pods, which other programs created. */
   podRoutes(within: readonly Network[]): Network[] {
     const found: Network[] = [];
-    for (const family of families.filter((f) => within.some((network) => network.family === names[f])))
+    for (const family of families.filter((f) => within.some((network) => network.family === familyNames[f])))
       for (const protocol of podRouteProtocols)
         this.#forEachRoute(
           family,
           ({ isUnicast, gateways, address, length }) => {
             const value = address.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-            const network = networkOf({ family: names[family]!, value }, length);
+            const network = networkOf({ family: familyNames[family]!, value }, length);
             const isPod = isUnicast && gateways.every((hop) => hop.gateway === undefined);
             if (isPod && within.some((n) => n.prefix <= length && contains(n, { family: n.family, value }) && n.family === network.family))
               found.push(network);
@@ -112,14 +112,14 @@ export class Kernel implements Disposable {
       const target = { priority, gateways: isBlackhole ? [] : gateways.map((hop) => this.#toGateway(hop, address)) };
       found.push({ prefix: prefixes.add(address, 0, length), target });
     });
-    const duplicates = fib.listed(found);
+    const duplicates = fib.loadKernelRoutes(found);
     this.#applyChanges(prefixes, duplicates);
     return duplicates.length;
   }
 
   /** Applies a batch of changes. Returns the rejected ones with their errno, or undefined if none were pending. */
   apply(fib: Fib, prefixes: Prefixes): { change: RouteChange; errno: number }[] | undefined {
-    const changes = fib.take(BATCH);
+    const changes = fib.takeChanges(BATCH);
     return changes.length === 0 ? undefined : this.#applyChanges(prefixes, changes);
   }
 

@@ -1,6 +1,6 @@
 // A route's path attributes. They are immutable, because many routes share them.
 
-export const Type = {
+export const AttributeType = {
   origin: 1,
   asPath: 2,
   nextHop: 3,
@@ -54,7 +54,7 @@ export interface Attributes {
   readonly originatorId?: number;
   readonly clusterList?: readonly number[];
   /** Sorted by type. */
-  readonly others?: readonly OpaqueAttribute[];
+  readonly unrecognized?: readonly OpaqueAttribute[];
   /** The kernel route priority, if a filter has set it. It is never sent. */
   readonly priority?: number;
 }
@@ -73,7 +73,7 @@ export function pathLength(path: readonly AsSegment[]): number {
 export const neighborAs = (path: readonly AsSegment[]): number => (path[0]?.type === Segment.sequence ? path[0].ases[0]! : 0);
 
 /** Counts how often an AS appears in a path. */
-export function occurrences(path: readonly AsSegment[], as: number): number {
+export function countAsInPath(path: readonly AsSegment[], as: number): number {
   let count = 0;
   for (const { ases } of path) for (const one of ases) if (one === as) count++;
   return count;
@@ -81,7 +81,7 @@ export function occurrences(path: readonly AsSegment[], as: number): number {
 
 const MAX_SEGMENT_LENGTH = 255;
 
-export function prepend(path: readonly AsSegment[], ases: readonly number[]): readonly AsSegment[] {
+export function prependAsPath(path: readonly AsSegment[], ases: readonly number[]): readonly AsSegment[] {
   const [first, ...rest] = path;
   if (first?.type !== Segment.sequence || first.ases.length + ases.length > MAX_SEGMENT_LENGTH)
     return [{ type: Segment.sequence, ases }, ...path];

@@ -105,7 +105,7 @@ export const notification = (code: number, subcode = 0, data: Uint8Array = none)
 const MAX_COMMUNICATION_BYTES = 255;
 
 /** Builds a Cease with a shutdown communication (RFC 9003), which is truncated at a character boundary. */
-export function shutdown(subcode: number, message = ""): Notification {
+export function shutdownNotification(subcode: number, message = ""): Notification {
   let text = Buffer.from(message);
   if (text.length > MAX_COMMUNICATION_BYTES) {
     let end = MAX_COMMUNICATION_BYTES;
@@ -116,7 +116,7 @@ export function shutdown(subcode: number, message = ""): Notification {
 }
 
 /** Returns the shutdown communication, if there is a valid one. */
-export function communicationOf({ code, subcode, data }: Notification): string | undefined {
+export function shutdownCommunicationOf({ code, subcode, data }: Notification): string | undefined {
   if (code !== Code.cease || (subcode !== Cease.administrativeShutdown && subcode !== Cease.administrativeReset)) return undefined;
   const length = data[0] ?? 0;
   if (length === 0 || length + 1 > data.length) return undefined;
@@ -128,7 +128,7 @@ export function communicationOf({ code, subcode, data }: Notification): string |
 export function describe(n: Notification): string {
   const known = descriptions[n.code];
   const text = known?.[n.subcode] ?? `${known?.[0] ?? "Unknown error"} (${n.code}.${n.subcode})`;
-  const communication = communicationOf(n);
+  const communication = shutdownCommunicationOf(n);
   return communication === undefined ? text : `${text} (${JSON.stringify(communication)})`;
 }
 

@@ -1,7 +1,7 @@
 // Evaluates BGPFilter rules. The first matching rule decides.
 import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
-import { type Attributes, prepend, Segment } from "../model/attributes.ts";
+import { type Attributes, prependAsPath, Segment } from "../model/attributes.ts";
 
 /** A standard community (two 16-bit numbers) or a large one (three 32-bit numbers). */
 export type CommunityValue = readonly number[];
@@ -39,10 +39,10 @@ export interface Route {
 /** The attributes if the route is accepted, null if it is rejected, or undefined if no rule matches. */
 export type Verdict = Attributes | null | undefined;
 
-const standard = ([high = 0, low = 0]: CommunityValue) => ((high << 16) | low) >>> 0;
+const encodeStandardCommunity = ([high = 0, low = 0]: CommunityValue) => ((high << 16) | low) >>> 0;
 
 function hasCommunity({ communities = [], largeCommunities = [] }: Attributes, value: CommunityValue): boolean {
-  if (value.length === 2) return communities.includes(standard(value));
+  if (value.length === 2) return communities.includes(encodeStandardCommunity(value));
   for (let i = 0; i < largeCommunities.length; i += 3) if (value.every((n, j) => largeCommunities[i + j] === n)) return true;
   return false;
 }
@@ -59,9 +59,9 @@ const pattern = (link: string) => new RegExp(`^${link.replace(/[.+?^${}()|[\]\\]
 
 function firstAses({ asPath }: Attributes, count: number): readonly number[] {
   const ases = [];
-  for (const { type, ases: some } of asPath) {
+  for (const { type, ases: segmentAses } of asPath) {
     if (type !== Segment.sequence) break;
-    ases.push(...some);
+    ases.push(...segmentAses);
   }
   return ases.slice(0, count);
 }
@@ -80,12 +80,12 @@ function matches(rule: Rule, route: Route): boolean {
   return rule.link === undefined || route.links.some((name) => pattern(rule.link!).test(name));
 }
 
-function operate(a: Attributes, operation: Operation): Attributes {
+function applyOperation(a: Attributes, operation: Operation): Attributes {
   if ("setPriority" in operation) return { ...a, priority: operation.setPriority };
-  if ("prependAsPath" in operation) return { ...a, asPath: prepend(a.asPath, operation.prependAsPath) };
+  if ("prependAsPath" in operation) return { ...a, asPath: prependAsPath(a.asPath, operation.prependAsPath) };
   const value = operation.addCommunity;
   if (hasCommunity(a, value)) return a;
-  if (value.length === 2) return { ...a, communities: [...(a.communities ?? []), standard(value)] };
+  if (value.length === 2) return { ...a, communities: [...(a.communities ?? []), encodeStandardCommunity(value)] };
   return { ...a, largeCommunities: [...(a.largeCommunities ?? []), ...value] };
 }
 
@@ -112,12 +112,12 @@ export class Filter {
     return this.#rules.some(({ link }) => link !== undefined);
   }
 
-  verdict(route: Route): Verdict {
+  evaluate(route: Route): Verdict {
     const rule = this.#rules.find((r) => matches(r, route));
     if (!rule) return undefined;
     if (!rule.accept) return null;
     if (rule.operations.length === 0) return route.attributes;
     const results = this.#cache.getOrInsertComputed(rule, () => new WeakMap());
-    return results.getOrInsertComputed(route.attributes, () => rule.operations.reduce(operate, route.attributes));
+    return results.getOrInsertComputed(route.attributes, () => rule.operations.reduce(applyOperation, route.attributes));
   }
 }

@@ -1,5 +1,5 @@
 // Loop detection, which applies regardless of filters (RFC 4271 section 9.1.2, RFC 4456 section 8).
-import { type Attributes, occurrences } from "../model/attributes.ts";
+import { type Attributes, countAsInPath } from "../model/attributes.ts";
 import type { LocalRouter } from "./export.ts";
 
 export interface Sender {
@@ -14,7 +14,7 @@ export function rejectionReason(
   from: Sender,
   self: LocalRouter,
 ): string | undefined {
-  if (occurrences(asPath, self.as) > from.allowedLocalAs) return "its AS path contains the local AS";
+  if (countAsInPath(asPath, self.as) > from.allowedLocalAs) return "its AS path contains the local AS";
   if (originatorId === self.identifier) return "its originator ID is this router";
   if (clusterList?.includes(self.clusterId)) return "its cluster list contains the local cluster ID";
   if (self.addresses.some((local) => local && Buffer.compare(local, nextHop.subarray(0, local.length)) === 0))

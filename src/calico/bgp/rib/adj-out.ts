@@ -9,7 +9,7 @@ const PAGE = 1024;
 /** Maps path IDs to attribute IDs. */
 export type AdvertisedPaths = ReadonlyMap<number, number>;
 
-export class AdjOut {
+export class AdjRibOut {
   readonly #prefixes: Prefixes;
   readonly #attributes: SharedAttributes;
   readonly #pages: (Uint32Array | undefined)[] = [];
@@ -38,7 +38,7 @@ export class AdjOut {
     const page = this.#pages[at];
     const before = page[prefix % PAGE]!;
     page[prefix % PAGE] = attributes;
-    if (attributes !== 0) this.#attributes.hold(attributes);
+    if (attributes !== 0) this.#attributes.retain(attributes);
     this.#attributes.release(before);
     this.#count += (attributes === 0 ? 0 : 1) - (before === 0 ? 0 : 1);
     this.#updatePrefixRef(prefix, before !== 0, attributes !== 0);
@@ -50,7 +50,7 @@ export class AdjOut {
 
   setPaths(prefix: number, paths: AdvertisedPaths): void {
     const before = this.getPaths(prefix);
-    for (const attributes of paths.values()) this.#attributes.hold(attributes);
+    for (const attributes of paths.values()) this.#attributes.retain(attributes);
     for (const attributes of before.values()) this.#attributes.release(attributes);
     if (paths.size === 0) this.#paths.delete(prefix);
     else this.#paths.set(prefix, paths);
@@ -60,7 +60,7 @@ export class AdjOut {
 
   /** Holds a reference to a prefix while it is advertised, so that its ID is not reused before the withdrawal. */
   #updatePrefixRef(prefix: number, had: boolean, has: boolean): void {
-    if (has && !had) this.#prefixes.hold(prefix);
+    if (has && !had) this.#prefixes.retain(prefix);
     if (had && !has) this.#prefixes.release(prefix);
   }
 
@@ -71,10 +71,10 @@ export class AdjOut {
 
   /** Sets every advertised route's attributes to a sentinel, so that the route differs from the Loc-RIB and is sent again. */
   invalidate(): void {
-    const { unknown } = this.#attributes;
+    const { sentinelId } = this.#attributes;
     for (const prefix of this.prefixes()) {
-      if (this.get(prefix) !== 0) this.set(prefix, unknown);
-      else this.setPaths(prefix, new Map([...this.getPaths(prefix).keys()].map((path) => [path, unknown])));
+      if (this.get(prefix) !== 0) this.set(prefix, sentinelId);
+      else this.setPaths(prefix, new Map([...this.getPaths(prefix).keys()].map((path) => [path, sentinelId])));
     }
   }
 

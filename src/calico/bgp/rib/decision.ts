@@ -9,7 +9,7 @@ export interface Source {
   readonly identifier: number;
   readonly address: Uint8Array;
   /** Whether the peer is a route reflector client (RFC 4456). */
-  readonly client: boolean;
+  readonly isReflectorClient: boolean;
 }
 
 export interface Candidate {
@@ -44,20 +44,20 @@ function keepLowestMed<C extends Candidate>(candidates: C[]): C[] {
   return candidates.filter(({ attributes: a }) => (a.med ?? 0) === best.get(neighborAs(a.asPath)));
 }
 
-const kinds = { local: 0, external: 1, internal: 2 } as const;
+const sourceRank = { local: 0, external: 1, internal: 2 } as const;
 
 /**
  * Returns the best candidate, followed by those that are equal before the final tie-breakers and can be used for ECMP.
  * @param candidates at least one
  */
-export function select<C extends Candidate>(candidates: C[]): C[] {
+export function selectBestPaths<C extends Candidate>(candidates: C[]): C[] {
   if (candidates.length === 1) return candidates;
   let remaining = keepLowest(candidates, (c) => (c.source.kind === "local" ? 0 : 1));
   remaining = keepLowest(remaining, (c) => -(c.attributes.localPref ?? DEFAULT_LOCAL_PREF));
   remaining = keepLowest(remaining, (c) => pathLength(c.attributes.asPath));
   remaining = keepLowest(remaining, (c) => c.attributes.origin);
   remaining = keepLowestMed(remaining);
-  remaining = keepLowest(remaining, (c) => kinds[c.source.kind]);
+  remaining = keepLowest(remaining, (c) => sourceRank[c.source.kind]);
   const equal = keepLowest(remaining, (c) => c.cost);
   remaining = keepLowest(equal, (c) => c.attributes.originatorId ?? c.source.identifier);
   remaining = keepLowest(remaining, (c) => c.attributes.clusterList?.length ?? 0);

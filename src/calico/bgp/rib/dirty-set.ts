@@ -24,7 +24,7 @@ export class DirtySet {
   }
 
   /** Removes and visits IDs in ascending order until `visit` returns false. `visit` may add IDs. */
-  take(visit: (id: number) => boolean): void {
+  drain(visit: (id: number) => boolean): void {
     while (this.#from < this.#to) {
       const bits = this.#bits[this.#from]!;
       if (bits === 0) {

@@ -4,7 +4,7 @@ import { contains, type Network } from "../../../api/rules/ip.ts";
 import { DirtySet } from "./dirty-set.ts";
 import type { Gateway } from "./hops.ts";
 import { nonZeroIndexes } from "./non-zero.ts";
-import { grown } from "./prefixes.ts";
+import { growArray } from "./prefixes.ts";
 import type { Rib } from "./rib.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
 
@@ -57,12 +57,12 @@ export class Fib {
     return this.#count;
   }
 
-  get isSettled(): boolean {
+  get isInSync(): boolean {
     return this.#dirty.isEmpty;
   }
 
   /** Marks a prefix whose best path may have changed. */
-  changed(prefix: number): void {
+  markDirty(prefix: number): void {
     this.#dirty.add(prefix);
   }
 
@@ -70,15 +70,15 @@ export class Fib {
   exclude(networks: readonly Network[]): void {
     if (deepEqual(networks, this.#excluded)) return;
     this.#excluded = networks;
-    for (let prefix = 1; prefix < this.#rib.prefixes.end; prefix++) if (this.#rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
+    for (let prefix = 1; prefix < this.#rib.prefixes.idLimit; prefix++) if (this.#rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
   }
 
-  /** Returns up to `limit` changes. They count as applied unless failed() is called. */
-  take(limit: number): RouteChange[] {
+  /** Returns up to `limit` changes. They count as applied unless markRejected() is called. */
+  takeChanges(limit: number): RouteChange[] {
     const changes: RouteChange[] = [];
     // Cache the target by attribute ID, because many routes share the same attributes.
     const targetByAttributes = new Map<number, number>();
-    this.#dirty.take((prefix) => {
+    this.#dirty.drain((prefix) => {
       const [before, after] = [this.#installed[prefix] ?? 0, this.#desiredTarget(prefix, targetByAttributes)];
       if (before !== after) {
         this.#set(prefix, after);
@@ -90,13 +90,13 @@ export class Fib {
   }
 
   /** Records that the kernel rejected a route. The next resync retries it. */
-  failed({ prefix, after }: RouteChange): void {
+  markRejected({ prefix, after }: RouteChange): void {
     if (after && this.#installed[prefix] === this.#targetId(after)) this.#set(prefix, 0);
     this.#rejected.add(prefix);
   }
 
   /** Replaces the installed state with a dump of this speaker's kernel routes. Returns the deletions of duplicates. */
-  listed(routes: readonly { prefix: number; target: Target }[]): RouteChange[] {
+  loadKernelRoutes(routes: readonly { prefix: number; target: Target }[]): RouteChange[] {
     const found = new Map<number, number>();
     const duplicates: RouteChange[] = [];
     for (const { prefix, target } of routes) {
@@ -120,13 +120,13 @@ export class Fib {
   #desiredTarget(prefix: number, targetByAttributes: Map<number, number>): number {
     const selected = this.#rib.selectedPaths(prefix);
     if (selected.length === 0 || (this.#excluded.length > 0 && this.#isExcluded(prefix))) return 0;
-    const { accepted } = this.#rib.paths;
-    const first = accepted[selected[0]!]!;
+    const { acceptedAttributes } = this.#rib.paths;
+    const first = acceptedAttributes[selected[0]!]!;
     const cached = selected.length === 1 ? targetByAttributes.get(first) : undefined;
     if (cached !== undefined) return cached;
     const gateways = new Map<string, Gateway>();
     for (const path of selected)
-      for (const gateway of this.#attributes.hopOf(accepted[path]!).gateways ?? [])
+      for (const gateway of this.#attributes.nextHopOf(acceptedAttributes[path]!).gateways ?? [])
         if (gateways.size < this.#settings.maxPaths) gateways.set(gatewayKey(gateway), gateway);
     const { priority } = this.#attributes.get(first);
     // Local routes are only installed if they have a priority, and then as blackholes.
@@ -141,7 +141,7 @@ export class Fib {
     // This host's own blackhole routes are always installed.
     const isOwn = this.#rib
       .selectedPaths(prefix)
-      .some((path) => this.#attributes.hopOf(this.#rib.paths.accepted[path]!).address.length === 0);
+      .some((path) => this.#attributes.nextHopOf(this.#rib.paths.acceptedAttributes[path]!).address.length === 0);
     return !isOwn && this.#excluded.some((n) => n.prefix <= length && contains(n, { family, value: base }));
   }
 
@@ -158,11 +158,11 @@ export class Fib {
   }
 
   #set(prefix: number, target: number): void {
-    if (prefix >= this.#installed.length) this.#installed = grown(this.#installed, Math.max(prefix + 1, this.#installed.length * 2));
+    if (prefix >= this.#installed.length) this.#installed = growArray(this.#installed, Math.max(prefix + 1, this.#installed.length * 2));
     const before = this.#installed[prefix]!;
     this.#installed[prefix] = target;
     if (before === 0 && target !== 0) {
-      this.#rib.prefixes.hold(prefix);
+      this.#rib.prefixes.retain(prefix);
       this.#count++;
     } else if (before !== 0 && target === 0) {
       this.#rib.prefixes.release(prefix);

@@ -15,7 +15,7 @@ export interface NextHop {
   gateways: readonly Gateway[] | undefined;
   /** The IGP cost (RFC 4271 section 9.1.2.2 e). */
   cost: number;
-  users: number;
+  refCount: number;
 }
 
 const keyOf = (address: Uint8Array) => Buffer.from(address).toString("latin1");
@@ -26,26 +26,26 @@ export class NextHops {
   #unresolved: NextHop[] = [];
 
   /** @param nextHop the attribute's value. If it holds both a global and a link-local IPv6 address, the global address is used. */
-  hold(nextHop: Uint8Array): NextHop {
+  retain(nextHop: Uint8Array): NextHop {
     const address = nextHop.length === 32 ? nextHop.subarray(0, 16) : nextHop;
     const key = keyOf(address);
     let hop = this.#hops.get(key);
     if (!hop) {
-      hop = { address, gateways: address.length === 0 ? [] : undefined, cost: 0, users: 0 };
+      hop = { address, gateways: address.length === 0 ? [] : undefined, cost: 0, refCount: 0 };
       this.#hops.set(key, hop);
       if (address.length > 0) this.#unresolved.push(hop);
     }
-    hop.users++;
+    hop.refCount++;
     return hop;
   }
 
   release(hop: NextHop): void {
-    if (--hop.users === 0) this.#hops.delete(keyOf(hop.address));
+    if (--hop.refCount === 0) this.#hops.delete(keyOf(hop.address));
   }
 
   /** Returns the next hops that are new since the last call. */
-  takeFresh(): NextHop[] {
-    const taken = this.#unresolved.filter((hop) => hop.users > 0);
+  takeUnresolved(): NextHop[] {
+    const taken = this.#unresolved.filter((hop) => hop.refCount > 0);
     this.#unresolved = [];
     return taken;
   }

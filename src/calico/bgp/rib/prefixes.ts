@@ -1,11 +1,11 @@
 // Interns prefixes as reference-counted IDs from 1 on. It is a hash table in typed arrays, so a million IPv4 prefixes take 20 MB.
 import { formatAddress, type Network } from "../../../api/rules/ip.ts";
-import { type Family, IPV4, names, widths } from "../model/family.ts";
+import { ADDRESS_BITS, type Family, familyNames, IPV4 } from "../model/family.ts";
 
 const INITIAL_CAPACITY = 1024;
 
 /** Returns a longer copy of a column. */
-export function grown<C extends Uint8Array | Uint32Array>(column: C, length: number): C {
+export function growArray<C extends Uint8Array | Uint32Array>(column: C, length: number): C {
   const next = new (column.constructor as new (length: number) => C)(length);
   next.set(column);
   return next;
@@ -32,7 +32,7 @@ export class Prefixes {
   /** @param seed any 32 bits */
   constructor(family: Family, seed: number) {
     this.family = family;
-    this.#words = widths[family] / 32;
+    this.#words = ADDRESS_BITS[family] / 32;
     this.#seed = seed;
     this.#addresses = new Uint32Array(INITIAL_CAPACITY * this.#words);
   }
@@ -42,11 +42,11 @@ export class Prefixes {
   }
 
   /** An upper bound of all IDs. */
-  get end(): number {
+  get idLimit(): number {
     return this.#used + 1;
   }
 
-  /** Returns a prefix's ID, which is allocated if needed. Bits beyond the length are ignored. The caller must hold() it. */
+  /** Returns a prefix's ID, which is allocated if needed. Bits beyond the length are ignored. The caller must retain() it. */
   add(bytes: Uint8Array, at: number, length: number): number {
     const bucket = this.#read(bytes, at, length);
     const found = this.#find(bucket, length);
@@ -69,7 +69,7 @@ export class Prefixes {
   }
 
   /** Increments the reference count. */
-  hold(id: number): void {
+  retain(id: number): void {
     this.#refCounts[id]!++;
   }
 
@@ -105,7 +105,7 @@ export class Prefixes {
 
   /** Returns the prefix's network address as bytes. */
   bytesOf(id: number): Uint8Array {
-    const bytes = new Uint8Array(widths[this.family] / 8);
+    const bytes = new Uint8Array(ADDRESS_BITS[this.family] / 8);
     const first = id * this.#words;
     for (let i = 0; i < bytes.length; i++) bytes[i] = (this.#addresses[first + (i >> 2)]! >>> (24 - 8 * (i & 3))) & 0xff;
     return bytes;
@@ -118,7 +118,7 @@ export class Prefixes {
   #network(words: Uint32Array, prefix: number): Network {
     let base = 0n;
     for (let i = 0; i < this.#words; i++) base = (base << 32n) | BigInt(words[i]!);
-    return { family: names[this.family]!, base, prefix };
+    return { family: familyNames[this.family]!, base, prefix };
   }
 
   /** Decodes a prefix without interning it. */
@@ -183,10 +183,10 @@ export class Prefixes {
   /** Only called when no ID is free, so all lower IDs are in use. */
   #grow(): void {
     this.#capacity *= 2;
-    this.#addresses = grown(this.#addresses, this.#capacity * this.#words);
-    this.#lengths = grown(this.#lengths, this.#capacity);
-    this.#next = grown(this.#next, this.#capacity);
-    this.#refCounts = grown(this.#refCounts, this.#capacity);
+    this.#addresses = growArray(this.#addresses, this.#capacity * this.#words);
+    this.#lengths = growArray(this.#lengths, this.#capacity);
+    this.#next = growArray(this.#next, this.#capacity);
+    this.#refCounts = growArray(this.#refCounts, this.#capacity);
     this.#buckets = new Uint32Array(this.#capacity);
     for (let id = 1; id < this.#used; id++) {
       const bucket = this.#bucketOf(this.#addresses.subarray(id * this.#words, (id + 1) * this.#words), this.#lengths[id]!);

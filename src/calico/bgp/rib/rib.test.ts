@@ -3,7 +3,7 @@ import { bytesOf, formatNetwork, networkOf, parseNetwork } from "../../../api/ru
 import { seed, seeded } from "../../../testing/seed.ts";
 import type { Attributes } from "../model/attributes.ts";
 import { address } from "../testing.ts";
-import { type Candidate, type Source, select } from "./decision.ts";
+import { type Candidate, type Source, selectBestPaths } from "./decision.ts";
 import { DirtySet } from "./dirty-set.ts";
 import { Fib } from "./fib.ts";
 import { Prefixes } from "./prefixes.ts";
@@ -28,7 +28,7 @@ test("prefixes keep their IDs while they are referenced", () => {
         model.delete(text);
       } else if (known === undefined) {
         const id = table.add(bytes, 0, network.prefix);
-        table.hold(id);
+        table.retain(id);
         model.set(text, id);
       }
     }
@@ -41,18 +41,18 @@ test("dirty IDs are visited in order, including those added meanwhile", () => {
   const marks = new DirtySet();
   for (const id of [5000, 3, 64, 3]) marks.add(id);
   const found: number[] = [];
-  marks.take((id) => {
+  marks.drain((id) => {
     found.push(id);
     if (id === 64) marks.add(1);
     return found.length < 3;
   });
   expect([found, marks.isEmpty]).toEqual([[3, 64, 1], false]);
-  marks.take((id) => found.push(id) > 0);
+  marks.drain((id) => found.push(id) > 0);
   expect([found, marks.isEmpty]).toEqual([[3, 64, 1, 5000], true]);
 });
 
 const source = (kind: Source["kind"], ip: string, overrides: Partial<Source> = {}): Source => ({
-  ...{ kind, identifier: Buffer.from(address(ip)).readUInt32BE(0), address: address(ip), client: false },
+  ...{ kind, identifier: Buffer.from(address(ip)).readUInt32BE(0), address: address(ip), isReflectorClient: false },
   ...overrides,
 });
 const attributes = (overrides: Partial<Attributes> = {}): Attributes => ({
@@ -85,21 +85,21 @@ describe("the decision process", () => {
         [candidate, competitor],
         [competitor, candidate],
       ])
-        expect([name, select(order)[0] === candidate]).toEqual([name, true]);
+        expect([name, selectBestPaths(order)[0] === candidate]).toEqual([name, true]);
     }
   });
 
   test("compares MED only among routes of the same neighbouring AS", () => {
     const [a, b] = [other({ med: 9, asPath: path(1) }, { identifier: 1 }), other({ med: 1, asPath: path(2) })];
-    expect(select([b, a])[0]).toBe(a);
+    expect(selectBestPaths([b, a])[0]).toBe(a);
   });
 
   test("prefers eBGP routes, and then the shorter CLUSTER_LIST", () => {
     const internal = other({}, { kind: "internal", identifier: 1 });
-    expect(select([internal, base])[0]).toBe(base);
+    expect(selectBestPaths([internal, base])[0]).toBe(base);
     const once = other({ originatorId: 7, clusterList: [1] }, { kind: "internal", address: address("10.0.0.200") });
     const twice = other({ originatorId: 7, clusterList: [1, 2] }, { kind: "internal", address: address("10.0.0.1") });
-    expect(select([twice, once])[0]).toBe(once);
+    expect(selectBestPaths([twice, once])[0]).toBe(once);
   });
 
   test("returns all paths that only the final tie-breakers distinguish", () => {
@@ -108,7 +108,7 @@ describe("the decision process", () => {
       other({ nextHop: address("10.0.0.2") }, { identifier: 1 }),
       other({}, {}, 99),
     ];
-    expect(select([a, far, b])).toEqual([b, a]);
+    expect(selectBestPaths([a, far, b])).toEqual([b, a]);
   });
 });
 
@@ -122,12 +122,13 @@ function tables() {
     const id = shared.add(attributes({ nextHop: address(hop) }));
     rib.announce(from, place(third), 0, id, id, 0);
     shared.release(id);
-    for (const fresh of shared.hops.takeFresh()) Object.assign(fresh, { gateways: [{ gateway: fresh.address, link: 2, name: "eth0" }] });
+    for (const fresh of shared.hops.takeUnresolved())
+      Object.assign(fresh, { gateways: [{ gateway: fresh.address, link: 2, name: "eth0" }] });
   };
   /** Returns the pending kernel changes. */
   const changes = () => {
-    rib.decide((prefix) => fib.changed(prefix));
-    return fib.take(100).map(({ prefix, before, after }) => {
+    rib.decide((prefix) => fib.markDirty(prefix));
+    return fib.takeChanges(100).map(({ prefix, before, after }) => {
       const text = (target: typeof before) => target?.gateways.map(({ gateway }) => gateway.join(".")).join("+") ?? "-";
       return `${rib.prefixes.textOf(prefix)} ${text(before)} → ${text(after)}`;
     });
@@ -162,7 +163,7 @@ test("a resync undoes other programs' changes to the kernel's routes", () => {
     { prefix: number(2), target: to("10.0.0.66") },
     { prefix: number(9), target: to("10.0.0.2") },
   ];
-  expect(fib.listed(listed).map(({ before }) => before?.priority)).toEqual([5]);
+  expect(fib.loadKernelRoutes(listed).map(({ before }) => before?.priority)).toEqual([5]);
   expect(changes()).toEqual(["10.1.2.0/24 10.0.0.66 → 10.0.0.2", "10.1.3.0/24 - → 10.0.0.2", "10.1.9.0/24 10.0.0.2 → -"]);
 });
 
@@ -181,7 +182,7 @@ test("nothing is left of routes that are gone", () => {
   for (let third = 0; third < 200; third++) announce(2 + (third % 2), third, `10.0.0.${third + 1}`);
   changes();
   changes();
-  for (const from of [2, 3]) expect(rib.drop(from)).toBe(100);
+  for (const from of [2, 3]) expect(rib.removeRoutesFrom(from)).toBe(100);
   changes();
   changes();
   expect([shared.count, rib.prefixes.count, rib.selectedCount]).toEqual([before, 0, 0]);

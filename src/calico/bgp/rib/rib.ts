@@ -1,9 +1,9 @@
 // One family's paths, and the selected ones (Loc-RIB). Changes mark their prefixes as dirty, and decide() processes each once.
 import type { Family } from "../model/family.ts";
-import { type Candidate, type Source, select } from "./decision.ts";
+import { type Candidate, type Source, selectBestPaths } from "./decision.ts";
 import { DirtySet } from "./dirty-set.ts";
 import { Paths } from "./paths.ts";
-import { grown, Prefixes } from "./prefixes.ts";
+import { growArray, Prefixes } from "./prefixes.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
 
 interface PathCandidate extends Candidate {
@@ -28,10 +28,10 @@ export class Rib {
   #first = new Uint32Array(1024);
   #best = new Uint32Array(1024);
   /** Whether the RIB holds a reference to the prefix. announce() takes it, and decide() releases it when no path is left. */
-  #held = new Uint8Array(1024);
+  #isRetained = new Uint8Array(1024);
   /** The ECMP paths of prefixes that have several, with the best first. */
   readonly #multipath = new Map<number, readonly number[]>();
-  readonly #changed = new DirtySet();
+  readonly #dirty = new DirtySet();
   /** The number of prefixes with a best path. */
   #selectedCount = 0;
 
@@ -69,20 +69,20 @@ export class Rib {
 
   /**
    * Adds or replaces a source's route.
-   * @param accepted the attribute ID after the import policy, or 0 if it rejected the route
+   * @param acceptedAttributes the attribute ID after the import policy, or 0 if it rejected the route
    * @returns whether the route is new
    */
   announce(source: number, { bytes, at, length }: PrefixBytes, pathId: number, received: number, accepted: number, now: number): boolean {
     const { paths, prefixes } = this;
     const prefix = prefixes.add(bytes, at, length);
     if (prefix >= this.#first.length) {
-      this.#first = grown(this.#first, this.#first.length * 2);
-      this.#best = grown(this.#best, this.#first.length);
-      this.#held = grown(this.#held, this.#first.length);
+      this.#first = growArray(this.#first, this.#first.length * 2);
+      this.#best = growArray(this.#best, this.#first.length);
+      this.#isRetained = growArray(this.#isRetained, this.#first.length);
     }
-    if (this.#held[prefix] === 0) {
-      this.#held[prefix] = 1;
-      prefixes.hold(prefix);
+    if (this.#isRetained[prefix] === 0) {
+      this.#isRetained[prefix] = 1;
+      prefixes.retain(prefix);
     }
     let path = this.#find(prefix, source, pathId);
     const isNew = path === 0;
@@ -95,16 +95,16 @@ export class Rib {
       paths.pathId[path] = pathId;
     } else {
       paths.stale[path] = 0;
-      if (paths.received[path] === received && paths.accepted[path] === accepted) return false;
+      if (paths.receivedAttributes[path] === received && paths.acceptedAttributes[path] === accepted) return false;
     }
-    this.#attributes.hold(received);
-    if (accepted !== 0) this.#attributes.hold(accepted);
+    this.#attributes.retain(received);
+    if (accepted !== 0) this.#attributes.retain(accepted);
     if (!isNew) this.#releaseAttributes(path);
-    paths.received[path] = received;
-    paths.accepted[path] = accepted;
-    paths.since[path] = now;
+    paths.receivedAttributes[path] = received;
+    paths.acceptedAttributes[path] = accepted;
+    paths.updatedAt[path] = now;
     paths.stale[path] = 0;
-    this.#changed.add(prefix);
+    this.#dirty.add(prefix);
     return isNew;
   }
 
@@ -118,14 +118,14 @@ export class Rib {
 
   markStale(source: number): void {
     const { paths } = this;
-    for (let path = 1; path < paths.end; path++) if (paths.source[path] === source) paths.stale[path] = 1;
+    for (let path = 1; path < paths.idLimit; path++) if (paths.source[path] === source) paths.stale[path] = 1;
   }
 
   /** Removes all of a source's routes, or only the stale ones, and returns their number. */
-  drop(source: number, onlyStale = false): number {
+  removeRoutesFrom(source: number, onlyStale = false): number {
     const { paths } = this;
     let count = 0;
-    for (let path = 1; path < paths.end; path++) {
+    for (let path = 1; path < paths.idLimit; path++) {
       if (paths.source[path] !== source || (onlyStale && paths.stale[path] === 0)) continue;
       this.#remove(path);
       count++;
@@ -134,34 +134,34 @@ export class Rib {
   }
 
   /** Reruns the import policy for a source's routes. `accept` returns a path's attribute ID, or 0. */
-  reconsider(source: number, accept: (path: number) => number): void {
+  reapplyImportPolicy(source: number, accept: (path: number) => number): void {
     const { paths } = this;
-    for (let path = 1; path < paths.end; path++) {
+    for (let path = 1; path < paths.idLimit; path++) {
       if (paths.source[path] !== source) continue;
-      const [before, accepted] = [paths.accepted[path]!, accept(path)];
+      const [before, accepted] = [paths.acceptedAttributes[path]!, accept(path)];
       if (accepted === before) continue;
-      if (accepted !== 0) this.#attributes.hold(accepted);
+      if (accepted !== 0) this.#attributes.retain(accepted);
       this.#attributes.release(before);
-      paths.accepted[path] = accepted;
-      this.#changed.add(paths.prefix[path]!);
+      paths.acceptedAttributes[path] = accepted;
+      this.#dirty.add(paths.prefix[path]!);
     }
   }
 
   /** Marks the prefixes of all matching paths as dirty. */
-  recheck(isAffected: (accepted: number) => boolean): void {
+  markDirtyWhere(isAffected: (accepted: number) => boolean): void {
     const { paths } = this;
-    for (let path = 1; path < paths.end; path++)
-      if (paths.source[path] !== 0 && paths.accepted[path] !== 0 && isAffected(paths.accepted[path]!))
-        this.#changed.add(paths.prefix[path]!);
+    for (let path = 1; path < paths.idLimit; path++)
+      if (paths.source[path] !== 0 && paths.acceptedAttributes[path] !== 0 && isAffected(paths.acceptedAttributes[path]!))
+        this.#dirty.add(paths.prefix[path]!);
   }
 
   get isDecided(): boolean {
-    return this.#changed.isEmpty;
+    return this.#dirty.isEmpty;
   }
 
   /** Selects the best paths of all dirty prefixes, and calls `changed` for each. */
   decide(changed: (prefix: number) => void): void {
-    this.#changed.take((prefix) => {
+    this.#dirty.drain((prefix) => {
       const first = this.#first[prefix]!;
       const chosen = first !== 0 && this.paths.next[first] === 0 ? this.#selectSingle(first) : this.#selectPaths(prefix);
       const best = chosen.length === 0 ? 0 : chosen[0]!;
@@ -170,8 +170,8 @@ export class Rib {
       if (chosen.length > 1) this.#multipath.set(prefix, chosen);
       else if (this.#multipath.size > 0) this.#multipath.delete(prefix);
       changed(prefix);
-      if (first === 0 && this.#held[prefix] === 1) {
-        this.#held[prefix] = 0;
+      if (first === 0 && this.#isRetained[prefix] === 1) {
+        this.#isRetained[prefix] = 0;
         this.prefixes.release(prefix);
       }
       return true;
@@ -186,19 +186,19 @@ export class Rib {
   }
 
   #isUsable(path: number): boolean {
-    const accepted = this.paths.accepted[path]!;
-    return accepted !== 0 && this.#attributes.hopOf(accepted).gateways !== undefined;
+    const accepted = this.paths.acceptedAttributes[path]!;
+    return accepted !== 0 && this.#attributes.nextHopOf(accepted).gateways !== undefined;
   }
 
   #selectPaths(prefix: number): readonly number[] {
     const candidates: PathCandidate[] = [];
     for (const path of this.pathsTo(prefix)) {
       if (!this.#isUsable(path)) continue;
-      const accepted = this.paths.accepted[path]!;
+      const accepted = this.paths.acceptedAttributes[path]!;
       const source = this.#sources(this.paths.source[path]!);
-      candidates.push({ path, source, attributes: this.#attributes.get(accepted), cost: this.#attributes.hopOf(accepted).cost });
+      candidates.push({ path, source, attributes: this.#attributes.get(accepted), cost: this.#attributes.nextHopOf(accepted).cost });
     }
-    return candidates.length === 0 ? none : select(candidates).map(({ path }) => path);
+    return candidates.length === 0 ? none : selectBestPaths(candidates).map(({ path }) => path);
   }
 
   #find(prefix: number, source: number, pathId: number): number {
@@ -209,8 +209,8 @@ export class Rib {
   }
 
   #releaseAttributes(path: number): void {
-    this.#attributes.release(this.paths.received[path]!);
-    this.#attributes.release(this.paths.accepted[path]!);
+    this.#attributes.release(this.paths.receivedAttributes[path]!);
+    this.#attributes.release(this.paths.acceptedAttributes[path]!);
   }
 
   #remove(path: number): void {
@@ -224,7 +224,7 @@ export class Rib {
     }
     this.#releaseAttributes(path);
     paths.remove(path);
-    this.#changed.add(prefix);
+    this.#dirty.add(prefix);
   }
 }
 

@@ -20,7 +20,7 @@ export class SharedAttributes {
   readonly #free: number[] = [];
 
   /** A sentinel that differs from all real attributes. */
-  readonly unknown = this.add({ origin: 0, asPath: [], nextHop: new Uint8Array(0), priority: -1 });
+  readonly sentinelId = this.add({ origin: 0, asPath: [], nextHop: new Uint8Array(0), priority: -1 });
 
   get count(): number {
     return this.#ids.size;
@@ -33,7 +33,7 @@ export class SharedAttributes {
     if (id === undefined) {
       id = this.#free.pop() ?? this.#entries.length;
       this.#ids.set(key, id);
-      this.#entries[id] = { attributes, key, hop: this.hops.hold(attributes.nextHop), refCount: 0 };
+      this.#entries[id] = { attributes, key, hop: this.hops.retain(attributes.nextHop), refCount: 0 };
     }
     this.#entries[id]!.refCount++;
     return id;
@@ -43,11 +43,11 @@ export class SharedAttributes {
     return this.#entries[id]!.attributes;
   }
 
-  hopOf(id: number): NextHop {
+  nextHopOf(id: number): NextHop {
     return this.#entries[id]!.hop;
   }
 
-  hold(id: number): void {
+  retain(id: number): void {
     this.#entries[id]!.refCount++;
   }
 

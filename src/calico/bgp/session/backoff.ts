@@ -15,9 +15,9 @@ export class Backoff {
     this.#failures = 0;
   }
 
-  /** Returns the next idle time. `up` is how long the session was established. Both are in milliseconds. */
-  failed(up: number): number {
-    if (up > this.#max) this.#failures = 0;
+  /** Returns the next idle time. `uptime` is how long the session was established. Both are in milliseconds. */
+  nextIdleHoldTime(uptime: number): number {
+    if (uptime > this.#max) this.#failures = 0;
     return Math.min(this.#max, this.#first * 2 ** this.#failures++);
   }
 }

@@ -5,41 +5,46 @@
 // succeed. The other speaker keeps both until one is closed.
 import type { State } from "./events.ts";
 
-export interface Contender {
+export interface CollidingConnection {
   state: State;
   /** Whether this side initiated the connection. */
-  ours: boolean;
+  isOutgoing: boolean;
   /** Whether the connection arrived well after a session was established, which suggests that the peer restarted. */
-  isLate: boolean;
+  isAfterCollisionWindow: boolean;
 }
 
-export type Verdict =
-  | "goes on"
+export type CollisionOutcome =
+  | "proceed"
   /** The connection is paused until the other one has ended. */
-  | "waits"
+  | "pause"
   /** The other connection is closed. */
-  | "replaces"
-  | "ends";
+  | "closeOther"
+  | "closeThis";
 
 /**
  * Decides what happens to a connection that has received OPEN while another exists.
  * @param isHigher whether this speaker has the higher identifier
  * @param isGraceful whether both sides support graceful restart (RFC 4724 section 4.2)
  */
-export function resolveCollision({ ours, isLate }: Contender, rival: Contender, isHigher: boolean, isGraceful: boolean): Verdict {
-  switch (rival.state) {
+export function resolveCollision(
+  { isOutgoing, isAfterCollisionWindow }: CollidingConnection,
+  other: CollidingConnection,
+  isHigher: boolean,
+  isGraceful: boolean,
+): CollisionOutcome {
+  switch (other.state) {
     case "Established": {
-      const supersedesSession = isLate ? isGraceful : !isHigher && !ours;
-      return supersedesSession ? "goes on" : "ends";
+      const supersedesSession = isAfterCollisionWindow ? isGraceful : !isHigher && !isOutgoing;
+      return supersedesSession ? "proceed" : "closeThis";
     }
     case "OpenConfirm":
     case "OpenSent":
       // If the peer opened both, it only knows the newer one.
-      if (ours === rival.ours) return rival.state === "OpenConfirm" ? "replaces" : "goes on";
-      if (!isHigher) return "goes on";
-      if (ours) return "replaces";
-      return rival.state === "OpenConfirm" ? "ends" : "waits";
+      if (isOutgoing === other.isOutgoing) return other.state === "OpenConfirm" ? "closeOther" : "proceed";
+      if (!isHigher) return "proceed";
+      if (isOutgoing) return "closeOther";
+      return other.state === "OpenConfirm" ? "closeThis" : "pause";
     default:
-      return "goes on";
+      return "proceed";
   }
 }

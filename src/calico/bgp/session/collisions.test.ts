@@ -65,12 +65,12 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
       connect: () => connect(side),
       send(id: number, bytes: Uint8Array) {
         const { other } = side.ends.get(id)!;
-        arrive(other, () => other.isClosed || other.side.peer.received(other.id, bytes, now));
+        arrive(other, () => other.isClosed || other.side.peer.onData(other.id, bytes, now));
       },
       close(id: number) {
         const end = side.ends.get(id)!;
         end.isClosed = true;
-        arrive(end.other, () => end.other.isClosed || end.other.id === 0 || end.other.side.peer.closed(end.other.id, now));
+        arrive(end.other, () => end.other.isClosed || end.other.id === 0 || end.other.side.peer.onClosed(end.other.id, now));
       },
       ...{ capabilities: () => capabilities, update() {}, refresh() {} },
       established: () => void side.log.push("up"),
@@ -91,11 +91,11 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
       far.id = ++lastId;
       to.ends.set(far.id, far);
       // The kernel completes the handshake before the program accepts the connection.
-      arrive(near, () => near.isClosed || side.peer.connected(near.id, now));
+      arrive(near, () => near.isClosed || side.peer.onConnected(near.id, now));
       arrive(far, () => {
-        if (to.peer.accepted(far.id, now)) return;
+        if (to.peer.accept(far.id, now)) return;
         far.isClosed = true;
-        arrive(near, () => near.isClosed || side.peer.closed(near.id, now, "Connection reset by peer"));
+        arrive(near, () => near.isClosed || side.peer.onClosed(near.id, now, "Connection reset by peer"));
       });
     });
     return near.id;
@@ -105,7 +105,7 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
   const lose = (end: End) => {
     if (end.isClosed) return;
     end.isClosed = true;
-    if (end.id !== 0) end.side.peer.closed(end.id, now);
+    if (end.id !== 0) end.side.peer.onClosed(end.id, now);
   };
   if (breaks)
     schedule(random() * (MAX_START_OFFSET + 5 * MAX_DELAY), () => {
@@ -115,7 +115,7 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
     });
   for (;;) {
     let next = queue.reduce((a, b) => (b.at < a.at ? b : a), { at: until, act() {} });
-    for (const { peer } of sides) if (peer.next() < next.at) next = { at: peer.next(), act: () => peer.tick(now) };
+    for (const { peer } of sides) if (peer.nextDeadline() < next.at) next = { at: peer.nextDeadline(), act: () => peer.tick(now) };
     if (next.at >= until) break;
     const at = queue.indexOf(next);
     if (at >= 0) queue.splice(at, 1);

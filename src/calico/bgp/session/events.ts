@@ -21,7 +21,7 @@ export type Event =
   /** Events 19 and 20: BGPOpen. */
   | { type: "open"; open: OpenMessage }
   /** Events 21, 22 and 28: an invalid message, with the NOTIFICATION to send. */
-  | { type: "wrongMessage"; reason: Notification }
+  | { type: "invalidMessage"; reason: Notification }
   /** Event 23: OpenCollisionDump. */
   | { type: "collisionDump"; reason: Notification }
   /** Events 24 and 25: NotifMsgVerErr and NotifMsg. */

@@ -76,7 +76,7 @@ test("a passive session waits for the peer", () => {
 });
 
 group("each state ends with what RFC 4271 and RFC 6608 say", () => {
-  const wrong: Event = { type: "wrongMessage", reason: notification(Code.update, 1) };
+  const wrong: Event = { type: "invalidMessage", reason: notification(Code.update, 1) };
   const ceaseEvent: Event = { type: "notification", notification: notification(Code.cease, 2) };
   const ends: [string, number, Event, string][] = [
     ["OpenSent", 2, expired("hold"), "Hold timer expired, disconnect"],
@@ -111,5 +111,5 @@ test("automatic stops and collisions do not end the idle hold time", () => {
 test("the idle hold time doubles up to a limit, and resets after a stable session", () => {
   const backoff = new Backoff([250, 1000]);
   const [short, long] = [10, 5000];
-  expect([short, short, short, short, long, short].map((up) => backoff.failed(up))).toEqual([250, 500, 1000, 1000, 250, 500]);
+  expect([short, short, short, short, long, short].map((up) => backoff.nextIdleHoldTime(up))).toEqual([250, 500, 1000, 1000, 250, 500]);
 });

@@ -30,7 +30,7 @@ export class Fsm {
   readonly #effects: Effects;
   #state: State = "Idle";
   /** Set for the second connection in a collision, which is not retried. */
-  once = false;
+  noRetry = false;
   readonly #backoff: Backoff;
   #hold = 0;
   #keepalive = 0;
@@ -57,7 +57,7 @@ export class Fsm {
   }
 
   /** Returns how long the session has been established, in milliseconds. */
-  age(now: number): number {
+  uptime(now: number): number {
     return this.#state === "Established" ? now - this.#establishedAt : 0;
   }
 
@@ -119,7 +119,7 @@ export class Fsm {
         if (this.#settings.delayOpenTime === 0) return this.#sendOpen(now);
         return timers.start("delayOpen", now, this.#settings.delayOpenTime, true);
       case "disconnected":
-        if (this.once) return this.#fail(undefined, now);
+        if (this.noRetry) return this.#fail(undefined, now);
         timers.stop("delayOpen");
         if (!this.#settings.passive) timers.start("connectRetry", now, this.#settings.connectRetryTime, true);
         this.#state = "Active";
@@ -132,7 +132,7 @@ export class Fsm {
       case "start":
         return;
       default:
-        return this.#fail(event.type === "wrongMessage" ? event.reason : undefined, now);
+        return this.#fail(event.type === "invalidMessage" ? event.reason : undefined, now);
     }
   }
 
@@ -161,7 +161,7 @@ export class Fsm {
       case "open":
         return this.#confirm(event.open.holdTime, now);
       case "disconnected":
-        if (this.once) return this.#fail(undefined, now);
+        if (this.noRetry) return this.#fail(undefined, now);
         this.timers.stopAll();
         if (!this.#settings.passive) this.timers.start("connectRetry", now, this.#settings.connectRetryTime, true);
         this.#state = "Active";
@@ -170,7 +170,7 @@ export class Fsm {
       case "update":
         return this.#fail(notification(Code.fsm, FsmError.inOpenSent), now);
       default:
-        return this.#ended(event, now);
+        return this.#handleClosingEvent(event, now);
     }
   }
 
@@ -187,7 +187,7 @@ export class Fsm {
       case "update":
         return this.#fail(notification(Code.fsm, FsmError.inOpenConfirm), now);
       default:
-        return this.#ended(event, now);
+        return this.#handleClosingEvent(event, now);
     }
   }
 
@@ -201,7 +201,7 @@ export class Fsm {
       case "open":
         return this.#fail(notification(Code.fsm, FsmError.inEstablished), now);
       default:
-        return this.#ended(event, now);
+        return this.#handleClosingEvent(event, now);
     }
   }
 
@@ -213,8 +213,8 @@ export class Fsm {
   }
 
   /** Handles the events that end a connection from OpenSent on. */
-  #ended(event: Event, now: number): void {
-    if (event.type === "wrongMessage") return this.#fail(event.reason, now);
+  #handleClosingEvent(event: Event, now: number): void {
+    if (event.type === "invalidMessage") return this.#fail(event.reason, now);
     if (event.type === "disconnected") return this.#fail(undefined, now);
     if (event.type === "notification") return this.#fail(undefined, now, event.notification);
   }
@@ -222,7 +222,7 @@ export class Fsm {
   #stop(reason: Notification): void {
     const { state } = this;
     if (state === "OpenSent" || state === "OpenConfirm" || state === "Established") this.#effects.sendNotification(reason);
-    this.#end(state === "Established", true);
+    this.#enterIdle(state === "Established", true);
   }
 
   /**
@@ -233,15 +233,15 @@ export class Fsm {
     const { state } = this;
     const isOpen = state === "OpenSent" || state === "OpenConfirm" || state === "Established";
     if (reason && isOpen) this.#effects.sendNotification(reason);
-    const up = this.age(now);
-    this.#end(state === "Established", (reason !== undefined && isOpen) || received !== undefined);
-    if (this.once || state === "Idle") return;
+    const uptime = this.uptime(now);
+    this.#enterIdle(state === "Established", (reason !== undefined && isOpen) || received !== undefined);
+    if (this.noRetry || state === "Idle") return;
     // A version error is retried immediately (event 24).
     const isVersion = received?.code === Code.open && received.subcode === Open.unsupportedVersion;
-    this.timers.start("idleHold", now, isVersion ? 1 : this.#backoff.failed(up), true);
+    this.timers.start("idleHold", now, isVersion ? 1 : this.#backoff.nextIdleHoldTime(uptime), true);
   }
 
-  #end(wasEstablished: boolean, notified: boolean): void {
+  #enterIdle(wasEstablished: boolean, notified: boolean): void {
     this.timers.stopAll();
     this.#effects.disconnect();
     this.#state = "Idle";
@@ -249,6 +249,6 @@ export class Fsm {
   }
 }
 
-export const errorEvent = (error: BgpError): Event => ({ type: "wrongMessage", reason: error.notification });
+export const errorEvent = (error: BgpError): Event => ({ type: "invalidMessage", reason: error.notification });
 
-export const collision: Notification = notification(Code.cease, Cease.collisionResolution);
+export const collisionNotification: Notification = notification(Code.cease, Cease.collisionResolution);

@@ -2,14 +2,14 @@
 import type { Family } from "../model/family.ts";
 import { BgpError, Cease, Code, describe, type Notification, Open } from "../model/notification.ts";
 import { decodeNotification, decodeRouteRefresh, encodeNotification } from "../wire/control-messages.ts";
-import { Frames, keepalive, type Message, MessageType } from "../wire/frame.ts";
+import { keepalive, type Message, MessageFramer, MessageType } from "../wire/frame.ts";
 import { type Capabilities, CapabilityCode, decodeOpen, encodeOpen, type OpenMessage } from "../wire/open.ts";
 import type { Session } from "../wire/session.ts";
 import { decodeUpdate, type UpdateMessage } from "../wire/update.ts";
 import { Backoff } from "./backoff.ts";
-import { type Contender, resolveCollision } from "./collision.ts";
+import { type CollidingConnection, resolveCollision } from "./collision.ts";
 import type { Effects, State } from "./events.ts";
-import { collision, errorEvent, Fsm, type FsmSettings } from "./fsm.ts";
+import { collisionNotification, errorEvent, Fsm, type FsmSettings } from "./fsm.ts";
 
 export interface PeerSettings extends FsmSettings {
   localAs: number;
@@ -21,10 +21,10 @@ export interface PeerSettings extends FsmSettings {
   idleHoldTime: readonly [first: number, max: number];
 }
 
-export interface Negotiated extends Session {
+export interface NegotiatedSession extends Session {
   remoteAs: number;
   remoteIdentifier: number;
-  theirs: Capabilities;
+  remoteCapabilities: Capabilities;
 }
 
 /** Connections are identified by IDs, which connect() or the accepting side assigns. */
@@ -36,7 +36,7 @@ export interface PeerEffects {
   close(connection: number): void;
   /** Returns the capabilities for each OPEN. */
   capabilities(): Capabilities;
-  established(session: Negotiated): void;
+  established(session: NegotiatedSession): void;
   /** @param notified whether a NOTIFICATION was exchanged, which rules out a graceful restart */
   down(notified: boolean): void;
   update(message: UpdateMessage): void;
@@ -48,25 +48,25 @@ const COLLISION_OPEN_TIMEOUT = 5000;
 /** A connection within this many milliseconds of a session's start counts as a collision, not as a restart. */
 const COLLISION_WINDOW = 1000;
 /** A paused connection buffers an OPEN and a KEEPALIVE. */
-const MAX_HELD_MESSAGES = 2;
+const MAX_BUFFERED_MESSAGES = 2;
 
-interface Connection extends Omit<Contender, "state"> {
+interface Connection extends Omit<CollidingConnection, "state"> {
   /** The connection ID, or 0 while there is no connection. */
   id: number;
   fsm: Fsm;
-  frames: Frames;
+  frames: MessageFramer;
   /** The messages that are buffered while the connection is paused during a collision. Undefined if it is not paused. */
-  held?: Message[] | undefined;
+  bufferedMessages?: Message[] | undefined;
   sent?: Capabilities | undefined;
   open?: OpenMessage | undefined;
   /** Derived from both OPEN messages. */
-  session?: Negotiated | undefined;
+  session?: NegotiatedSession | undefined;
 }
 
 /** Resets all per-connection state. */
-function resetConnection(connection: Connection, id: number, ours: boolean): void {
-  const initial = { held: undefined, sent: undefined, open: undefined, session: undefined };
-  Object.assign(connection, { id, ours, isLate: false, frames: new Frames(), ...initial });
+function resetConnection(connection: Connection, id: number, isOutgoing: boolean): void {
+  const initial = { bufferedMessages: undefined, sent: undefined, open: undefined, session: undefined };
+  Object.assign(connection, { id, isOutgoing, isAfterCollisionWindow: false, frames: new MessageFramer(), ...initial });
 }
 
 export class Peer {
@@ -79,14 +79,14 @@ export class Peer {
   /** Why the last session or attempt failed. */
   lastError: string | undefined;
   /** The number of BGP messages received and sent. */
-  readonly counts = { received: 0, sent: 0 };
+  readonly messageCounts = { received: 0, sent: 0 };
 
   constructor(settings: PeerSettings, effects: PeerEffects, random: () => number) {
     this.#settings = settings;
     this.#effects = effects;
     this.#random = random;
     this.#backoff = new Backoff(settings.idleHoldTime);
-    this.#main = this.#connection();
+    this.#main = this.#createConnection();
   }
 
   get state(): State {
@@ -118,9 +118,9 @@ export class Peer {
     this.#main.fsm.handle({ type: "automaticStop", reason }, now);
   }
 
-  next(): number {
-    const main = this.#main.fsm.timers.next();
-    return this.#other ? Math.min(main, this.#other.fsm.timers.next()) : main;
+  nextDeadline(): number {
+    const main = this.#main.fsm.timers.nextDeadline();
+    return this.#other ? Math.min(main, this.#other.fsm.timers.nextDeadline()) : main;
   }
 
   tick(now: number): void {
@@ -129,16 +129,16 @@ export class Peer {
   }
 
   /** An outgoing connection was established. */
-  connected(id: number, now: number): void {
+  onConnected(id: number, now: number): void {
     this.#withConnection(id, now, (connection) => {
       // This connection is needed only if the other one fails.
-      if (this.#otherConnection(connection)?.fsm.state === "OpenConfirm") connection.held = [];
+      if (this.#otherConnection(connection)?.fsm.state === "OpenConfirm") connection.bufferedMessages = [];
       else connection.fsm.handle({ type: "connected" }, now);
     });
   }
 
   /** Handles an incoming connection. Returns false if it is rejected. */
-  accepted(id: number, now: number): boolean {
+  accept(id: number, now: number): boolean {
     const main = this.#main;
     if (main.fsm.state === "Idle") return false;
     if (main.fsm.state === "Active" && main.id === 0) {
@@ -147,11 +147,11 @@ export class Peer {
       return true;
     }
     // Close any earlier second connection: the peer has opened a new connection, so it has abandoned the earlier one.
-    this.#other?.fsm.handle({ type: "collisionDump", reason: collision }, now);
-    const other = this.#connection();
+    this.#other?.fsm.handle({ type: "collisionDump", reason: collisionNotification }, now);
+    const other = this.#createConnection();
     resetConnection(other, id, false);
-    other.isLate = main.fsm.age(now) > COLLISION_WINDOW;
-    other.fsm.once = true;
+    other.isAfterCollisionWindow = main.fsm.uptime(now) > COLLISION_WINDOW;
+    other.fsm.noRetry = true;
     this.#other = other;
     other.fsm.handle({ type: "start", passive: true }, now);
     other.fsm.handle({ type: "connected" }, now);
@@ -159,21 +159,21 @@ export class Peer {
   }
 
   /** A connection or an attempt has ended. */
-  closed(id: number, now: number, reason?: string): void {
+  onClosed(id: number, now: number, reason?: string): void {
     this.#withConnection(id, now, (connection) => {
       if (reason !== undefined) this.#recordError(connection, reason);
       connection.id = 0;
-      connection.held = undefined;
+      connection.bufferedMessages = undefined;
       connection.fsm.handle({ type: "disconnected" }, now);
     });
   }
 
-  received(id: number, bytes: Uint8Array, now: number): void {
+  onData(id: number, bytes: Uint8Array, now: number): void {
     this.#withConnection(id, now, (connection) => {
       try {
         connection.frames.push(bytes, (message) => {
-          this.counts.received++;
-          this.#message(connection, message, now);
+          this.messageCounts.received++;
+          this.#handleMessage(connection, message, now);
           return connection.id === id;
         });
       } catch (error) {
@@ -213,23 +213,24 @@ export class Peer {
   #resumePaused(now: number): void {
     if (this.#other?.fsm.state === "Idle") this.#other = undefined;
     for (const connection of this.#connections()) {
-      const { held, id, fsm } = connection;
-      const rival = this.#otherConnection(connection)?.fsm.state;
-      if (!held || rival === "OpenSent" || rival === "OpenConfirm" || rival === "Established") continue;
-      connection.held = undefined;
+      const { bufferedMessages, id, fsm } = connection;
+      const competing = this.#otherConnection(connection)?.fsm.state;
+      if (!bufferedMessages || competing === "OpenSent" || competing === "OpenConfirm" || competing === "Established") continue;
+      connection.bufferedMessages = undefined;
       if (fsm.state === "Connect") fsm.handle({ type: "connected" }, now);
-      for (const message of held) if (connection.id === id) this.#message(connection, message, now);
+      for (const message of bufferedMessages) if (connection.id === id) this.#handleMessage(connection, message, now);
     }
   }
 
-  #message(connection: Connection, message: Message, now: number): void {
-    const { fsm, held } = connection;
+  #handleMessage(connection: Connection, message: Message, now: number): void {
+    const { fsm, bufferedMessages } = connection;
     const { type, body } = message;
     const isHandshake = type === MessageType.open || type === MessageType.keepalive;
-    if (held && isHandshake && held.length < MAX_HELD_MESSAGES) return void held.push({ type, body: body.slice() });
+    if (bufferedMessages && isHandshake && bufferedMessages.length < MAX_BUFFERED_MESSAGES)
+      return void bufferedMessages.push({ type, body: body.slice() });
     switch (type) {
       case MessageType.open:
-        return this.#open(connection, message, now);
+        return this.#handleOpen(connection, message, now);
       case MessageType.keepalive:
         return fsm.handle({ type: "keepalive" }, now);
       case MessageType.notification: {
@@ -238,8 +239,8 @@ export class Peer {
         // The peer continues on the other connection, so this must not discard its routes.
         const isCollision = notification.code === Code.cease && notification.subcode === Cease.collisionResolution;
         if (isCollision) this.#demote(connection);
-        const isMove = fsm.state === "Established" && isCollision;
-        return fsm.handle(isMove ? { type: "disconnected" } : { type: "notification", notification }, now);
+        const isConnectionSwitch = fsm.state === "Established" && isCollision;
+        return fsm.handle(isConnectionSwitch ? { type: "disconnected" } : { type: "notification", notification }, now);
       }
     }
     fsm.handle({ type: "update" }, now);
@@ -249,7 +250,7 @@ export class Peer {
     if (family !== undefined && this.#session(connection).families.has(family)) this.#effects.refresh(family);
   }
 
-  #open(connection: Connection, message: Message, now: number): void {
+  #handleOpen(connection: Connection, message: Message, now: number): void {
     const open = decodeOpen(message.body);
     const { localAs, remoteAs, identifier } = this.#settings;
     const isExpected = remoteAs === undefined ? open.as !== localAs : open.as === remoteAs;
@@ -264,9 +265,9 @@ export class Peer {
         throw new BgpError(Code.open, Open.unsupportedCapability, Uint8Array.from(data));
       }
       connection.open = open;
-      const rival = this.#otherConnection(connection);
-      if (rival && !this.#survivesCollision(connection, rival, open, now)) {
-        if (connection.held) connection.held.push({ ...message, body: message.body.slice() });
+      const competing = this.#otherConnection(connection);
+      if (competing && !this.#survivesCollision(connection, competing, open, now)) {
+        if (connection.bufferedMessages) connection.bufferedMessages.push({ ...message, body: message.body.slice() });
         return;
       }
     }
@@ -274,17 +275,21 @@ export class Peer {
   }
 
   /** Resolves a collision, and returns whether this connection continues now. */
-  #survivesCollision(connection: Connection, rival: Connection, open: OpenMessage, now: number): boolean {
-    const isGraceful = open.capabilities.gracefulRestart !== undefined && rival.open?.capabilities.gracefulRestart !== undefined;
-    const of = ({ ours, isLate, fsm }: Connection): Contender => ({ ours, isLate, state: fsm.state });
-    const verdict = resolveCollision(of(connection), of(rival), this.#isHigherThan(open), isGraceful);
-    if (verdict === "waits") {
-      connection.held = [];
-      rival.fsm.timers.start("hold", now, COLLISION_OPEN_TIMEOUT);
+  #survivesCollision(connection: Connection, competing: Connection, open: OpenMessage, now: number): boolean {
+    const isGraceful = open.capabilities.gracefulRestart !== undefined && competing.open?.capabilities.gracefulRestart !== undefined;
+    const toColliding = ({ isOutgoing, isAfterCollisionWindow, fsm }: Connection): CollidingConnection => ({
+      isOutgoing,
+      isAfterCollisionWindow,
+      state: fsm.state,
+    });
+    const verdict = resolveCollision(toColliding(connection), toColliding(competing), this.#isHigherThan(open), isGraceful);
+    if (verdict === "pause") {
+      connection.bufferedMessages = [];
+      competing.fsm.timers.start("hold", now, COLLISION_OPEN_TIMEOUT);
     }
-    if (verdict === "replaces") this.#dump(rival, now);
-    if (verdict === "ends") this.#dump(connection, now);
-    return verdict === "goes on" || verdict === "replaces";
+    if (verdict === "closeOther") this.#collisionDump(competing, now);
+    if (verdict === "closeThis") this.#collisionDump(connection, now);
+    return verdict === "proceed" || verdict === "closeOther";
   }
 
   /** Equal identifiers are ordered by AS number (RFC 6286 section 2.3). */
@@ -293,9 +298,9 @@ export class Peer {
     return local.identifier === identifier ? local.localAs > as : local.identifier > identifier;
   }
 
-  #dump(connection: Connection, now: number): void {
+  #collisionDump(connection: Connection, now: number): void {
     this.#demote(connection);
-    connection.fsm.handle({ type: "collisionDump", reason: collision }, now);
+    connection.fsm.handle({ type: "collisionDump", reason: collisionNotification }, now);
   }
 
   /** Promotes the other connection before this one is closed. */
@@ -307,31 +312,31 @@ export class Peer {
   #promote(connection: Connection): void {
     if (connection === this.#main) return;
     const before = this.#main;
-    before.fsm.once = true;
-    connection.fsm.once = false;
+    before.fsm.noRetry = true;
+    connection.fsm.noRetry = false;
     this.#main = connection;
     this.#other = before;
   }
 
   #closeOtherConnection(connection: Connection): void {
-    const rival = this.#other;
-    if (!rival) return;
-    const { state } = rival.fsm;
+    const competing = this.#other;
+    if (!competing) return;
+    const { state } = competing.fsm;
     // The peer has the higher identifier, and will close one of the two.
     const isOpen = state === "OpenSent" || state === "OpenConfirm";
-    if (isOpen && connection.ours && !rival.ours && !this.#isHigherThan(connection.open!)) return;
+    if (isOpen && connection.isOutgoing && !competing.isOutgoing && !this.#isHigherThan(connection.open!)) return;
     // Close a session from before the peer's restart without a NOTIFICATION, so that its routes are retained.
-    rival.fsm.handle(state === "Established" ? { type: "disconnected" } : { type: "stop", reason: collision }, 0);
+    competing.fsm.handle(state === "Established" ? { type: "disconnected" } : { type: "stop", reason: collisionNotification }, 0);
     this.#other = undefined;
   }
 
-  #connection(): Connection {
+  #createConnection(): Connection {
     const effects = this.#effects;
-    const connection = { id: 0, ours: true, isLate: false, frames: new Frames() } as Connection;
+    const connection = { id: 0, isOutgoing: true, isAfterCollisionWindow: false, frames: new MessageFramer() } as Connection;
     const close = () => {
       const { id } = connection;
       connection.id = 0;
-      connection.held = undefined;
+      connection.bufferedMessages = undefined;
       if (id !== 0) effects.close(id);
     };
     const fsmEffects: Effects = {
@@ -365,30 +370,30 @@ export class Peer {
 
   #send(connection: Connection, bytes: Uint8Array): void {
     if (connection.id === 0) return;
-    this.counts.sent++;
+    this.messageCounts.sent++;
     this.#effects.send(connection.id, bytes);
   }
 
-  #session(connection: Connection): Negotiated {
+  #session(connection: Connection): NegotiatedSession {
     connection.session ??= this.#negotiate(connection);
     return connection.session;
   }
 
-  #negotiate({ sent, open }: Connection): Negotiated {
-    const [ours, theirs] = [sent!, open!.capabilities];
-    const commonFamilies = new Set([...ours.families].filter((family) => theirs.families.has(family)));
+  #negotiate({ sent, open }: Connection): NegotiatedSession {
+    const [ours, remoteCapabilities] = [sent!, open!.capabilities];
+    const commonFamilies = new Set([...ours.families].filter((family) => remoteCapabilities.families.has(family)));
     const paths = (from: Capabilities, to: Capabilities) =>
       new Set([...commonFamilies].filter((family) => from.addPath.get(family)?.send && to.addPath.get(family)?.receive));
     return {
       internal: open!.as === this.#settings.localAs,
-      fourOctetAs: ours.fourOctetAs && theirs.fourOctetAs,
-      extendedNextHop: ours.extendedNextHop && theirs.extendedNextHop,
+      fourOctetAs: ours.fourOctetAs && remoteCapabilities.fourOctetAs,
+      extendedNextHop: ours.extendedNextHop && remoteCapabilities.extendedNextHop,
       families: commonFamilies,
-      receivesPaths: paths(theirs, ours),
-      sendsPaths: paths(ours, theirs),
+      addPathReceive: paths(remoteCapabilities, ours),
+      addPathSend: paths(ours, remoteCapabilities),
       remoteAs: open!.as,
       remoteIdentifier: open!.identifier,
-      theirs,
+      remoteCapabilities,
     };
   }
 }

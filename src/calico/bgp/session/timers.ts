@@ -31,7 +31,7 @@ export class Timers {
   }
 
   /** Returns the earliest deadline, or Infinity if no timer is running. */
-  next(): number {
+  nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY;
     for (const due of this.#due.values()) if (due < next) next = due;
     return next;

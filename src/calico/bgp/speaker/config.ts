@@ -26,7 +26,7 @@ export interface NeighborConfig {
   /** The graceful restart time in seconds. 0 disables it. */
   restartTime: number;
   /** Whether the peer is a route reflector client. */
-  client: boolean;
+  isReflectorClient: boolean;
   nextHop: "auto" | "self" | "keep";
   allowedLocalAs: number;
   /** Exchange all paths to a prefix, not only the best. */
@@ -51,7 +51,7 @@ export interface Transport {
 }
 
 /** A locally originated route. */
-export interface OwnRoute {
+export interface OriginatedRoute {
   network: Network;
   attributes: Attributes;
 }
@@ -68,7 +68,7 @@ export interface SpeakerConfig {
   /** The maximum number of ECMP gateways. */
   maxPaths: number;
   neighbors: readonly NeighborConfig[];
-  routes: readonly OwnRoute[];
+  routes: readonly OriginatedRoute[];
   /** Networks whose routes another component programs. */
-  others: readonly Network[];
+  fibExcludedCidrs: readonly Network[];
 }

@@ -75,7 +75,7 @@ function configOf(count: number, a: number, reflectors: number) {
     ...(isReflector(a) ? { clusterId: 1 } : {}),
     neighbors: Array.from({ length: count }, (_, b) => b)
       .filter((b) => b !== a && (reflectors === 0 || isReflector(a) || isReflector(b)))
-      .map((b) => neighbor(ipOf(b), { restartTime: 120, passive: b > a, client: isReflector(a) && !isReflector(b) })),
+      .map((b) => neighbor(ipOf(b), { restartTime: 120, passive: b > a, isReflectorClient: isReflector(a) && !isReflector(b) })),
     routes: [ownRoute(networkOf(a))],
   };
 }
@@ -98,7 +98,7 @@ function disturb(seed: number, reflectors: number): void {
     const [a, b] = [Math.floor(random() * COUNT), Math.floor(random() * COUNT)];
     if (random() < 0.5) {
       const node = network.nodes.get(ipOf(a))!;
-      if (random() < 0.3) network.vanish(node);
+      if (random() < 0.3) network.powerOff(node);
       else network.remove(node);
       network.run(random() * 2000);
       network.add(ipOf(a), configOf(COUNT, a, reflectors), 15_000);

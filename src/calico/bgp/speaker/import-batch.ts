@@ -18,7 +18,7 @@ export interface ImportSettings {
 /** The batch holds a reference to each attribute set that the filter produces, until release() is called. */
 export class ImportBatch {
   readonly #o: ImportSettings;
-  readonly #refused = new Map<Attributes, boolean>();
+  readonly #isRejected = new Map<Attributes, boolean>();
   readonly #ids = new Map<Attributes, number>();
 
   constructor(o: ImportSettings) {
@@ -26,14 +26,14 @@ export class ImportBatch {
   }
 
   /** Returns the attribute ID after the policy, or 0 if the route is rejected. */
-  of(received: number, network: () => Network): number {
+  applyPolicy(received: number, network: () => Network): number {
     const { attributes: shared, from, self, filter } = this.#o;
     const attributes = shared.get(received);
-    if (this.#refused.getOrInsertComputed(attributes, () => rejectionReason(attributes, from, self) !== undefined)) return 0;
+    if (this.#isRejected.getOrInsertComputed(attributes, () => rejectionReason(attributes, from, self) !== undefined)) return 0;
     if (filter.isEmpty) return received;
-    const verdict = filter.verdict({
+    const verdict = filter.evaluate({
       ...{ network: network(), attributes, internal: from.internal, fromPeer: true, priority: this.#o.priority },
-      links: (shared.hopOf(received).gateways ?? []).map(({ name }) => name),
+      links: (shared.nextHopOf(received).gateways ?? []).map(({ name }) => name),
     });
     if (verdict === null) return 0;
     return verdict === undefined || verdict === attributes ? received : this.#intern(verdict);
@@ -44,6 +44,6 @@ export class ImportBatch {
   }
 
   release(): void {
-    for (const number of this.#ids.values()) this.#o.attributes.release(number);
+    for (const id of this.#ids.values()) this.#o.attributes.release(id);
   }
 }

@@ -2,18 +2,18 @@
 import type { Attributes } from "../model/attributes.ts";
 import { afiOf, type Family, families, IPV4, IPV6, UNICAST } from "../model/family.ts";
 import { Cease, Code, type Notification, notification } from "../model/notification.ts";
-import { isValidNextHop, type LocalRouter, mayExport, outgoing, type Recipient } from "../policy/export.ts";
+import { exportedAttributes, isValidNextHop, type LocalRouter, mayExport, type Recipient } from "../policy/export.ts";
 import type { Source } from "../rib/decision.ts";
 import type { Rib } from "../rib/rib.ts";
 import type { SharedAttributes } from "../rib/shared-attributes.ts";
-import { type Negotiated, Peer, type PeerSettings } from "../session/peer.ts";
+import { type NegotiatedSession, Peer, type PeerSettings } from "../session/peer.ts";
 import { encodeRouteRefresh } from "../wire/control-messages.ts";
 import { eachPrefix, type Nlri } from "../wire/nlri.ts";
 import type { Capabilities } from "../wire/open.ts";
 import type { UpdateMessage } from "../wire/update.ts";
 import type { NeighborConfig } from "./config.ts";
 import { ImportBatch } from "./import-batch.ts";
-import { type Memo, Outbox } from "./outbox.ts";
+import { type ExportCache, Outbox } from "./outbox.ts";
 
 /** The parts of the speaker that a neighbour uses. */
 export interface NeighborHost {
@@ -22,7 +22,7 @@ export interface NeighborHost {
   attributes: SharedAttributes;
   /** The default kernel priority, by family. */
   priority: readonly [number, number];
-  sourceOf(number: number): Source;
+  sourceOf(sourceId: number): Source;
   /** Returns the time on a monotonic clock, in milliseconds. */
   now(): number;
   random(): number;
@@ -44,30 +44,30 @@ const SEND_HOLD_TIME = 480_000;
 export class Neighbor implements Source {
   config: NeighborConfig;
   /** The neighbour's source ID in the RIB. */
-  readonly number: number;
+  readonly sourceId: number;
   readonly peer: Peer;
   readonly #host: NeighborHost;
   /** The current session, or the last one while its routes are retained. */
-  session: Negotiated | undefined;
+  session: NegotiatedSession | undefined;
   #recipient: Recipient | undefined;
   /** The time of the last state change, on the speaker's clock. */
   since: number;
   #outboxes: readonly (Outbox | undefined)[] = [undefined, undefined];
   /** When the pending write started, or Infinity if no write is pending. */
-  #busySince = Number.POSITIVE_INFINITY;
+  #writePendingSince = Number.POSITIVE_INFINITY;
   #isDisabled = false;
   /** The number of UPDATE errors that did not end the session. */
-  #faults = 0;
+  #updateErrorCount = 0;
   /** The number of routes received from the peer, by family. */
-  readonly received = [0, 0];
+  readonly receivedCounts = [0, 0];
   readonly #stale = new Set<Family>();
   #staleUntil = Number.POSITIVE_INFINITY;
   /** The families for which End-of-RIB was received. */
   readonly #endOfRibReceived = new Set<Family>();
 
-  constructor(config: NeighborConfig, number: number, host: NeighborHost) {
+  constructor(config: NeighborConfig, sourceId: number, host: NeighborHost) {
     this.config = config;
-    this.number = number;
+    this.sourceId = sourceId;
     this.#host = host;
     this.since = host.now();
     const { remoteAs, localAs: _, ...timers } = config;
@@ -102,8 +102,8 @@ export class Neighbor implements Source {
   get address(): Uint8Array {
     return this.config.address;
   }
-  get client(): boolean {
-    return this.config.client;
+  get isReflectorClient(): boolean {
+    return this.config.isReflectorClient;
   }
 
   /** The local AS for this peer. */
@@ -121,22 +121,22 @@ export class Neighbor implements Source {
   }
 
   /** Whether route selection after a restart no longer needs to wait for this peer. */
-  get isComplete(): boolean {
+  get isInitialSyncDone(): boolean {
     const { session } = this;
     if (this.peer.state !== "Established" || !session) return false;
     // A peer that has also restarted is waiting for this speaker.
-    const waits = session.theirs.gracefulRestart?.restarted ?? true;
-    return waits || [...session.families].every((family) => this.#endOfRibReceived.has(family));
+    const isPeerWaiting = session.remoteCapabilities.gracefulRestart?.restarted ?? true;
+    return isPeerWaiting || [...session.families].every((family) => this.#endOfRibReceived.has(family));
   }
 
-  next(): number {
-    return Math.min(this.peer.next(), this.#staleUntil, this.#busySince + SEND_HOLD_TIME);
+  nextDeadline(): number {
+    return Math.min(this.peer.nextDeadline(), this.#staleUntil, this.#writePendingSince + SEND_HOLD_TIME);
   }
 
   tick(now: number): void {
     this.peer.tick(now);
-    if (now >= this.#busySince + SEND_HOLD_TIME) {
-      this.#busySince = Number.POSITIVE_INFINITY;
+    if (now >= this.#writePendingSince + SEND_HOLD_TIME) {
+      this.#writePendingSince = Number.POSITIVE_INFINITY;
       this.peer.reset(notification(Code.sendHoldTimer), now);
     }
     if (now < this.#staleUntil) return;
@@ -145,23 +145,23 @@ export class Neighbor implements Source {
   }
 
   /** Called when all pending bytes are written. */
-  written(): void {
-    this.#busySince = Number.POSITIVE_INFINITY;
+  onWritten(): void {
+    this.#writePendingSince = Number.POSITIVE_INFINITY;
   }
 
-  changed(family: Family, prefix: number): void {
-    this.#outboxes[family]?.changed(prefix);
+  markDirty(family: Family, prefix: number): void {
+    this.#outboxes[family]?.markDirty(prefix);
   }
 
   /** Sends the next batch of updates, unless a write is pending. */
   flush(): void {
-    if (Number.isFinite(this.#busySince)) return;
+    if (Number.isFinite(this.#writePendingSince)) return;
     for (const outbox of this.#outboxes) {
       if (!outbox || outbox.isEmpty) continue;
-      const messages = outbox.take();
+      const messages = outbox.takeMessages();
       if (messages.length === 0) continue;
-      this.#busySince = this.#host.now();
-      this.peer.counts.sent += messages.length;
+      this.#writePendingSince = this.#host.now();
+      this.peer.messageCounts.sent += messages.length;
       this.#host.send(this.peer.connection, Buffer.concat(messages));
       return;
     }
@@ -178,17 +178,18 @@ export class Neighbor implements Source {
     const before = this.config;
     this.config = config;
     if (this.session) this.#recipient = this.#asRecipient(this.session);
-    const exportSettingsChanged = clusterIdChanged || before.client !== config.client || before.nextHop !== config.nextHop;
+    const exportSettingsChanged =
+      clusterIdChanged || before.isReflectorClient !== config.isReflectorClient || before.nextHop !== config.nextHop;
     const importSettingsChanged = clusterIdChanged || before.allowedLocalAs !== config.allowedLocalAs;
     for (const family of families) {
       if (importSettingsChanged || !before.import[family].equals(config.import[family])) this.reimport(family);
-      if (exportSettingsChanged || !before.export[family].equals(config.export[family])) this.#outboxes[family]?.recheck();
+      if (exportSettingsChanged || !before.export[family].equals(config.export[family])) this.#outboxes[family]?.reapplyExportPolicy();
     }
   }
 
-  #asRecipient(session: Negotiated): Recipient {
-    const { client, nextHop } = this.config;
-    return { internal: session.internal, client, as: session.remoteAs, identifier: session.remoteIdentifier, nextHop };
+  #asRecipient(session: NegotiatedSession): Recipient {
+    const { isReflectorClient, nextHop } = this.config;
+    return { internal: session.internal, isReflectorClient, as: session.remoteAs, identifier: session.remoteIdentifier, nextHop };
   }
 
   /** Whether the peer is administratively disabled. */
@@ -219,15 +220,15 @@ export class Neighbor implements Source {
   reload(): void {
     for (const family of this.session?.families ?? []) {
       this.#outboxes[family]?.resend();
-      if (this.peer.state === "Established" && this.session!.theirs.routeRefresh) this.peer.send(encodeRouteRefresh(family));
+      if (this.peer.state === "Established" && this.session!.remoteCapabilities.routeRefresh) this.peer.send(encodeRouteRefresh(family));
     }
   }
 
   bestPathCount(family: Family): number {
     const rib = this.#host.ribs[family];
     let count = 0;
-    for (let path = 1; path < rib.paths.end; path++)
-      if (rib.paths.source[path] === this.number && rib.bestOf(rib.paths.prefix[path]!) === path) count++;
+    for (let path = 1; path < rib.paths.idLimit; path++)
+      if (rib.paths.source[path] === this.sourceId && rib.bestOf(rib.paths.prefix[path]!) === path) count++;
     return count;
   }
 
@@ -259,21 +260,21 @@ export class Neighbor implements Source {
     };
   }
 
-  #established(session: Negotiated): void {
+  #established(session: NegotiatedSession): void {
     const { ribs, attributes, now } = this.#host;
     this.session = session;
     this.since = now();
     this.#recipient = this.#asRecipient(session);
-    this.#busySince = Number.POSITIVE_INFINITY;
+    this.#writePendingSince = Number.POSITIVE_INFINITY;
     this.#endOfRibReceived.clear();
-    const forwardingState = session.theirs.gracefulRestart?.families;
+    const forwardingState = session.remoteCapabilities.gracefulRestart?.families;
     for (const family of [...this.#stale]) if (!session.families.has(family) || !forwardingState?.get(family)) this.#dropStale(family);
     if (this.#stale.size > 0) this.#staleUntil = now() + STALE_TIME;
     this.#outboxes = families.map((family) =>
       session.families.has(family)
         ? new Outbox({
             ...{ rib: ribs[family], attributes, session },
-            outgoing: (path, memo) => this.#outgoing(family, path, memo),
+            exportPath: (path, memo) => this.#exportPath(family, path, memo),
           })
         : undefined,
     );
@@ -283,17 +284,17 @@ export class Neighbor implements Source {
   #down(notified: boolean): void {
     const session = this.session!;
     this.since = this.#host.now();
-    this.#busySince = Number.POSITIVE_INFINITY;
+    this.#writePendingSince = Number.POSITIVE_INFINITY;
     for (const outbox of this.#outboxes) outbox?.clear();
     this.#outboxes = [undefined, undefined];
     this.#endOfRibReceived.clear();
-    const restart = this.config.restartTime > 0 && !notified ? session.theirs.gracefulRestart : undefined;
+    const restart = this.config.restartTime > 0 && !notified ? session.remoteCapabilities.gracefulRestart : undefined;
     for (const family of session.families) {
       // Routes that are still stale from the previous restart are deleted.
       if (this.#stale.has(family)) this.#dropStale(family);
       if (!restart?.families.has(family)) this.#drop(family);
       else {
-        this.#host.ribs[family].markStale(this.number);
+        this.#host.ribs[family].markStale(this.sourceId);
         this.#stale.add(family);
       }
     }
@@ -305,48 +306,48 @@ export class Neighbor implements Source {
   }
 
   #drop(family: Family): void {
-    this.#host.ribs[family].drop(this.number);
-    this.received[family] = 0;
+    this.#host.ribs[family].removeRoutesFrom(this.sourceId);
+    this.receivedCounts[family] = 0;
     this.#stale.delete(family);
   }
 
   #dropStale(family: Family): void {
-    this.received[family]! -= this.#host.ribs[family].drop(this.number, true);
+    this.receivedCounts[family]! -= this.#host.ribs[family].removeRoutesFrom(this.sourceId, true);
     this.#stale.delete(family);
   }
 
   #update({ withdrawn, announced, endOfRib, faults }: UpdateMessage): void {
     for (const fault of faults) {
       // Log only at powers of two, so that a peer cannot fill the disk.
-      const count = ++this.#faults;
+      const count = ++this.#updateErrorCount;
       if ((count & (count - 1)) === 0) this.#host.log(this, `UPDATE: ${fault}${count === 1 ? "" : ` (fault ${count} of this peer)`}`);
     }
     for (const nlri of withdrawn) {
       const rib = this.#host.ribs[nlri.family];
       eachPrefix(nlri, (path, length, at) => {
-        if (rib.withdraw(this.number, { bytes: nlri.bytes, at, length }, path)) this.received[nlri.family]!--;
+        if (rib.withdraw(this.sourceId, { bytes: nlri.bytes, at, length }, path)) this.receivedCounts[nlri.family]!--;
       });
     }
-    for (const { nlri, attributes } of announced) this.#announced(nlri, attributes);
+    for (const { nlri, attributes } of announced) this.#importRoutes(nlri, attributes);
     if (endOfRib === undefined) return;
     this.#endOfRibReceived.add(endOfRib);
     if (this.#stale.has(endOfRib)) this.#dropStale(endOfRib);
   }
 
-  #announced(nlri: Nlri, attributes: Attributes): void {
+  #importRoutes(nlri: Nlri, attributes: Attributes): void {
     const { family, bytes } = nlri;
     const { ribs, attributes: shared, now } = this.#host;
     const [rib, seconds] = [ribs[family], Math.floor(now() / 1000)];
     const received = shared.add(attributes);
     const batch = this.#importBatch(family);
     eachPrefix(nlri, (path, length, at) => {
-      const accepted = batch.of(received, () => rib.prefixes.read(bytes, at, length));
-      if (rib.announce(this.number, { bytes, at, length }, path, received, accepted, seconds)) this.received[family]!++;
+      const accepted = batch.applyPolicy(received, () => rib.prefixes.read(bytes, at, length));
+      if (rib.announce(this.sourceId, { bytes, at, length }, path, received, accepted, seconds)) this.receivedCounts[family]!++;
     });
     batch.release();
     shared.release(received);
     const limit = this.config.maxPrefixes;
-    if (limit === undefined || this.received[family]! <= limit) return;
+    if (limit === undefined || this.receivedCounts[family]! <= limit) return;
     const data = Uint8Array.of(0, afiOf[family], UNICAST, limit >>> 24, (limit >>> 16) & 0xff, (limit >>> 8) & 0xff, limit & 0xff);
     this.peer.reset(notification(Code.cease, Cease.maximumPrefixes, data), now());
   }
@@ -368,31 +369,33 @@ export class Neighbor implements Source {
     if (!this.session) return;
     const rib = this.#host.ribs[family];
     const batch = this.#importBatch(family);
-    rib.reconsider(this.number, (path) => batch.of(rib.paths.received[path]!, () => rib.prefixes.networkOf(rib.paths.prefix[path]!)));
+    rib.reapplyImportPolicy(this.sourceId, (path) =>
+      batch.applyPolicy(rib.paths.receivedAttributes[path]!, () => rib.prefixes.networkOf(rib.paths.prefix[path]!)),
+    );
     batch.release();
   }
 
-  #outgoing(family: Family, path: number, memo: Memo): Attributes | undefined {
+  #exportPath(family: Family, path: number, memo: ExportCache): Attributes | undefined {
     const { ribs, attributes: shared, self, sourceOf, priority } = this.#host;
     const { paths, prefixes } = ribs[family];
-    const [number, accepted] = [paths.source[path]!, paths.accepted[path]!];
-    const source = sourceOf(number);
+    const [sourceId, accepted] = [paths.source[path]!, paths.acceptedAttributes[path]!];
+    const source = sourceOf(sourceId);
     if (source === this || !mayExport(source, this.#recipient!)) return undefined;
     let attributes = shared.get(accepted);
     const filter = this.config.export[family];
     if (!filter.isEmpty) {
-      const verdict = filter.verdict({
+      const verdict = filter.evaluate({
         ...{ network: prefixes.networkOf(paths.prefix[path]!), attributes, priority: priority[family] },
         ...{ internal: this.session!.internal, fromPeer: source.kind !== "local" },
-        links: (shared.hopOf(accepted).gateways ?? []).map(({ name }) => name),
+        links: (shared.nextHopOf(accepted).gateways ?? []).map(({ name }) => name),
       });
       if (verdict === null) return undefined;
       attributes = verdict ?? attributes;
     }
     return memo
       .getOrInsertComputed(attributes, () => new Map())
-      .getOrInsertComputed(number, () => {
-        const exported = outgoing(attributes, source, this.#recipient!, { ...self, as: this.localAs }, this.#nextHop(family));
+      .getOrInsertComputed(sourceId, () => {
+        const exported = exportedAttributes(attributes, source, this.#recipient!, { ...self, as: this.localAs }, this.#nextHop(family));
         return exported && isValidNextHop(family, exported, this.session!.extendedNextHop) ? exported : undefined;
       });
   }

@@ -1,12 +1,12 @@
 // A peer's pending updates for one family. Only dirty prefixes are queued, and messages are built when the peer can receive them.
 import type { Attributes } from "../model/attributes.ts";
 import type { Family } from "../model/family.ts";
-import { AdjOut } from "../rib/adj-out.ts";
+import { AdjRibOut } from "../rib/adj-out.ts";
 import { DirtySet } from "../rib/dirty-set.ts";
 import type { Rib } from "../rib/rib.ts";
 import type { SharedAttributes } from "../rib/shared-attributes.ts";
 import type { Session } from "../wire/session.ts";
-import { announce, endOfRib, type Prefixes, withdraw } from "../wire/writer.ts";
+import { encodeAnnouncements, encodeWithdrawals, endOfRib, type Prefixes } from "../wire/writer.ts";
 
 /** The number of prefixes per batch: about 100 KB of messages. */
 const BATCH = 16_384;
@@ -18,29 +18,29 @@ interface Entries {
 }
 
 /** Caches a batch's exported attributes, by input attributes and source. */
-export type Memo = Map<Attributes, Map<number, Attributes | undefined>>;
+export type ExportCache = Map<Attributes, Map<number, Attributes | undefined>>;
 
 export interface OutboxSettings {
   rib: Rib;
   attributes: SharedAttributes;
   session: Session;
   /** Returns a path's exported attributes, or undefined if it is not exported. */
-  outgoing(path: number, memo: Memo): Attributes | undefined;
+  exportPath(path: number, memo: ExportCache): Attributes | undefined;
 }
 
 export class Outbox {
   readonly #o: OutboxSettings;
   readonly #family: Family;
   readonly #dirty = new DirtySet();
-  readonly #adjOut: AdjOut;
+  readonly #adjOut: AdjRibOut;
   readonly #addPath: boolean;
   #needsEndOfRib = true;
 
   constructor(o: OutboxSettings) {
     this.#o = o;
     this.#family = o.rib.family;
-    this.#adjOut = new AdjOut(o.rib.prefixes, o.attributes);
-    this.#addPath = o.session.sendsPaths.has(this.#family);
+    this.#adjOut = new AdjRibOut(o.rib.prefixes, o.attributes);
+    this.#addPath = o.session.addPathSend.has(this.#family);
     this.#markAll();
   }
 
@@ -57,18 +57,18 @@ export class Outbox {
     return this.#dirty.isEmpty && !this.#needsEndOfRib;
   }
 
-  changed(prefix: number): void {
+  markDirty(prefix: number): void {
     this.#dirty.add(prefix);
   }
 
   /** Sends all routes again. */
   resend(): void {
     this.#adjOut.invalidate();
-    this.recheck();
+    this.reapplyExportPolicy();
   }
 
   /** Re-evaluates all routes after the export policy changed. */
-  recheck(): void {
+  reapplyExportPolicy(): void {
     for (const prefix of this.#adjOut.prefixes()) this.#dirty.add(prefix);
     this.#markAll();
   }
@@ -81,24 +81,26 @@ export class Outbox {
 
   #markAll(): void {
     const { rib } = this.#o;
-    for (let prefix = 1; prefix < rib.prefixes.end; prefix++) if (rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
+    for (let prefix = 1; prefix < rib.prefixes.idLimit; prefix++) if (rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
   }
 
   /** Returns the next batch of messages, or none if the peer is up-to-date. */
-  take(): Uint8Array[] {
+  takeMessages(): Uint8Array[] {
     const { attributes, session } = this.#o;
     const batch = new Batch(this.#o);
     let left = BATCH;
-    this.#dirty.take((prefix) => {
+    this.#dirty.drain((prefix) => {
       if (this.#addPath) this.#comparePaths(prefix, batch);
       else this.#compare(prefix, batch);
       return --left > 0;
     });
-    const messages = batch.withdrawn.prefixes.length === 0 ? [] : withdraw(this.#family, this.#encoder(batch.withdrawn));
+    const messages = batch.withdrawn.prefixes.length === 0 ? [] : encodeWithdrawals(this.#family, this.#encoder(batch.withdrawn));
     for (const [id, entries] of batch.announced) {
       const prefixes = this.#encoder(entries);
       // If the attributes do not fit into a message, withdraw the old route instead.
-      messages.push(...(announce(this.#family, attributes.get(id), prefixes, session) ?? withdraw(this.#family, prefixes)));
+      messages.push(
+        ...(encodeAnnouncements(this.#family, attributes.get(id), prefixes, session) ?? encodeWithdrawals(this.#family, prefixes)),
+      );
     }
     batch.release();
     if (this.#dirty.isEmpty && this.#needsEndOfRib) {
@@ -145,7 +147,7 @@ class Batch {
   readonly withdrawn: Entries = { prefixes: [], pathIds: [] };
   readonly announced = new Map<number, Entries>();
   readonly #o: OutboxSettings;
-  readonly #memo: Memo = new Map();
+  readonly #memo: ExportCache = new Map();
   readonly #ids = new Map<Attributes, number>();
 
   constructor(o: OutboxSettings) {
@@ -154,7 +156,7 @@ class Batch {
 
   /** Returns a path's exported attribute ID, or 0 if it is not exported. */
   attributesFor(path: number): number {
-    const attributes = this.#o.outgoing(path, this.#memo);
+    const attributes = this.#o.exportPath(path, this.#memo);
     if (!attributes) return 0;
     return this.#ids.getOrInsertComputed(attributes, () => this.#o.attributes.add(attributes));
   }

@@ -2,14 +2,14 @@ import { describe, expect, test } from "bun:test";
 import { parseNetwork } from "../../../api/rules/ip.ts";
 import { seed, seeded } from "../../../testing/seed.ts";
 import { type Family, IPV4 } from "../model/family.ts";
-import { Cease, Code, notification, shutdown } from "../model/notification.ts";
+import { Cease, Code, notification, shutdownNotification } from "../model/notification.ts";
 import { Filter } from "../policy/filter.ts";
 import { address, type Node, neighbor, ownRoute, Simulation } from "../testing.ts";
 import { encodeNotification } from "../wire/control-messages.ts";
 import { frame, keepalive, MessageType } from "../wire/frame.ts";
 import { encodeOpen } from "../wire/open.ts";
 import { prefixes as textPrefixes } from "../wire/testing.ts";
-import { announce } from "../wire/writer.ts";
+import { encodeAnnouncements } from "../wire/writer.ts";
 
 const attributesAt = (node: Node, prefix: string) => {
   const rib = node.speaker.ribs[0];
@@ -20,7 +20,7 @@ const attributesAt = (node: Node, prefix: string) => {
     length,
   );
   const best = id === 0 ? 0 : rib.bestOf(id);
-  return best === 0 ? undefined : node.speaker.attributes.get(rib.paths.accepted[best]!);
+  return best === 0 ? undefined : node.speaker.attributes.get(rib.paths.acceptedAttributes[best]!);
 };
 const stateOf = (node: Node, ip: string) => [...node.speaker.neighbors].find(({ config }) => config.name === ip)!.peer.state;
 /** Builds an OPEN with the graceful restart capability. */
@@ -68,7 +68,7 @@ test("removed routes are withdrawn, as are all routes of a peer that sends Cease
 
 test("a silent peer is dropped after the hold time, and reconnects", () => {
   const { network, a } = pair();
-  network.silence("10.0.0.1", "10.0.0.2");
+  network.blackhole("10.0.0.1", "10.0.0.2");
   network.run(80_000);
   expect(a.routes().size).toBe(2);
   network.run(11_000);
@@ -81,7 +81,7 @@ test("a silent peer is dropped after the hold time, and reconnects", () => {
 test("BFD down removes a peer's routes immediately, except during a graceful restart", () => {
   const lose = (independent: boolean, first: "silence" | "remove") => {
     const { network, a, b } = pair({ restartTime: 120 });
-    if (first === "silence") network.silence("10.0.0.1", "10.0.0.2");
+    if (first === "silence") network.blackhole("10.0.0.1", "10.0.0.2");
     else network.remove(b);
     network.run(500);
     network.act(a, () => a.speaker.bfdDown(address("10.0.0.2"), independent));
@@ -117,7 +117,7 @@ describe("a peer that restarts", () => {
     for (const restartTime of [120, 0]) {
       const { network, a, b } = pair({ restartTime });
       const { neighbors } = b.config;
-      network.vanish(b);
+      network.powerOff(b);
       network.run(1000);
       const restarted = network.add("10.0.0.2", { neighbors, routes: [ownRoute("10.9.0.0/26")] }, restartTime > 0 ? 15_000 : undefined);
       network.run(20_000);
@@ -137,7 +137,7 @@ describe("a peer that restarts", () => {
       let second = 0;
       network.act(a, () => {
         second = a.speaker.accept(address("10.0.0.2"))!;
-        a.speaker.received(second, openOf("10.0.0.2"));
+        a.speaker.onData(second, openOf("10.0.0.2"));
       });
       network.run(100);
       return { network, a, b, second };
@@ -146,7 +146,7 @@ describe("a peer that restarts", () => {
 
     test("and it closes the second one", () => {
       const { network, a, second } = cross();
-      network.act(a, () => a.speaker.received(second, collision));
+      network.act(a, () => a.speaker.onData(second, collision));
       network.run(100);
       expect([stateOf(a, "10.0.0.2"), a.log, first(a).peer.lastError]).toEqual([
         "Established",
@@ -159,7 +159,7 @@ describe("a peer that restarts", () => {
       const { network, a, b, second } = cross();
       network.inject(b, a, collision);
       expect(a.routes().size).toBe(2);
-      network.act(a, () => a.speaker.received(second, keepalive));
+      network.act(a, () => a.speaker.onData(second, keepalive));
       expect([stateOf(a, "10.0.0.2"), a.routes().size]).toEqual(["Established", 2]);
     });
   });
@@ -185,7 +185,7 @@ describe("a peer that restarts", () => {
     network.remove(b);
     const restarted = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000);
     while (!(stateOf(restarted, "10.0.0.1") === "Established")) network.run(1);
-    expect([restarted.speaker.isRestarting, restarted.speaker.fibs[0].isSettled]).toEqual([true, true]);
+    expect([restarted.speaker.isRestarting, restarted.speaker.fibs[0].isInSync]).toEqual([true, true]);
     network.run(1000);
     expect([restarted.speaker.isRestarting, restarted.routes().size, a.log.length]).toEqual([false, 1, 3]);
   });
@@ -237,7 +237,12 @@ describe("between ASes", () => {
 test("a reflector sends its clients' routes to all, with ORIGINATOR_ID and CLUSTER_LIST", () => {
   const network = new Simulation(5);
   const reflector = network.add("10.0.0.9", {
-    neighbors: [neighbor("10.0.0.1", { client: true }), neighbor("10.0.0.2", { client: true }), neighbor("10.0.0.3"), neighbor("10.0.0.4")],
+    neighbors: [
+      neighbor("10.0.0.1", { isReflectorClient: true }),
+      neighbor("10.0.0.2", { isReflectorClient: true }),
+      neighbor("10.0.0.3"),
+      neighbor("10.0.0.4"),
+    ],
   });
   const clients = [1, 2, 3, 4].map((n) =>
     network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9")], routes: [ownRoute(`10.${n}.0.0/26`)] }),
@@ -254,14 +259,14 @@ test("a reflector sends its clients' routes to all, with ORIGINATOR_ID and CLUST
 test("ADD-PATH peers receive all paths", () => {
   const network = new Simulation(6);
   const paths = { addPaths: true };
-  const client = { ...paths, client: true };
+  const client = { ...paths, isReflectorClient: true };
   network.add("10.0.0.9", { neighbors: [1, 2, 3].map((n) => neighbor(`10.0.0.${n}`, client)) });
   for (const n of [1, 2]) network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9", paths)], routes: [ownRoute("10.7.0.0/26")] });
   const receiver = network.add("10.0.0.3", { neighbors: [neighbor("10.0.0.9", paths)] });
   network.run(10_000);
   const gateways = () => {
     const rib = receiver.speaker.ribs[0];
-    return rib.selectedPaths(1).map((path) => receiver.speaker.attributes.get(rib.paths.accepted[path]!).nextHop[3]);
+    return rib.selectedPaths(1).map((path) => receiver.speaker.attributes.get(rib.paths.acceptedAttributes[path]!).nextHop[3]);
   };
   expect(gateways()).toEqual([1, 2]);
   network.remove(network.nodes.get("10.0.0.1")!);
@@ -285,7 +290,7 @@ test("capabilities are renegotiated in each session", () => {
   const network = new Simulation(8);
   const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { passive: true, addPaths: true })] });
   const add = (addPaths: boolean) => network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", { addPaths })] });
-  const takesPaths = () => first(a).session!.sendsPaths.has(0);
+  const takesPaths = () => first(a).session!.addPathSend.has(0);
   const b = add(true);
   network.run(10_000);
   const before = takesPaths();
@@ -329,7 +334,7 @@ test("garbage only ends the session, and leaks nothing", () => {
   const [before, prefixes] = [a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count];
   const list = textPrefixes(Array.from({ length: 40 }, (_, i) => `10.9.${i}.0/24`));
   const attributes = { origin: 0, asPath: [{ type: 2, ases: [9, 8] }], nextHop: address("10.0.0.2"), communities: [5], localPref: 7 };
-  const [update] = announce(0, attributes, list, { fourOctetAs: true, sendsPaths: new Set() })!;
+  const [update] = encodeAnnouncements(0, attributes, list, { fourOctetAs: true, addPathSend: new Set() })!;
   for (let round = 0; round < 500; round++) {
     const wrong = Uint8Array.from(update!);
     for (let i = Math.floor(random() * 3); i >= 0; i--) wrong[19 + Math.floor(random() * (wrong.length - 19))] = Math.floor(random() * 256);
@@ -337,7 +342,7 @@ test("garbage only ends the session, and leaks nothing", () => {
     network.run(stateOf(a, "10.0.0.2") === "Established" ? 1 : 1000);
   }
   expect(a.log.filter((line) => line.includes("UPDATE: ")).length).toBeLessThan(12);
-  network.act(b, () => first(b).restart(shutdown(Cease.administrativeReset)));
+  network.act(b, () => first(b).restart(shutdownNotification(Cease.administrativeReset)));
   network.run(70_000);
   expect([seed, Object.fromEntries(a.routes())]).toEqual([seed, { "10.1.0.0/26": "own", "10.2.0.0/26": "10.0.0.2" }]);
   expect([seed, a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count]).toEqual([seed, before, prefixes]);
@@ -345,7 +350,7 @@ test("garbage only ends the session, and leaks nothing", () => {
 
 test("a peer that stops reading is dropped, and can reconnect", () => {
   const { network, a, b } = pair({ holdTime: 0 });
-  network.silence("10.0.0.1", "10.0.0.2");
+  network.blackhole("10.0.0.1", "10.0.0.2");
   a.isStuck = true;
   network.configure(a, { routes: [ownRoute("10.3.0.0/26")] });
   network.run(470_000);
@@ -354,7 +359,7 @@ test("a peer that stops reading is dropped, and can reconnect", () => {
   expect(a.log.at(-1)).toContain("Send hold timer expired");
   a.isStuck = false;
   network.heal("10.0.0.1", "10.0.0.2");
-  network.act(b, () => first(b).restart(shutdown(Cease.administrativeReset)));
+  network.act(b, () => first(b).restart(shutdownNotification(Cease.administrativeReset)));
   network.run(70_000);
   expect([...b.routes().keys()].sort()).toEqual(["10.2.0.0/26", "10.3.0.0/26"]);
 });
@@ -365,7 +370,7 @@ test("a peer that sends half a message is dropped when the hold timer expires", 
   network.inject(b, a, update.subarray(0, 60));
   network.run(1000);
   expect(stateOf(a, "10.0.0.2")).toBe("Established");
-  network.silence("10.0.0.1", "10.0.0.2");
+  network.blackhole("10.0.0.1", "10.0.0.2");
   network.run(91_000);
   expect(a.log.at(-1)).toContain("session ended: Hold timer expired");
 });

@@ -1,22 +1,22 @@
-// A BGP speaker without I/O. The caller feeds in connections, bytes and time, calls settle(), and executes the effects.
+// A BGP speaker without I/O. The caller feeds in connections, bytes and time, calls processChanges(), and executes the effects.
 import { bytesOf } from "../../../api/rules/ip.ts";
 import { type Family, families, IPV4, IPV6 } from "../model/family.ts";
-import { Cease, Code, type Notification, notification, shutdown } from "../model/notification.ts";
+import { Cease, Code, type Notification, notification, shutdownNotification } from "../model/notification.ts";
 import type { LocalRouter } from "../policy/export.ts";
 import type { Source } from "../rib/decision.ts";
 import { Fib } from "../rib/fib.ts";
 import type { Gateway, NextHop } from "../rib/hops.ts";
 import { Rib } from "../rib/rib.ts";
 import { SharedAttributes } from "../rib/shared-attributes.ts";
-import type { NeighborConfig, OwnRoute, SpeakerConfig } from "./config.ts";
+import type { NeighborConfig, OriginatedRoute, SpeakerConfig } from "./config.ts";
 import { Neighbor, type NeighborHost } from "./neighbor.ts";
 
 export type Effect =
-  /** The caller must follow up with connected() or closed(). */
+  /** The caller must follow up with onConnected() or onClosed(). */
   | { type: "connect"; connection: number; neighbor: NeighborConfig }
-  /** The caller must call written() once all bytes are sent. */
+  /** The caller must call onWritten() once all bytes are sent. */
   | { type: "send"; connection: number; bytes: Uint8Array }
-  /** The caller must close the connection after its pending writes, and need not call closed(). */
+  /** The caller must close the connection after its pending writes, and need not call onClosed(). */
   | { type: "close"; connection: number }
   | { type: "log"; neighbor: string; message: string };
 
@@ -26,7 +26,7 @@ export interface SpeakerOptions {
   /** Returns a uniform random number in [0, 1). */
   random(): number;
   /** Set after a restart: the maximum milliseconds to defer route selection while waiting for End-of-RIB. */
-  restart?: number;
+  selectionDeferralTime?: number;
   /**
    * Neighbours to which BGP only connects once BFD is up. After a restart, the neighbour's old BFD session has yet to time out.
    * The timeout would end the new BGP session, and a second consecutive failure deletes the retained routes (RFC 4724 section 4.2).
@@ -58,9 +58,9 @@ export class Speaker {
   #lastConnection = 0;
   /** The deadline for deferring route selection. */
   #restartUntil: number;
-  #localRoutes: readonly OwnRoute[] = [];
+  #localRoutes: readonly OriginatedRoute[] = [];
   /** Next hops whose resolution has changed. */
-  readonly #resolved = new Set<NextHop>();
+  readonly #changedNextHops = new Set<NextHop>();
 
   constructor(config: SpeakerConfig, options: SpeakerOptions) {
     this.#config = config;
@@ -69,15 +69,15 @@ export class Speaker {
     this.#startedAt = options.now();
     const { as, identifier, clusterId, addresses } = config;
     this.#self = { as, identifier, clusterId, addresses };
-    const localSource: Source = { kind: "local", identifier, address: new Uint8Array(0), client: false };
+    const localSource: Source = { kind: "local", identifier, address: new Uint8Array(0), isReflectorClient: false };
     this.#sources = [undefined, localSource];
     const rib = (family: Family) =>
-      new Rib(family, Math.floor(options.random() * 2 ** 32), this.attributes, (number) => this.#sources[number]!);
+      new Rib(family, Math.floor(options.random() * 2 ** 32), this.attributes, (sourceId) => this.#sources[sourceId]!);
     this.ribs = [rib(IPV4), rib(IPV6)];
     const fib = (family: Family) =>
       new Fib(this.ribs[family], this.attributes, { priority: config.priority[family], maxPaths: config.maxPaths });
     this.fibs = [fib(IPV4), fib(IPV6)];
-    this.#restartUntil = options.restart === undefined ? 0 : options.now() + options.restart;
+    this.#restartUntil = options.selectionDeferralTime === undefined ? 0 : options.now() + options.selectionDeferralTime;
     this.configure(config);
   }
 
@@ -89,8 +89,8 @@ export class Speaker {
     return this.#config.identifier;
   }
 
-  sourceOf(number: number): Source {
-    return this.#sources[number]!;
+  sourceOf(sourceId: number): Source {
+    return this.#sources[sourceId]!;
   }
 
   get isRestarting(): boolean {
@@ -98,35 +98,40 @@ export class Speaker {
   }
 
   /** Updates neighbours and routes. The AS, identifier, addresses and priorities cannot change. */
-  configure({ neighbors, routes, others, clusterId }: Pick<SpeakerConfig, "neighbors" | "routes" | "others" | "clusterId">): void {
+  configure({
+    neighbors,
+    routes,
+    fibExcludedCidrs,
+    clusterId,
+  }: Pick<SpeakerConfig, "neighbors" | "routes" | "fibExcludedCidrs" | "clusterId">): void {
     const clusterIdChanged = this.#self.clusterId !== clusterId;
     this.#self.clusterId = clusterId;
-    for (const fib of this.fibs) fib.exclude(others);
+    for (const fib of this.fibs) fib.exclude(fibExcludedCidrs);
     const known = new Map([...this.#neighbors].map((n) => [n.address.join("."), n]));
     const retained = new Set<Neighbor>();
-    const fresh: NeighborConfig[] = [];
+    const added: NeighborConfig[] = [];
     for (const config of neighbors) {
       // Match by address, because a peer's name can change, for example when a mesh node becomes a route reflector.
       const neighbor = known.get(config.address.join("."));
       if (neighbor && isSameSession(neighbor.config, config)) {
         neighbor.reconfigure(config, clusterIdChanged);
         retained.add(neighbor);
-      } else fresh.push(config);
+      } else added.push(config);
     }
     for (const neighbor of known.values()) {
       if (retained.has(neighbor)) continue;
-      const isReplaced = fresh.some(({ address }) => Buffer.compare(address, neighbor.address) === 0);
+      const isReplaced = added.some(({ address }) => Buffer.compare(address, neighbor.address) === 0);
       neighbor.remove(notification(Code.cease, isReplaced ? Cease.otherConfigurationChange : Cease.peerDeconfigured));
-      this.#sources[neighbor.number] = undefined;
+      this.#sources[neighbor.sourceId] = undefined;
     }
     this.#advertise(routes);
-    this.#neighbors = new Set([...retained, ...fresh.map((config) => this.#add(config))]);
+    this.#neighbors = new Set([...retained, ...added.map((config) => this.#add(config))]);
   }
 
   #add(config: NeighborConfig): Neighbor {
     const free = this.#sources.indexOf(undefined, LOCAL_SOURCE);
     const neighbor = new Neighbor(config, free < 0 ? this.#sources.length : free, this.#neighborHost());
-    this.#sources[neighbor.number] = neighbor;
+    this.#sources[neighbor.sourceId] = neighbor;
     const now = this.#o.now();
     // Waiting longer than the restart time would not preserve any routes.
     const maxWait = this.#awaitingBfd.has(config.address.join(".")) ? Math.min(BFD_WAIT, config.restartTime * 1000) : 0;
@@ -135,12 +140,12 @@ export class Speaker {
   }
 
   /** Ends all sessions with a NOTIFICATION. */
-  stop(reason: Notification = shutdown(Cease.administrativeShutdown)): void {
+  stop(reason: Notification = shutdownNotification(Cease.administrativeShutdown)): void {
     for (const { peer } of this.#neighbors) peer.stop(reason, this.#o.now());
   }
 
-  connected(connection: number): void {
-    this.#connections.get(connection)?.peer.connected(connection, this.#o.now());
+  onConnected(connection: number): void {
+    this.#connections.get(connection)?.peer.onConnected(connection, this.#o.now());
   }
 
   /** Registers an incoming connection from this address. Returns its ID, or undefined if it is rejected. */
@@ -149,26 +154,26 @@ export class Speaker {
     if (!neighbor) return undefined;
     const connection = ++this.#lastConnection;
     this.#connections.set(connection, neighbor);
-    if (neighbor.peer.accepted(connection, this.#o.now())) return connection;
+    if (neighbor.peer.accept(connection, this.#o.now())) return connection;
     this.#connections.delete(connection);
     return undefined;
   }
 
-  received(connection: number, bytes: Uint8Array): void {
-    this.#connections.get(connection)?.peer.received(connection, bytes, this.#o.now());
+  onData(connection: number, bytes: Uint8Array): void {
+    this.#connections.get(connection)?.peer.onData(connection, bytes, this.#o.now());
   }
 
   /** Reports that all bytes of a connection are written. */
-  written(connection: number): void {
+  onWritten(connection: number): void {
     const neighbor = this.#connections.get(connection);
-    if (neighbor?.peer.connection === connection) neighbor.written();
+    if (neighbor?.peer.connection === connection) neighbor.onWritten();
   }
 
   /** Reports that a connection or an attempt has ended. */
-  closed(connection: number, reason?: string): void {
+  onClosed(connection: number, reason?: string): void {
     const neighbor = this.#connections.get(connection);
     this.#connections.delete(connection);
-    neighbor?.peer.closed(connection, this.#o.now(), reason);
+    neighbor?.peer.onClosed(connection, this.#o.now(), reason);
   }
 
   /** Starts the session of a neighbour that was waiting for BFD. Also called at startup for neighbours that BFD does not monitor. */
@@ -184,24 +189,24 @@ export class Speaker {
   }
 
   /** Sets a next hop's gateways. Undefined means unreachable. */
-  resolved(hop: NextHop, gateways: readonly Gateway[] | undefined, cost: number): void {
+  setGateways(hop: NextHop, gateways: readonly Gateway[] | undefined, cost: number): void {
     hop.gateways = gateways;
     hop.cost = cost;
-    this.#resolved.add(hop);
+    this.#changedNextHops.add(hop);
   }
 
   /** Re-evaluates the routes whose next hops have changed. */
   #recheck(): void {
-    if (this.#resolved.size === 0) return;
-    for (const rib of this.ribs) rib.recheck((accepted) => this.#resolved.has(this.attributes.hopOf(accepted)));
-    this.#resolved.clear();
+    if (this.#changedNextHops.size === 0) return;
+    for (const rib of this.ribs) rib.markDirtyWhere((accepted) => this.#changedNextHops.has(this.attributes.nextHopOf(accepted)));
+    this.#changedNextHops.clear();
     for (const neighbor of this.#neighbors)
       for (const family of families) if (neighbor.config.import[family].matchesInterfaces) neighbor.reimport(family);
   }
 
-  next(): number {
+  nextDeadline(): number {
     let next = this.isRestarting ? this.#restartUntil : Number.POSITIVE_INFINITY;
-    for (const neighbor of this.#neighbors) next = Math.min(next, neighbor.next());
+    for (const neighbor of this.#neighbors) next = Math.min(next, neighbor.nextDeadline());
     return next;
   }
 
@@ -211,10 +216,10 @@ export class Speaker {
   }
 
   /** Selects routes, and sends as many updates as the connections accept. */
-  settle(): void {
+  processChanges(): void {
     this.#recheck();
     if (this.isRestarting) {
-      if (![...this.#neighbors].every((n) => n.isComplete)) return;
+      if (![...this.#neighbors].every((n) => n.isInitialSyncDone)) return;
       this.#restartUntil = 0;
     }
     for (const family of families) {
@@ -222,8 +227,8 @@ export class Speaker {
       if (rib.isDecided) continue;
       const neighbors = [...this.#neighbors];
       rib.decide((prefix) => {
-        this.fibs[family].changed(prefix);
-        for (const neighbor of neighbors) neighbor.changed(family, prefix);
+        this.fibs[family].markDirty(prefix);
+        for (const neighbor of neighbors) neighbor.markDirty(family, prefix);
       });
     }
     for (const neighbor of this.#neighbors) neighbor.flush();
@@ -237,14 +242,14 @@ export class Speaker {
   }
 
   /** Replaces the local routes. */
-  #advertise(routes: readonly OwnRoute[]): void {
-    const prefixBytesOf = ({ network }: OwnRoute) => ({
+  #advertise(routes: readonly OriginatedRoute[]): void {
+    const prefixBytesOf = ({ network }: OriginatedRoute) => ({
       bytes: bytesOf({ family: network.family, value: network.base }),
       at: 0,
       length: network.prefix,
     });
-    const ribOf = ({ network }: OwnRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
-    const key = (r: OwnRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
+    const ribOf = ({ network }: OriginatedRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
+    const key = (r: OriginatedRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
     const retained = new Set(routes.map(key));
     for (const route of this.#localRoutes) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, prefixBytesOf(route), 0);
     for (const route of routes) {
@@ -259,7 +264,7 @@ export class Speaker {
     return {
       ...{ self: this.#self, priority: this.#config.priority, ribs: this.ribs, attributes: this.attributes },
       ...this.#o,
-      sourceOf: (number) => this.sourceOf(number),
+      sourceOf: (sourceId) => this.sourceOf(sourceId),
       isRestarting: () => this.isRestarting,
       connect: (neighbor) => {
         const connection = ++this.#lastConnection;

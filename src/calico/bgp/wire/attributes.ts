@@ -1,5 +1,5 @@
 // Decodes path attributes, with the error handling of RFC 7606.
-import { type AsSegment, type Attributes, type OpaqueAttribute, pathLength, Segment, Type } from "../model/attributes.ts";
+import { type AsSegment, type Attributes, AttributeType, type OpaqueAttribute, pathLength, Segment } from "../model/attributes.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
 import { AS_TRANS } from "./open.ts";
 import type { Session } from "./session.ts";
@@ -8,16 +8,16 @@ const Flag = { optional: 0x80, transitive: 0x40, partial: 0x20, extended: 0x10 }
 const categoryMask = Flag.optional | Flag.transitive;
 
 /** RFC 7606's "attribute discard" and "treat-as-withdraw". */
-type Fault = "discard" | "withdraw";
+type ErrorHandling = "discard" | "withdraw";
 
-export interface ReadAttributes {
+export interface DecodedAttributes {
   /** The next hop is separate, because it depends on the family. */
   attributes: Omit<Attributes, "nextHop">;
   nextHop?: Uint8Array;
   mpReach?: Uint8Array;
   mpUnreach?: Uint8Array;
   /** The routes count as withdrawn. */
-  withdraw: boolean;
+  treatAsWithdraw: boolean;
   /** The names of missing mandatory attributes, other than NEXT_HOP. */
   missing: string[];
   /** Error messages for the log. */
@@ -36,7 +36,7 @@ interface AttributeSpec {
   flags: number;
   /** Decodes the value into the draft. Returns false if it is malformed. */
   read(draft: Draft, value: Uint8Array, session: Session): boolean;
-  fault: Fault;
+  fault: ErrorHandling;
   /** Whether the attribute is ignored if it comes from an eBGP peer. */
   internal?: true;
 }
@@ -86,74 +86,74 @@ const aggregator = (value: Uint8Array, size: number) => {
 const copy = (value: Uint8Array) => value.slice();
 
 const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
-  [Type.origin]: {
+  [AttributeType.origin]: {
     ...{ name: "ORIGIN", flags: transitive, fault: "withdraw" },
     read: into("origin", (v) => (v.length === 1 && v[0]! <= 2 ? v[0] : undefined)),
   },
-  [Type.asPath]: {
+  [AttributeType.asPath]: {
     ...{ name: "AS_PATH", flags: transitive, fault: "withdraw" },
     read: into("asPath", (v, { fourOctetAs }) => readPath(v, fourOctetAs ? 4 : 2)),
   },
-  [Type.nextHop]: {
+  [AttributeType.nextHop]: {
     ...{ name: "NEXT_HOP", flags: transitive, fault: "withdraw" },
     read: into("nextHop", (v) => (v.length === 4 ? copy(v) : undefined)),
   },
-  [Type.med]: { name: "MULTI_EXIT_DISC", flags: optional, fault: "withdraw", read: into("med", number) },
-  [Type.localPref]: { name: "LOCAL_PREF", flags: transitive, fault: "withdraw", read: into("localPref", number), internal: true },
-  [Type.atomicAggregate]: {
+  [AttributeType.med]: { name: "MULTI_EXIT_DISC", flags: optional, fault: "withdraw", read: into("med", number) },
+  [AttributeType.localPref]: { name: "LOCAL_PREF", flags: transitive, fault: "withdraw", read: into("localPref", number), internal: true },
+  [AttributeType.atomicAggregate]: {
     ...{ name: "ATOMIC_AGGREGATE", flags: transitive, fault: "discard" },
     read: into("atomicAggregate", (v) => (v.length === 0 ? true : undefined)),
   },
-  [Type.aggregator]: {
+  [AttributeType.aggregator]: {
     ...{ name: "AGGREGATOR", flags: optionalTransitive, fault: "discard" },
     read: into("aggregator", (v, { fourOctetAs }) => aggregator(v, fourOctetAs ? 4 : 2)),
   },
-  [Type.communities]: {
+  [AttributeType.communities]: {
     ...{ name: "COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
     read: into("communities", (v) => (isList(v, 4) ? numbers(v) : undefined)),
   },
-  [Type.originatorId]: {
+  [AttributeType.originatorId]: {
     ...{ name: "ORIGINATOR_ID", flags: optional, fault: "withdraw", internal: true },
     read: into("originatorId", number),
   },
-  [Type.clusterList]: {
+  [AttributeType.clusterList]: {
     ...{ name: "CLUSTER_LIST", flags: optional, fault: "withdraw", internal: true },
     read: into("clusterList", (v) => (isList(v, 4) ? numbers(v) : undefined)),
   },
-  [Type.mpReach]: { name: "MP_REACH_NLRI", flags: optional, fault: "withdraw", read: into("mpReach", (v) => v) },
-  [Type.mpUnreach]: { name: "MP_UNREACH_NLRI", flags: optional, fault: "withdraw", read: into("mpUnreach", (v) => v) },
-  [Type.extendedCommunities]: {
+  [AttributeType.mpReach]: { name: "MP_REACH_NLRI", flags: optional, fault: "withdraw", read: into("mpReach", (v) => v) },
+  [AttributeType.mpUnreach]: { name: "MP_UNREACH_NLRI", flags: optional, fault: "withdraw", read: into("mpUnreach", (v) => v) },
+  [AttributeType.extendedCommunities]: {
     ...{ name: "EXTENDED_COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
     read: into("extendedCommunities", (v) => (isList(v, 8) ? copy(v) : undefined)),
   },
-  [Type.as4Path]: { name: "AS4_PATH", flags: optionalTransitive, fault: "discard", read: into("as4Path", (v) => readPath(v, 4)) },
-  [Type.as4Aggregator]: {
+  [AttributeType.as4Path]: { name: "AS4_PATH", flags: optionalTransitive, fault: "discard", read: into("as4Path", (v) => readPath(v, 4)) },
+  [AttributeType.as4Aggregator]: {
     name: "AS4_AGGREGATOR",
     flags: optionalTransitive,
     fault: "discard",
     read: into("as4Aggregator", (v) => aggregator(v, 4)),
   },
-  [Type.largeCommunities]: {
+  [AttributeType.largeCommunities]: {
     ...{ name: "LARGE_COMMUNITY", flags: optionalTransitive, fault: "withdraw" },
     read: into("largeCommunities", (v) => (isList(v, 12) ? numbers(v) : undefined)),
   },
 };
 
 /** Attribute types that reset the session if they appear twice in an UPDATE. For other types, the first occurrence is used. */
-const mustBeUnique: ReadonlySet<number> = new Set([Type.mpReach, Type.mpUnreach]);
+const mustBeUnique: ReadonlySet<number> = new Set([AttributeType.mpReach, AttributeType.mpUnreach]);
 
-const mandatory = [Type.origin, Type.asPath] as const;
+const mandatory = [AttributeType.origin, AttributeType.asPath] as const;
 
 /** Reads all attributes of a message. Throws a BgpError for errors that require a session reset. */
-export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttributes {
+export function decodeAttributes(bytes: Uint8Array, session: Session): DecodedAttributes {
   const draft: Draft = {};
   const others: OpaqueAttribute[] = [];
   const seen = new Set<number>();
   const faults: string[] = [];
-  let withdraw = false;
-  const recordFault = (what: string, fault: Fault) => {
+  let treatAsWithdraw = false;
+  const recordFault = (what: string, fault: ErrorHandling) => {
     faults.push(fault === "withdraw" ? `${what}, so its routes are treated as withdrawn` : `${what}, so it is discarded`);
-    withdraw ||= fault === "withdraw";
+    treatAsWithdraw ||= fault === "withdraw";
   };
   for (let at = 0; at < bytes.length; ) {
     const [flags, type] = [bytes[at]!, bytes[at + 1]!];
@@ -181,14 +181,14 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
   }
   const { nextHop, mpReach, mpUnreach, as4Path, as4Aggregator, ...known } = draft;
   if (!session.fourOctetAs) mergeFourOctets(known, as4Path, as4Aggregator);
-  if (others.length > 0) known.others = others.sort((a, b) => a.type - b.type);
+  if (others.length > 0) known.unrecognized = others.sort((a, b) => a.type - b.type);
   const { origin = 0, asPath = [] } = known;
   return {
     attributes: { ...known, origin, asPath },
     ...(nextHop ? { nextHop } : {}),
     ...(mpReach ? { mpReach } : {}),
     ...(mpUnreach ? { mpUnreach } : {}),
-    withdraw,
+    treatAsWithdraw,
     missing: mandatory.filter((type) => !seen.has(type)).map((type) => attributeSpecs[type]!.name),
     faults,
   };

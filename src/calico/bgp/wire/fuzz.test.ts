@@ -2,19 +2,22 @@ import { expect, test } from "bun:test";
 import { rounds, seed, seeded } from "../../../testing/seed.ts";
 import { BgpError } from "../model/notification.ts";
 import { decodeNotification, decodeRouteRefresh, encodeRouteRefresh } from "./control-messages.ts";
-import { Frames, MessageType } from "./frame.ts";
+import { MessageFramer, MessageType } from "./frame.ts";
 import { decodeOpen, encodeOpen } from "./open.ts";
 import { prefixes, session, textsOf } from "./testing.ts";
 import { decodeUpdate } from "./update.ts";
-import { announce, withdraw } from "./writer.ts";
+import { encodeAnnouncements, encodeWithdrawals } from "./writer.ts";
 
 const attributes = { origin: 0, asPath: [{ type: 2, ases: [64_512, 5] }], nextHop: Uint8Array.of(10, 0, 0, 1), communities: [1, 2] };
 const none = new Set<0 | 1>();
 const samples = [
-  ...announce(0, attributes, prefixes(["10.0.0.0/8", "10.1.2.0/23"]), { fourOctetAs: true, sendsPaths: none })!,
-  ...announce(1, { ...attributes, nextHop: new Uint8Array(16).fill(9) }, prefixes(["fd00::/64"]), { fourOctetAs: true, sendsPaths: none })!,
-  ...withdraw(0, prefixes(["10.0.0.0/8"])),
-  ...withdraw(1, prefixes(["fd00::/64"])),
+  ...encodeAnnouncements(0, attributes, prefixes(["10.0.0.0/8", "10.1.2.0/23"]), { fourOctetAs: true, addPathSend: none })!,
+  ...encodeAnnouncements(1, { ...attributes, nextHop: new Uint8Array(16).fill(9) }, prefixes(["fd00::/64"]), {
+    fourOctetAs: true,
+    addPathSend: none,
+  })!,
+  ...encodeWithdrawals(0, prefixes(["10.0.0.0/8"])),
+  ...encodeWithdrawals(1, prefixes(["fd00::/64"])),
   encodeRouteRefresh(0),
   encodeOpen({
     ...{ as: 64_512, holdTime: 90, identifier: 1 },
@@ -32,7 +35,7 @@ test("any input from a peer is parsed, or ends the session with a NOTIFICATION",
   const sessions = [
     session(),
     session({ internal: false, fourOctetAs: false }),
-    session({ receivesPaths: new Set([0, 1]), extendedNextHop: true }),
+    session({ addPathReceive: new Set([0, 1]), extendedNextHop: true }),
   ];
   let [read, refused] = [0, 0];
   for (let round = 0; round < rounds(20_000); round++) {
@@ -41,7 +44,7 @@ test("any input from a peer is parsed, or ends the session with a NOTIFICATION",
     // Usually set a valid length, so that the body is parsed.
     if (random() < 0.9) [message[16], message[17]] = [message.length >> 8, message.length & 255];
     try {
-      new Frames().push(message, ({ type, body }) => {
+      new MessageFramer().push(message, ({ type, body }) => {
         if (type === MessageType.open) decodeOpen(body);
         else if (type === MessageType.notification) decodeNotification(body);
         else if (type === MessageType.routeRefresh) decodeRouteRefresh(body);

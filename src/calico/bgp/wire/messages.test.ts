@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { BgpError, communicationOf, shutdown, describe as words } from "../model/notification.ts";
+import { BgpError, shutdownCommunicationOf, shutdownNotification, describe as words } from "../model/notification.ts";
 import { decodeRouteRefresh, encodeRouteRefresh } from "./control-messages.ts";
-import { Frames, frame, keepalive, type Message, MessageType } from "./frame.ts";
+import { frame, keepalive, type Message, MessageFramer, MessageType } from "./frame.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open.ts";
 import { hex } from "./testing.ts";
 
@@ -21,7 +21,7 @@ const marker = "ff".repeat(16);
 test("messages are reassembled from chunks of any size", () => {
   const stream = Buffer.concat([keepalive, frame(MessageType.notification, Uint8Array.of(6, 2)), keepalive]);
   for (let size = 1; size <= stream.length; size++) {
-    const frames = new Frames();
+    const frames = new MessageFramer();
     const found: string[] = [];
     for (let at = 0; at < stream.length; at += size)
       frames.push(stream.subarray(at, at + size), ({ type, body }) => found.push(`${type}:${Buffer.from(body).toString("hex")}`) > 0);
@@ -39,7 +39,7 @@ test("headers that are wrong end the session with the codes of RFC 4271 section 
     ["UPDATE that is too short", `${marker} 0016 02`, [1, 2, "0016"]],
     ["type", `${marker} 0013 09`, [1, 3, "09"]],
   ];
-  const read = (text: string) => outcome(() => new Frames().push(hex(text), () => true));
+  const read = (text: string) => outcome(() => new MessageFramer().push(hex(text), () => true));
   expect(cases.map(([name, text]) => [name, read(text)])).toEqual(cases.map(([name, , expected]) => [name, expected]));
 });
 
@@ -54,7 +54,7 @@ const plain: OpenMessage = {
 };
 const body = (message: Uint8Array): Uint8Array => {
   let found: Message | undefined;
-  new Frames().push(message, (m) => {
+  new MessageFramer().push(message, (m) => {
     found = m;
     return true;
   });
@@ -103,11 +103,11 @@ test("ROUTE-REFRESH names a family, and one of another length is an error", () =
 
 describe("a shutdown communication", () => {
   test("is cut at a character where it is too long", () => {
-    const cease = shutdown(2, "ü".repeat(200));
-    expect([cease.data[0], communicationOf(cease)]).toEqual([254, "ü".repeat(127)]);
+    const cease = shutdownNotification(2, "ü".repeat(200));
+    expect([cease.data[0], shutdownCommunicationOf(cease)]).toEqual([254, "ü".repeat(127)]);
   });
 
   test("can't bring line breaks into a log", () => {
-    expect(words(shutdown(2, "bye\n\u001b[31mred"))).toBe('Administrative shutdown ("bye [31mred")');
+    expect(words(shutdownNotification(2, "bye\n\u001b[31mred"))).toBe('Administrative shutdown ("bye [31mred")');
   });
 });

@@ -1,37 +1,37 @@
 // The NLRI encoding (RFC 4271 section 4.3, RFC 7911 section 3).
-import { type Family, widths } from "../model/family.ts";
+import { ADDRESS_BITS, type Family } from "../model/family.ts";
 
 /** One family's prefixes in a message. They are validated and then read in place. */
 export interface Nlri {
   family: Family;
   bytes: Uint8Array;
   /** Whether each prefix starts with an ADD-PATH identifier. */
-  hasPaths: boolean;
+  hasPathIds: boolean;
 }
 
 const bytesFor = (length: number): number => (length + 7) >> 3;
 
-export function isWellFormed({ family, bytes, hasPaths }: Nlri): boolean {
-  const head = hasPaths ? 4 : 0;
+export function isWellFormed({ family, bytes, hasPathIds }: Nlri): boolean {
+  const head = hasPathIds ? 4 : 0;
   let at = 0;
   while (at < bytes.length) {
     const length = bytes[at + head];
-    if (length === undefined || length > widths[family]) return false;
+    if (length === undefined || length > ADDRESS_BITS[family]) return false;
     at += head + 1 + bytesFor(length);
   }
   return at === bytes.length;
 }
 
-/** Calls `take` with each prefix's path identifier (or 0), length and offset. */
-export function eachPrefix({ bytes, hasPaths }: Nlri, take: (path: number, length: number, at: number) => void): void {
+/** Calls `visit` with each prefix's path identifier (or 0), length and offset. */
+export function eachPrefix({ bytes, hasPathIds }: Nlri, visit: (path: number, length: number, at: number) => void): void {
   for (let at = 0; at < bytes.length; ) {
     let path = 0;
-    if (hasPaths) {
+    if (hasPathIds) {
       path = ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
       at += 4;
     }
     const length = bytes[at]!;
-    take(path, length, at + 1);
+    visit(path, length, at + 1);
     at += 1 + bytesFor(length);
   }
 }

@@ -10,7 +10,7 @@ export interface Session {
   extendedNextHop: boolean;
   families: ReadonlySet<Family>;
   /** The families that are received with ADD-PATH. */
-  receivesPaths: ReadonlySet<Family>;
+  addPathReceive: ReadonlySet<Family>;
   /** The families that are sent with ADD-PATH. */
-  sendsPaths: ReadonlySet<Family>;
+  addPathSend: ReadonlySet<Family>;
 }

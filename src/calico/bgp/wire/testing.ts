@@ -7,7 +7,7 @@ import type { Prefixes } from "./writer.ts";
 
 export const session = (overrides: Partial<Session> = {}): Session => ({
   ...{ internal: true, fourOctetAs: true, extendedNextHop: false, families: new Set([IPV4, IPV6]) },
-  ...{ receivesPaths: new Set(), sendsPaths: new Set() },
+  ...{ addPathReceive: new Set(), addPathSend: new Set() },
   ...overrides,
 });
 

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import type { Attributes } from "../model/attributes.ts";
 import { BgpError } from "../model/notification.ts";
-import { HEADER } from "./frame.ts";
+import { HEADER_LENGTH } from "./frame.ts";
 import type { Session } from "./session.ts";
 import { hex, prefixes, session, textsOf } from "./testing.ts";
 import { decodeUpdate } from "./update.ts";
-import { announce, endOfRib, withdraw } from "./writer.ts";
+import { encodeAnnouncements, encodeWithdrawals, endOfRib } from "./writer.ts";
 
 const full: Attributes = {
   ...{ origin: 1, nextHop: Uint8Array.of(10, 0, 0, 1), med: 5, localPref: 200, atomicAggregate: true },
@@ -16,14 +16,14 @@ const full: Attributes = {
   aggregator: { as: 4_200_000_001, address: 0x0a000009 },
   ...{ communities: [0xfc000001, 0xffffff01], largeCommunities: [4_200_000_000, 1, 2], originatorId: 9, clusterList: [7, 8] },
   extendedCommunities: hex("0002 fc00 00000001"),
-  others: [{ flags: 0xe0, type: 200, value: hex("0102") }],
+  unrecognized: [{ flags: 0xe0, type: 200, value: hex("0102") }],
 };
 
-const bodies = (messages: readonly Uint8Array[] | undefined) => messages!.map((m) => m.subarray(HEADER));
+const bodies = (messages: readonly Uint8Array[] | undefined) => messages!.map((m) => m.subarray(HEADER_LENGTH));
 
 test("attributes arrive as they were sent, from speakers of two- and four-octet AS numbers", () => {
   for (const fourOctetAs of [true, false]) {
-    const [body] = bodies(announce(0, full, prefixes(["10.1.0.0/16"]), { fourOctetAs, sendsPaths: new Set() }));
+    const [body] = bodies(encodeAnnouncements(0, full, prefixes(["10.1.0.0/16"]), { fourOctetAs, addPathSend: new Set() }));
     const { announced, faults } = decodeUpdate(body!, session({ fourOctetAs }));
     expect([faults, announced[0]!.attributes]).toEqual([[], full]);
   }
@@ -39,19 +39,19 @@ test("as many prefixes as fit go into each message, in either family, with and w
     for (const path of [undefined, 7]) {
       const paths = new Set(path === undefined ? [] : [family]);
       const list = prefixes(lists[family], path);
-      const encoded = bodies(announce(family, { ...full, nextHop }, list, { fourOctetAs: true, sendsPaths: paths }));
-      const withdrawals = bodies(withdraw(family, list));
-      const read = (b: Uint8Array) => decodeUpdate(b, session({ receivesPaths: paths }));
+      const encoded = bodies(encodeAnnouncements(family, { ...full, nextHop }, list, { fourOctetAs: true, addPathSend: paths }));
+      const withdrawals = bodies(encodeWithdrawals(family, list));
+      const read = (b: Uint8Array) => decodeUpdate(b, session({ addPathReceive: paths }));
       const decodedPrefixes = encoded.flatMap((b) => read(b).announced.flatMap(({ nlri }) => textsOf(nlri)));
       expect([decodedPrefixes.length, new Set(decodedPrefixes).size]).toEqual([1200, 1200]);
       expect(withdrawals.flatMap((b) => read(b).withdrawn.flatMap(textsOf))).toEqual(decodedPrefixes);
-      expect(Math.max(...[...encoded, ...withdrawals].map((b) => b.length + HEADER))).toBeLessThanOrEqual(4096);
+      expect(Math.max(...[...encoded, ...withdrawals].map((b) => b.length + HEADER_LENGTH))).toBeLessThanOrEqual(4096);
     }
   }
 });
 
 test("End-of-RIB is a separate message", () => {
-  for (const family of [0, 1] as const) expect(decodeUpdate(endOfRib(family).subarray(HEADER), session()).endOfRib).toBe(family);
+  for (const family of [0, 1] as const) expect(decodeUpdate(endOfRib(family).subarray(HEADER_LENGTH), session()).endOfRib).toBe(family);
 });
 
 const ORIGIN = "40 01 01 00";

@@ -2,11 +2,11 @@
 import type { Attributes } from "../model/attributes.ts";
 import { type Family, familyOf, IPV4, IPV6 } from "../model/family.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
-import { decodeAttributes, type ReadAttributes } from "./attributes.ts";
+import { type DecodedAttributes, decodeAttributes } from "./attributes.ts";
 import { isWellFormed, type Nlri } from "./nlri.ts";
 import type { Session } from "./session.ts";
 
-export interface Announced {
+export interface Announcement {
   nlri: Nlri;
   attributes: Attributes;
 }
@@ -14,7 +14,7 @@ export interface Announced {
 /** The NLRI are views of the message's bytes. */
 export interface UpdateMessage {
   withdrawn: Nlri[];
-  announced: Announced[];
+  announced: Announcement[];
   /** All routes of the family have been sent (RFC 4724 section 2). */
   endOfRib?: Family;
   /** Errors that did not end the session. */
@@ -38,7 +38,7 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
   if (body.length === 4) return { withdrawn: [], announced: [], endOfRib: IPV4, faults: [] };
 
   const ipv4Nlri = (bytes: Uint8Array): Nlri =>
-    validateNlri({ family: IPV4, bytes, hasPaths: session.receivesPaths.has(IPV4) }, Update.invalidNetwork);
+    validateNlri({ family: IPV4, bytes, hasPathIds: session.addPathReceive.has(IPV4) }, Update.invalidNetwork);
   const withdrawnNlri = [ipv4Nlri(body.subarray(2, 2 + withdrawnLength))];
   const announcedIpv4 = ipv4Nlri(body.subarray(nlriAt));
   const read = decodeAttributes(body.subarray(attributesAt, nlriAt), session);
@@ -54,7 +54,7 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
     ...(reach && reach.nlri.bytes.length > 0 ? [reach] : []),
   ];
   // Treat-as-withdraw is not possible without NLRI (RFC 7606 section 5.2).
-  if (read.withdraw && announcements.length === 0) throw new BgpError(Code.update, Update.malformedAttributes);
+  if (read.treatAsWithdraw && announcements.length === 0) throw new BgpError(Code.update, Update.malformedAttributes);
   const withdrawn = withdrawnNlri.filter(({ family, bytes }) => bytes.length > 0 && session.families.has(family));
   const inNegotiatedFamilies = announcements.filter(({ nlri }) => session.families.has(nlri.family));
   return { withdrawn, ...classifyRoutes(inNegotiatedFamilies, read, withdrawn) };
@@ -63,17 +63,17 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
 /** Returns the valid announcements, and adds the others to `withdrawn`. */
 function classifyRoutes(
   announcements: readonly { nlri: Nlri; nextHop?: Uint8Array | undefined }[],
-  read: ReadAttributes,
+  read: DecodedAttributes,
   withdrawn: Nlri[],
 ) {
   const faults = [...read.faults];
-  const announced: Announced[] = [];
+  const announced: Announcement[] = [];
   for (const { nlri, nextHop } of announcements) {
     const missing = [...read.missing, ...(nextHop ? [] : ["NEXT_HOP"])];
     if (missing.length > 0) faults.push(`${missing.join(" and ")} missing, so the routes are treated as withdrawn`);
     const isUsable = nextHop !== undefined && isHost(nextHop);
     if (nextHop && !isUsable) faults.push("the next hop is not a host address, so the routes are treated as withdrawn");
-    if (read.withdraw || missing.length > 0 || !isUsable) withdrawn.push(nlri);
+    if (read.treatAsWithdraw || missing.length > 0 || !isUsable) withdrawn.push(nlri);
     else announced.push({ nlri, attributes: { ...read.attributes, nextHop } });
   }
   return { announced, faults };
@@ -90,7 +90,7 @@ function decodeUnreach(value: Uint8Array, session: Session): Nlri | undefined {
   if (value.length < 3) throw new BgpError(Code.update, Update.optionalAttribute);
   const family = familyOf(u16(value, 0), value[2]!);
   if (family === undefined) return undefined;
-  return validateNlri({ family, bytes: value.subarray(3), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
+  return validateNlri({ family, bytes: value.subarray(3), hasPathIds: session.addPathReceive.has(family) }, Update.optionalAttribute);
 }
 
 function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop: Uint8Array } | undefined {
@@ -104,6 +104,9 @@ function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop
   // A reserved byte follows the next hop.
   const at = 5 + length;
   if (!isValidLength || at > value.length) throw attributeError();
-  const nlri = validateNlri({ family, bytes: value.subarray(at), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
+  const nlri = validateNlri(
+    { family, bytes: value.subarray(at), hasPathIds: session.addPathReceive.has(family) },
+    Update.optionalAttribute,
+  );
   return { nlri, nextHop: value.slice(4, 4 + length) };
 }

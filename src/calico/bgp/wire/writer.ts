@@ -1,14 +1,14 @@
 // Encodes UPDATE messages, with as many prefixes in each as fit.
-import { type AsSegment, type Attributes, Type } from "../model/attributes.ts";
+import { type AsSegment, type Attributes, AttributeType } from "../model/attributes.ts";
 import { afiOf, type Family, IPV4, UNICAST } from "../model/family.ts";
-import { frame, HEADER, MAX_MESSAGE_LENGTH, MessageType } from "./frame.ts";
+import { frame, HEADER_LENGTH, MAX_MESSAGE_LENGTH, MessageType } from "./frame.ts";
 import { MAX_PREFIX_BYTES } from "./nlri.ts";
 import { AS_TRANS } from "./open.ts";
 
 /** The session parameters that the encoding depends on. */
 export interface Encoding {
   fourOctetAs: boolean;
-  sendsPaths: ReadonlySet<Family>;
+  addPathSend: ReadonlySet<Family>;
 }
 
 /** A list of prefixes that are written directly into the message. */
@@ -27,7 +27,7 @@ const encodeU16 = (n: number) => [n >> 8, n & 0xff];
 const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
 const twoOctetAs = (as: number) => (as > 0xffff ? AS_TRANS : as);
-const path = (segments: readonly AsSegment[], fourOctets: boolean) =>
+const encodeAsPath = (segments: readonly AsSegment[], fourOctets: boolean) =>
   segments.flatMap(({ type, ases }) => [
     type,
     ases.length,
@@ -43,32 +43,35 @@ export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Arra
     else out.push(flags, type, value.length);
     for (let i = 0; i < value.length; i++) out.push(value[i]!);
   };
-  add(TRANSITIVE, Type.origin, [a.origin]);
-  add(TRANSITIVE, Type.asPath, path(a.asPath, fourOctetAs));
-  if (a.med !== undefined) add(OPTIONAL, Type.med, encodeU32(a.med));
-  if (a.localPref !== undefined) add(TRANSITIVE, Type.localPref, encodeU32(a.localPref));
-  if (a.atomicAggregate) add(TRANSITIVE, Type.atomicAggregate, []);
+  add(TRANSITIVE, AttributeType.origin, [a.origin]);
+  add(TRANSITIVE, AttributeType.asPath, encodeAsPath(a.asPath, fourOctetAs));
+  if (a.med !== undefined) add(OPTIONAL, AttributeType.med, encodeU32(a.med));
+  if (a.localPref !== undefined) add(TRANSITIVE, AttributeType.localPref, encodeU32(a.localPref));
+  if (a.atomicAggregate) add(TRANSITIVE, AttributeType.atomicAggregate, []);
   if (a.aggregator) {
     const { as, address } = a.aggregator;
-    add(OPTIONAL_TRANSITIVE, Type.aggregator, [...(fourOctetAs ? encodeU32(as) : encodeU16(twoOctetAs(as))), ...encodeU32(address)]);
+    add(OPTIONAL_TRANSITIVE, AttributeType.aggregator, [
+      ...(fourOctetAs ? encodeU32(as) : encodeU16(twoOctetAs(as))),
+      ...encodeU32(address),
+    ]);
   }
-  if (a.communities) add(OPTIONAL_TRANSITIVE, Type.communities, a.communities.flatMap(encodeU32));
-  if (a.originatorId !== undefined) add(OPTIONAL, Type.originatorId, encodeU32(a.originatorId));
-  if (a.clusterList) add(OPTIONAL, Type.clusterList, a.clusterList.flatMap(encodeU32));
-  if (a.extendedCommunities) add(OPTIONAL_TRANSITIVE, Type.extendedCommunities, a.extendedCommunities);
+  if (a.communities) add(OPTIONAL_TRANSITIVE, AttributeType.communities, a.communities.flatMap(encodeU32));
+  if (a.originatorId !== undefined) add(OPTIONAL, AttributeType.originatorId, encodeU32(a.originatorId));
+  if (a.clusterList) add(OPTIONAL, AttributeType.clusterList, a.clusterList.flatMap(encodeU32));
+  if (a.extendedCommunities) add(OPTIONAL_TRANSITIVE, AttributeType.extendedCommunities, a.extendedCommunities);
   if (!fourOctetAs) {
-    if (hasFourOctetAs(a.asPath)) add(OPTIONAL_TRANSITIVE, Type.as4Path, path(a.asPath, true));
+    if (hasFourOctetAs(a.asPath)) add(OPTIONAL_TRANSITIVE, AttributeType.as4Path, encodeAsPath(a.asPath, true));
     if (a.aggregator && a.aggregator.as > 0xffff)
-      add(OPTIONAL_TRANSITIVE, Type.as4Aggregator, [...encodeU32(a.aggregator.as), ...encodeU32(a.aggregator.address)]);
+      add(OPTIONAL_TRANSITIVE, AttributeType.as4Aggregator, [...encodeU32(a.aggregator.as), ...encodeU32(a.aggregator.address)]);
   }
-  if (a.largeCommunities) add(OPTIONAL_TRANSITIVE, Type.largeCommunities, a.largeCommunities.flatMap(encodeU32));
-  for (const { flags, type, value } of a.others ?? []) add(flags, type, value);
+  if (a.largeCommunities) add(OPTIONAL_TRANSITIVE, AttributeType.largeCommunities, a.largeCommunities.flatMap(encodeU32));
+  for (const { flags, type, value } of a.unrecognized ?? []) add(flags, type, value);
   return Uint8Array.from(out);
 }
 
 /** A scratch buffer for the current message. */
 const buffer = new Uint8Array(MAX_MESSAGE_LENGTH);
-const u16At = (at: number, n: number) => {
+const writeU16 = (at: number, n: number) => {
   buffer[at] = n >> 8;
   buffer[at + 1] = n & 0xff;
 };
@@ -80,22 +83,27 @@ function fill(prefixes: Prefixes, from: number, start: number, limit: number): {
   return { next, end };
 }
 
-const finish = (length: number) => frame(MessageType.update, buffer.subarray(HEADER, length));
+const finish = (length: number) => frame(MessageType.update, buffer.subarray(HEADER_LENGTH, length));
 
 /** Announces prefixes with the same attributes. Returns undefined if the attributes leave no space for a prefix. */
-export function announce(family: Family, attributes: Attributes, prefixes: Prefixes, { fourOctetAs }: Encoding): Uint8Array[] | undefined {
+export function encodeAnnouncements(
+  family: Family,
+  attributes: Attributes,
+  prefixes: Prefixes,
+  { fourOctetAs }: Encoding,
+): Uint8Array[] | undefined {
   const { nextHop } = attributes;
   const usesClassicNlri = family === IPV4 && nextHop.length === 4;
   const others = encodeAttributes(attributes, fourOctetAs);
-  const list = usesClassicNlri ? Uint8Array.from([...others, TRANSITIVE, Type.nextHop, 4, ...nextHop]) : others;
+  const list = usesClassicNlri ? Uint8Array.from([...others, TRANSITIVE, AttributeType.nextHop, 4, ...nextHop]) : others;
   const messages: Uint8Array[] = [];
-  const ATTRIBUTES = HEADER + 4;
-  u16At(HEADER, 0);
+  const ATTRIBUTES = HEADER_LENGTH + 4;
+  writeU16(HEADER_LENGTH, 0);
   if (usesClassicNlri) {
     const start = ATTRIBUTES + list.length;
     if (start + MAX_PREFIX_BYTES > MAX_MESSAGE_LENGTH) return undefined;
     for (let at = 0; at < prefixes.count; ) {
-      u16At(HEADER + 2, list.length);
+      writeU16(HEADER_LENGTH + 2, list.length);
       buffer.set(list, ATTRIBUTES);
       const { next, end } = fill(prefixes, at, start, MAX_MESSAGE_LENGTH);
       messages.push(finish(end));
@@ -104,39 +112,39 @@ export function announce(family: Family, attributes: Attributes, prefixes: Prefi
     return messages;
   }
   // MP_REACH_NLRI must be the first attribute (RFC 7606 section 5.1).
-  const head = [OPTIONAL | EXTENDED, Type.mpReach, 0, 0, 0, afiOf[family], UNICAST, nextHop.length, ...nextHop, 0];
+  const head = [OPTIONAL | EXTENDED, AttributeType.mpReach, 0, 0, 0, afiOf[family], UNICAST, nextHop.length, ...nextHop, 0];
   const limit = MAX_MESSAGE_LENGTH - list.length;
   if (ATTRIBUTES + head.length + MAX_PREFIX_BYTES > limit) return undefined;
   for (let at = 0; at < prefixes.count; ) {
     buffer.set(head, ATTRIBUTES);
     const { next, end } = fill(prefixes, at, ATTRIBUTES + head.length, limit);
-    u16At(ATTRIBUTES + 2, end - ATTRIBUTES - 4);
+    writeU16(ATTRIBUTES + 2, end - ATTRIBUTES - 4);
     buffer.set(list, end);
-    u16At(HEADER + 2, end + list.length - ATTRIBUTES);
+    writeU16(HEADER_LENGTH + 2, end + list.length - ATTRIBUTES);
     messages.push(finish(end + list.length));
     at = next;
   }
   return messages;
 }
 
-export function withdraw(family: Family, prefixes: Prefixes): Uint8Array[] {
+export function encodeWithdrawals(family: Family, prefixes: Prefixes): Uint8Array[] {
   const messages: Uint8Array[] = [];
   for (let at = 0; at < prefixes.count; ) {
     if (family === IPV4) {
-      const start = HEADER + 2;
+      const start = HEADER_LENGTH + 2;
       const { next, end } = fill(prefixes, at, start, MAX_MESSAGE_LENGTH - 2);
-      u16At(HEADER, end - start);
-      u16At(end, 0);
+      writeU16(HEADER_LENGTH, end - start);
+      writeU16(end, 0);
       messages.push(finish(end + 2));
       at = next;
       continue;
     }
-    const [start, head] = [HEADER + 4, [OPTIONAL | EXTENDED, Type.mpUnreach, 0, 0, 0, afiOf[family], UNICAST]];
-    u16At(HEADER, 0);
+    const [start, head] = [HEADER_LENGTH + 4, [OPTIONAL | EXTENDED, AttributeType.mpUnreach, 0, 0, 0, afiOf[family], UNICAST]];
+    writeU16(HEADER_LENGTH, 0);
     buffer.set(head, start);
     const { next, end } = fill(prefixes, at, start + head.length, MAX_MESSAGE_LENGTH);
-    u16At(start + 2, end - start - 4);
-    u16At(HEADER + 2, end - start);
+    writeU16(start + 2, end - start - 4);
+    writeU16(HEADER_LENGTH + 2, end - start);
     messages.push(finish(end));
     at = next;
   }
@@ -144,6 +152,6 @@ export function withdraw(family: Family, prefixes: Prefixes): Uint8Array[] {
 }
 
 export function endOfRib(family: Family): Uint8Array {
-  const attribute = family === IPV4 ? [] : [OPTIONAL, Type.mpUnreach, 3, 0, afiOf[family], UNICAST];
+  const attribute = family === IPV4 ? [] : [OPTIONAL, AttributeType.mpUnreach, 3, 0, afiOf[family], UNICAST];
   return frame(MessageType.update, Uint8Array.from([0, 0, 0, attribute.length, ...attribute]));
 }

@@ -187,7 +187,7 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
     tier: spec.tier || DEFAULT_TIER,
     ...(spec.order === undefined ? {} : { order: spec.order }),
     ...(spec.doNotTrack ? { stage: "untracked" } : spec.preDNAT ? { stage: "preDnat" } : {}),
-    ...(spec.applyOnForward ? { forward: true } : {}),
+    ...(spec.applyOnForward ? { applyOnForward: true } : {}),
     selector: and(
       namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined,
       spec.namespaceSelector ? parseNamespaceSelector(spec.namespaceSelector) : undefined,
@@ -231,7 +231,7 @@ export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, local
     ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({ name, protocol: protocolOf(protocol), port })),
     host: {
       interfaces: spec.interfaceName ? [spec.interfaceName] : Object.keys(localInterfaces).filter(isExpected),
-      open: spec.profiles?.includes(DEFAULT_ALLOW_PROFILE) ?? false,
+      defaultAllow: spec.profiles?.includes(DEFAULT_ALLOW_PROFILE) ?? false,
     },
   };
 }

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 import type { ClusterNetworkPolicy } from "../../resources/cluster-policy.ts";
-import { reach } from "../reach.ts";
+import { evaluateReachability } from "../reach.ts";
 import { clusterNetworkPolicy } from "./cluster-policy.ts";
 
 const pod = (name: string, namespace: string, ip: string) =>
@@ -26,7 +26,7 @@ const allows = (networkPolicyAllows: boolean | undefined, ...clusterPolicies: Cl
   const networkPolicies =
     networkPolicyAllows === undefined ? [] : [{ metadata: { name: "own", namespace: "x" }, spec: { podSelector: {}, ingress } }];
   const objects = { namespaces, serviceAccounts: [], endpointSlices: [], clusterPolicies };
-  return reach(
+  return evaluateReachability(
     { from: client, to: web, protocol: 6, port: 80 },
     { ...objects, networkPolicies: networkPolicies as networkingV1.NetworkPolicy[] },
   ).allowed;

@@ -39,7 +39,7 @@ export const namespaceLabels = (name: string, labels?: Readonly<Record<string, s
 });
 
 /** Returns the labels that pods inherit from their service account. */
-export const accountLabels = (name: string, labels?: Readonly<Record<string, string>>) => ({
+export const serviceAccountLabelsOf = (name: string, labels?: Readonly<Record<string, string>>) => ({
   ...withPrefix(SERVICE_ACCOUNT_PREFIX, labels),
   [SERVICE_ACCOUNT]: name,
 });

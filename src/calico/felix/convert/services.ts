@@ -23,7 +23,7 @@ export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefi
 }
 
 /** Whether any of a policy's rules refers to a Service. */
-export const namesServices = (policy: Policy): boolean =>
+export const referencesServices = (policy: Policy): boolean =>
   [...(policy.ingress ?? []), ...(policy.egress ?? [])].some((rule) =>
     [rule.source, rule.destination].some((e) => e?.selector?.op === "in" && e.selector.key === SERVICE),
   );

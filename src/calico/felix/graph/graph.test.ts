@@ -47,7 +47,7 @@ test("a change only affects what depends on it", () => {
     return flat(graph.takeChanges());
   };
   expect(far("client")).toEqual({ endpoints: [], policies: [], members: ["far"] });
-  expect(graph.setsOf("far")).toEqual([parseSelector("app == 'client'")]);
+  expect(graph.ipSetSelectorsOf("far")).toEqual([parseSelector("app == 'client'")]);
 
   graph.setMember("other", member("x", { app: "db" }, 3), true);
   expect(flat(graph.takeChanges())).toEqual({ endpoints: ["other"], policies: ["db"], members: ["other", "web"] });

@@ -89,7 +89,7 @@ const hasPassRule = (policy: Policy): boolean => rulesOf(policy).some((r) => r.a
 const sameEndpointChains = (a: Policy, b: Policy): boolean =>
   a.tier === b.tier &&
   a.stage === b.stage &&
-  a.forward === b.forward &&
+  a.applyOnForward === b.applyOnForward &&
   a.order === b.order &&
   (a.ingress === undefined) === (b.ingress === undefined) &&
   (a.egress === undefined) === (b.egress === undefined) &&
@@ -168,7 +168,7 @@ export class Graph {
   }
 
   /** Returns the keys of the members with exactly this address. */
-  keysAt(address: string): readonly string[] {
+  memberKeysAt(address: string): readonly string[] {
     return this.#byAddress.get(address) ?? [];
   }
 
@@ -179,7 +179,7 @@ export class Graph {
   }
 
   #networksChanged(key: string): void {
-    for (const selection of this.#ipSetIndex.of(key)) this.#changes.networks.add(selection);
+    for (const selection of this.#ipSetIndex.selectionsOf(key)) this.#changes.networks.add(selection);
   }
 
   setPolicy(name: string, policy: Policy | undefined): void {
@@ -270,8 +270,8 @@ export class Graph {
   }
 
   /** Returns the selectors whose IP sets contain this member. */
-  setsOf(key: string): readonly Selector[] {
-    return Array.from(this.#ipSetIndex.of(key), (s) => s.selector);
+  ipSetSelectorsOf(key: string): readonly Selector[] {
+    return Array.from(this.#ipSetIndex.selectionsOf(key), (s) => s.selector);
   }
 
   /** Returns the networks of a selection's members. An unchanged member keeps the same array, so callers can compare by identity. */
@@ -294,10 +294,10 @@ export class Graph {
     if (known) return known;
     const member = this.#local.get(key);
     if (!member) return undefined;
-    const policies = Array.from(this.#policyIndex.of(key), (s) => [...(this.#bySelection.get(s) ?? [])])
+    const policies = Array.from(this.#policyIndex.selectionsOf(key), (s) => [...(this.#bySelection.get(s) ?? [])])
       .flat()
       .map((name) => this.#policies.get(name)!.policy)
-      .filter((p) => (stage === "local" ? !p.stage : stage === "forward" ? !p.stage && p.forward : p.stage === stage));
+      .filter((p) => (stage === "local" ? !p.stage : stage === "forward" ? !p.stage && p.applyOnForward : p.stage === stage));
     const applied = { member, ingress: this.#tiersOf(policies, "ingress"), egress: this.#tiersOf(policies, "egress") };
     this.#endpointCache.set(`${stage} ${key}`, applied);
     return applied;

@@ -1,6 +1,6 @@
 // Tracks which objects each selector matches, like Felix's label index. Where possible, a selector is only evaluated
 // against objects that have one of its labels.
-import { anchorsOf, format, type Labels, matches, pairOf, type Selector } from "../model/selector.ts";
+import { format, indexKeysOf, type Labels, labelIndexKey, matches, type Selector } from "../model/selector.ts";
 
 export interface Selection {
   readonly id: string;
@@ -11,15 +11,15 @@ export interface Selection {
 
 interface IndexedSelection extends Selection {
   readonly members: Set<string>;
-  readonly anchors: readonly string[] | undefined;
-  uses: number;
+  readonly indexKeys: readonly string[] | undefined;
+  refCount: number;
 }
 
 interface Item {
   readonly labels: Labels;
   /** The object's keys in the label index. */
   readonly pairs: readonly string[];
-  readonly in: Set<IndexedSelection>;
+  readonly selections: Set<IndexedSelection>;
 }
 
 /** A multimap. */
@@ -45,19 +45,19 @@ class Index<T> {
 
 /** Flattens the label layers. Earlier layers win. */
 const pairsOf = (labels: Labels): string[] =>
-  Object.entries(Object.assign({}, ...[...labels].reverse()) as Record<string, string>).map(([k, v]) => pairOf(k, v));
+  Object.entries(Object.assign({}, ...[...labels].reverse()) as Record<string, string>).map(([k, v]) => labelIndexKey(k, v));
 
 export class LabelIndex {
   /** Called when an object enters or leaves a selection. */
-  readonly #changed: (item: string, selection: Selection) => void;
+  readonly #onMatchChange: (item: string, selection: Selection) => void;
   readonly #selections = new Map<string, IndexedSelection>();
-  readonly #byAnchor = new Index<IndexedSelection>();
-  readonly #unanchored = new Set<IndexedSelection>();
+  readonly #byIndexKey = new Index<IndexedSelection>();
+  readonly #unindexed = new Set<IndexedSelection>();
   readonly #items = new Map<string, Item>();
   readonly #byPair = new Index<string>();
 
   constructor(changed: (item: string, selection: Selection) => void) {
-    this.#changed = changed;
+    this.#onMatchChange = changed;
   }
 
   get size(): number {
@@ -69,15 +69,15 @@ export class LabelIndex {
     const id = format(selector);
     const before = this.#selections.get(id);
     if (before) {
-      before.uses++;
+      before.refCount++;
       return before;
     }
-    const anchors = anchorsOf(selector);
-    const selection: IndexedSelection = { id, selector, members: new Set(), anchors, uses: 1 };
+    const indexKeys = indexKeysOf(selector);
+    const selection: IndexedSelection = { id, selector, members: new Set(), indexKeys, refCount: 1 };
     this.#selections.set(id, selection);
-    if (anchors) this.#byAnchor.add(anchors, selection);
-    else this.#unanchored.add(selection);
-    const candidates = anchors ? new Set(anchors.flatMap((a) => [...this.#byPair.get(a)])) : this.#items.keys();
+    if (indexKeys) this.#byIndexKey.add(indexKeys, selection);
+    else this.#unindexed.add(selection);
+    const candidates = indexKeys ? new Set(indexKeys.flatMap((a) => [...this.#byPair.get(a)])) : this.#items.keys();
     for (const key of candidates) {
       const item = this.#items.get(key)!;
       if (matches(selector, item.labels)) this.#join(key, item, selection);
@@ -88,16 +88,16 @@ export class LabelIndex {
   /** Releases a reference. */
   removeSelector(selection: Selection): void {
     const indexed = this.#selections.get(selection.id)!;
-    if (--indexed.uses > 0) return;
+    if (--indexed.refCount > 0) return;
     this.#selections.delete(indexed.id);
-    if (indexed.anchors) this.#byAnchor.delete(indexed.anchors, indexed);
-    else this.#unanchored.delete(indexed);
+    if (indexed.indexKeys) this.#byIndexKey.delete(indexed.indexKeys, indexed);
+    else this.#unindexed.delete(indexed);
     for (const key of [...indexed.members]) this.#leave(key, this.#items.get(key)!, indexed);
   }
 
   /** Returns the selections that contain an object. */
-  of(key: string): Iterable<Selection> {
-    return this.#items.get(key)?.in ?? [];
+  selectionsOf(key: string): Iterable<Selection> {
+    return this.#items.get(key)?.selections ?? [];
   }
 
   /** Sets an object's labels, or removes it. */
@@ -105,31 +105,31 @@ export class LabelIndex {
     const before = this.#items.get(key);
     if (before) this.#byPair.delete(before.pairs, key);
     if (!labels) {
-      for (const selection of [...(before?.in ?? [])]) this.#leave(key, before!, selection);
+      for (const selection of [...(before?.selections ?? [])]) this.#leave(key, before!, selection);
       this.#items.delete(key);
       return;
     }
-    const item: Item = { labels, pairs: pairsOf(labels), in: before?.in ?? new Set() };
+    const item: Item = { labels, pairs: pairsOf(labels), selections: before?.selections ?? new Set() };
     this.#items.set(key, item);
     this.#byPair.add(item.pairs, key);
     const matching = new Set<IndexedSelection>();
     const evaluate = (s: IndexedSelection) => {
       if (matches(s.selector, labels)) matching.add(s);
     };
-    for (const pair of item.pairs) for (const s of this.#byAnchor.get(pair)) evaluate(s);
-    for (const s of this.#unanchored) evaluate(s);
-    for (const s of [...item.in]) if (!matching.has(s)) this.#leave(key, item, s);
-    for (const s of matching) if (!item.in.has(s)) this.#join(key, item, s);
+    for (const pair of item.pairs) for (const s of this.#byIndexKey.get(pair)) evaluate(s);
+    for (const s of this.#unindexed) evaluate(s);
+    for (const s of [...item.selections]) if (!matching.has(s)) this.#leave(key, item, s);
+    for (const s of matching) if (!item.selections.has(s)) this.#join(key, item, s);
   }
 
   #join(key: string, item: Item, selection: IndexedSelection): void {
     selection.members.add(key);
-    item.in.add(selection);
-    this.#changed(key, selection);
+    item.selections.add(selection);
+    this.#onMatchChange(key, selection);
   }
   #leave(key: string, item: Item, selection: IndexedSelection): void {
     selection.members.delete(key);
-    item.in.delete(selection);
-    this.#changed(key, selection);
+    item.selections.delete(selection);
+    this.#onMatchChange(key, selection);
   }
 }

@@ -20,26 +20,26 @@ export interface Flow {
 export interface Verdict {
   readonly allowed: boolean;
   /** The rule that decided. */
-  readonly by?: { readonly policy: Policy; readonly rule: Rule };
+  readonly matchedRule?: { readonly policy: Policy; readonly rule: Rule };
   /** Set if no rule matched: the tier whose default action decided the verdict, and the policies that were evaluated in it. */
-  readonly end?: { readonly tier: Tier; readonly policies: readonly Policy[] };
+  readonly endOfTier?: { readonly tier: Tier; readonly policies: readonly Policy[] };
 }
 
-export interface End {
+export interface FlowEndpoint {
   readonly address: string;
   readonly parsed: Address;
   readonly port: number | undefined;
   readonly members: readonly Member[];
 }
 
-const portMatches = (port: PortMatch, { port: number, members, address }: End, protocol: number): boolean =>
+const portMatches = (port: PortMatch, { port: number, members, address }: FlowEndpoint, protocol: number): boolean =>
   typeof port === "string"
     ? members.some(
         (m) => m.addresses.includes(address) && m.ports?.some((p) => p.name === port && p.protocol === protocol && p.port === number),
       )
     : number !== undefined && port.first <= number && number <= port.last;
 
-export function entityMatches(entity: EntityMatch | undefined, end: End, protocol: number): boolean {
+export function entityMatches(entity: EntityMatch | undefined, end: FlowEndpoint, protocol: number): boolean {
   if (!entity) return true;
   const { nets, notNets, selector, notSelector, ports, notPorts } = entity;
   const selected = selector ? { ...end, members: end.members.filter((m) => matches(selector, m.labels)) } : end;
@@ -58,7 +58,7 @@ const icmpMatches = (wanted: IcmpMatch, icmp: IcmpMatch | undefined): boolean =>
   (wanted.type === undefined || wanted.type === icmp.type) &&
   (wanted.code === undefined || wanted.code === icmp.code);
 
-const ruleMatches = (rule: Rule, flow: Flow, source: End, destination: End): boolean =>
+const ruleMatches = (rule: Rule, flow: Flow, source: FlowEndpoint, destination: FlowEndpoint): boolean =>
   (rule.family === undefined || rule.family === flow.family) &&
   (rule.protocol === undefined || rule.protocol === flow.protocol) &&
   rule.notProtocol !== flow.protocol &&
@@ -67,17 +67,23 @@ const ruleMatches = (rule: Rule, flow: Flow, source: End, destination: End): boo
   entityMatches(rule.source, source, flow.protocol) &&
   entityMatches(rule.destination, destination, flow.protocol);
 
-function decide(tiers: readonly TierPolicies[], direction: Direction, flow: Flow, source: End, destination: End): Verdict {
+function decide(
+  tiers: readonly TierPolicies[],
+  direction: Direction,
+  flow: Flow,
+  source: FlowEndpoint,
+  destination: FlowEndpoint,
+): Verdict {
   let last: Verdict = { allowed: true };
   next: for (const { tier, policies } of tiers) {
     for (const policy of policies)
       for (const rule of policy[direction]!) {
         if (rule.action === "log" || !ruleMatches(rule, flow, source, destination)) continue;
-        last = { allowed: rule.action !== "deny", by: { policy, rule } };
+        last = { allowed: rule.action !== "deny", matchedRule: { policy, rule } };
         if (rule.action === "pass") continue next;
         return last;
       }
-    last = { allowed: tier.defaultAction === "pass", end: { tier, policies } };
+    last = { allowed: tier.defaultAction === "pass", endOfTier: { tier, policies } };
     if (!last.allowed) return last;
   }
   return last;
@@ -85,7 +91,7 @@ function decide(tiers: readonly TierPolicies[], direction: Direction, flow: Flow
 
 /** Returns the verdicts of the local endpoints at both ends. A pod can always reach itself. */
 export function verdicts(graph: Graph, flow: Flow): Partial<Record<Direction, Verdict>> {
-  const end = (address: string, port: number | undefined): End => ({
+  const end = (address: string, port: number | undefined): FlowEndpoint => ({
     address,
     parsed: parseAddress(address)!,
     port,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { anchorsOf, format, type Labels, matches, pairOf } from "./selector.ts";
+import { format, indexKeysOf, type Labels, labelIndexKey, matches } from "./selector.ts";
 import { parseSelector, SelectorSyntaxError } from "./selector-text.ts";
 
 const labels: Labels = [{ "pcns.team": "red" }, { role: "db-1", env: "prod", in: "yes", "k8s.io/a-b": "it's" }];
@@ -59,9 +59,13 @@ test("invalid expressions are rejected with the unexpected token", () => {
 });
 
 test("a selector is indexed by its most selective label", () => {
-  const anchors = (text: string) => anchorsOf(parseSelector(text));
-  expect(anchors("projectcalico.org/namespace == 'x' && app == 'web'")).toEqual([pairOf("app", "web")]);
-  expect(anchors("app in {'a', 'b'} || env == 'c'")).toEqual([pairOf("app", "a"), pairOf("app", "b"), pairOf("env", "c")]);
+  const anchors = (text: string) => indexKeysOf(parseSelector(text));
+  expect(anchors("projectcalico.org/namespace == 'x' && app == 'web'")).toEqual([labelIndexKey("app", "web")]);
+  expect(anchors("app in {'a', 'b'} || env == 'c'")).toEqual([
+    labelIndexKey("app", "a"),
+    labelIndexKey("app", "b"),
+    labelIndexKey("env", "c"),
+  ]);
   expect(anchors("has(app)")).toBeUndefined();
   expect(anchors("app == 'a' || has(b)")).toBeUndefined();
 });

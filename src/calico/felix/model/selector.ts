@@ -79,23 +79,23 @@ export function format(selector: Selector): string {
 }
 
 /** Joins a label's key and value into one string, for use as an index key. */
-export const pairOf = (key: string, value: string): string => `${key}\0${value}`;
+export const labelIndexKey = (key: string, value: string): string => `${key}\0${value}`;
 
 /**
  * Returns the key-value pairs under which a selector is indexed. Every matching object has at least one of these labels.
  * Returns undefined if the selector has no such labels, like has(zone). For a conjunction, the most selective term is used.
  */
-export function anchorsOf(selector: Selector): readonly string[] | undefined {
+export function indexKeysOf(selector: Selector): readonly string[] | undefined {
   switch (selector.op) {
     case "in":
-      return selector.values.map((v) => pairOf(selector.key, v));
+      return selector.values.map((v) => labelIndexKey(selector.key, v));
     case "and":
       return selector.terms
-        .map((term) => ({ anchors: anchorsOf(term), isSelective: !isInherited(term) }))
-        .filter(({ anchors }) => anchors !== undefined)
-        .sort((a, b) => Number(b.isSelective) - Number(a.isSelective) || a.anchors!.length - b.anchors!.length)[0]?.anchors;
+        .map((term) => ({ keys: indexKeysOf(term), isSelective: !isInherited(term) }))
+        .filter(({ keys }) => keys !== undefined)
+        .sort((a, b) => Number(b.isSelective) - Number(a.isSelective) || a.keys!.length - b.keys!.length)[0]?.keys;
     case "or": {
-      const each = selector.terms.map(anchorsOf);
+      const each = selector.terms.map(indexKeysOf);
       return each.every((a) => a !== undefined) ? each.flat() : undefined;
     }
     default:

@@ -58,7 +58,7 @@ export interface Policy {
   /** Only for host endpoints. It is absent for normal policies. */
   readonly stage?: "preDnat" | "untracked";
   /** Calico's applyOnForward. */
-  readonly forward?: true;
+  readonly applyOnForward?: true;
   /** Selects the endpoints to which the policy applies. */
   readonly selector: Selector;
   /** Absent if the policy does not apply to that direction. */
@@ -83,7 +83,7 @@ export interface HostInterface {
   /** "*" means all interfaces, except those of pods and of other host endpoints. */
   readonly interfaces: readonly string[];
   /** Whether traffic to which no policy applies is allowed. */
-  readonly open: boolean;
+  readonly defaultAllow: boolean;
 }
 
 /** Anything that a selector can match: a pod, a host endpoint, or a network set. */
@@ -106,7 +106,7 @@ export const protocols: Readonly<Record<string, number>> = {
 };
 
 /** Protocols whose packets have ports. */
-export const withPorts: readonly number[] = [6, 17, 132, 136];
+export const protocolsWithPorts: readonly number[] = [6, 17, 132, 136];
 
 /** The labels that Calico adds to endpoints. */
 export const NAMESPACE = "projectcalico.org/namespace";

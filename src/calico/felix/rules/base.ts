@@ -11,7 +11,7 @@ export const families = {
 } as const;
 
 /** Neighbour discovery and MLD are always allowed, as in Calico. */
-const DISCOVERY = "icmpv6 type { 130, 131, 132, 133, 135, 136 }";
+const NDP_AND_MLD_MATCH = "icmpv6 type { 130, 131, 132, 133, 135, 136 }";
 
 export interface BaseOptions {
   /** This node's pod CIDRs. An unknown address in them belongs to a new pod whose policies are not known yet. */
@@ -34,7 +34,7 @@ function linkRules(family: Family, bridge: string): string[] {
 
 /** Drops spoofed source addresses. Duplicate address detection is exempt, because it has no source address. */
 const reversePath = (family: Family, bridge: string): string[] => [
-  ...(family === "IPv6" ? [`${DISCOVERY} accept`] : []),
+  ...(family === "IPv6" ? [`${NDP_AND_MLD_MATCH} accept`] : []),
   `iifname "${bridge}" fib saddr . iif oif missing drop`,
 ];
 
@@ -42,42 +42,42 @@ const reversePath = (family: Family, bridge: string): string[] => [
  * The ip6 table of a cluster without IPv6. Its pods still have link-local addresses, which
  * would bypass every policy. It uses no fib or reject expression, which some kernels lack for IPv6.
  */
-export const noIPv6Base = (bridge: string): NftBase => ({
+export const dropIPv6Base = (bridge: string): NftBase => ({
   chains: [
     {
       name: "no-ipv6",
       hook: "filter hook prerouting priority raw",
-      rules: [`iifname "${bridge}" ${DISCOVERY} accept`, `iifname "${bridge}" drop`],
+      rules: [`iifname "${bridge}" ${NDP_AND_MLD_MATCH} accept`, `iifname "${bridge}" drop`],
     },
   ],
 });
 
-/** @param hosts whether interfaces of the host have policies */
+/** @param hasHostEndpoints whether this node has HostEndpoints, which need their own base chains */
 export function policyBase(
   family: Family,
   { podNetworks, bridge, failsafe = { inbound: [], outbound: [] }, guards = {} }: BaseOptions,
-  hosts: boolean,
+  hasHostEndpoints: boolean,
 ): NftBase {
   const { ip, address } = families[family];
-  const dropUnknownPods = (end: "saddr" | "daddr") => {
-    if (bridge?.endsWith("*")) return [`${end === "saddr" ? "iifname" : "oifname"} "${bridge}" drop`];
-    return podNetworks.length > 0 ? [`${ip} ${end} ${oneOf(podNetworks)} drop`] : [];
+  const dropUnknownPods = (addressField: "saddr" | "daddr") => {
+    if (bridge?.endsWith("*")) return [`${addressField === "saddr" ? "iifname" : "oifname"} "${bridge}" drop`];
+    return podNetworks.length > 0 ? [`${ip} ${addressField} ${oneOf(podNetworks)} drop`] : [];
   };
   const link = bridge ? linkRules(family, bridge) : [];
-  const dispatch = (end: "saddr" | "daddr", map: string) => [
-    ...(family === "IPv6" ? [`${DISCOVERY} accept`, ...link] : []),
+  const dispatch = (addressField: "saddr" | "daddr", map: string) => [
+    ...(family === "IPv6" ? [`${NDP_AND_MLD_MATCH} accept`, ...link] : []),
     "ct state established,related accept",
     ...(family === "IPv4" ? link : []),
     // A pod may always reach itself, for example through a Service.
     `${ip} saddr . ${ip} daddr @itself accept`,
     // Reset a TCP connection whose conntrack entry was deleted. Otherwise a reply packet would be tracked as a new connection in the
     // reverse direction, which the policies might allow.
-    `${ip} ${end} @policed tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
-    `${ip} ${end} @policed ct state invalid drop`,
-    `${ip} ${end} vmap @${map}`,
-    ...dropUnknownPods(end),
+    `${ip} ${addressField} @policed tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
+    `${ip} ${addressField} @policed ct state invalid drop`,
+    `${ip} ${addressField} vmap @${map}`,
+    ...dropUnknownPods(addressField),
   ];
-  const host = hosts ? hostBase(family, DISCOVERY, bridge, failsafe) : { maps: {}, chains: [] };
+  const host = hasHostEndpoints ? hostBase(family, NDP_AND_MLD_MATCH, bridge, failsafe) : { maps: {}, chains: [] };
   return {
     sets: { policed: `{ type ${address}; }`, itself: `{ type ${address} . ${address}; }` },
     // "to" alone is a keyword for nft 1.0.2.
@@ -88,7 +88,7 @@ export function policyBase(
       { name: "forward-ingress", hook: "filter hook forward priority filter + 1", rules: dispatch("daddr", "to-endpoint") },
       // The node may always reach its pods, because the kubelet probes them.
       { name: "input-egress", hook: "filter hook input priority filter", rules: ["iif lo accept", ...dispatch("saddr", "from-endpoint")] },
-      ...(bridge ? guardChains(family, DISCOVERY, bridge, guards) : []),
+      ...(bridge ? guardChains(family, NDP_AND_MLD_MATCH, bridge, guards) : []),
       ...host.chains,
     ],
   };

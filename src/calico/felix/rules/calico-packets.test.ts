@@ -60,7 +60,7 @@ test("packets pass exactly where Calico's policies allow it, through tiers, orde
   let [allowed, refused] = [0, 0];
   fc.assert(
     fc.property(policies, (planned) => {
-      const world: CalicoWorld = { namespaces, accounts, ends: [...pods, ...sets], tiers, policies: planned };
+      const world: CalicoWorld = { namespaces, accounts, endpoints: [...pods, ...sets], tiers, policies: planned };
       const { graph, filter } = buildCalico(world);
       const podAt = (address: string) => pods.find(({ nets }) => nets[0] === address);
       for (const packet of packets) {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { FakeNft } from "../../../network/testing.ts";
 import { type CalicoPolicy, calicoPolicy, networkSetMember, tierOf } from "../convert/calico.ts";
-import { accountLabels, namespaceLabels, networkPolicy } from "../convert/kubernetes.ts";
+import { namespaceLabels, networkPolicy, serviceAccountLabelsOf } from "../convert/kubernetes.ts";
 import { memberOfSlice } from "../convert/services.ts";
 import { Graph } from "../graph/graph.ts";
 import { isAllowed } from "../graph/verdict.ts";
@@ -18,7 +18,7 @@ const OUTSIDE = "192.0.2.7";
 const member = (address: string, labels: Record<string, string>, account: string, namespace = "x") => ({
   labels: [
     namespaceLabels(namespace, { team: namespace }),
-    accountLabels(account, { level: account }),
+    serviceAccountLabelsOf(account, { level: account }),
     { ...labels, "projectcalico.org/orchestrator": "k8s" },
   ],
   addresses: [address],

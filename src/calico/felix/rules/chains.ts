@@ -34,13 +34,18 @@ export interface EndpointChains {
 }
 
 /**
- * Renders one chain per tier. Their names are content hashes, so endpoints with the same policies share them. `end` is
+ * Renders one chain per tier. Their names are content hashes, so endpoints with the same policies share them. `defaultVerdict` is
  * the verdict if no tier decides.
  */
-export function endpointChains(tiers: readonly TierPolicies[], direction: Direction, family: Family, end = "accept"): EndpointChains {
+export function endpointChains(
+  tiers: readonly TierPolicies[],
+  direction: Direction,
+  family: Family,
+  defaultVerdict = "accept",
+): EndpointChains {
   const chains = new Map<string, readonly string[]>();
   // After the last tier comes the profile, which for Kubernetes allows all.
-  let next = end;
+  let next = defaultVerdict;
   for (const { tier, policies } of [...tiers].reverse()) {
     const rules = policies.flatMap((policy) => {
       const policyRules = policy[direction]!;

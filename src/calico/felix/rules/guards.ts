@@ -4,8 +4,8 @@ import type { NftBase } from "../../../network/table.ts";
 
 export interface PodGuards {
   /** Drops new connections from pods to their own node. */
-  readonly toHost?: boolean;
-  readonly ipip?: boolean;
+  readonly dropToHost?: boolean;
+  readonly dropIpip?: boolean;
   /** Drops VXLAN packets that pods send to this UDP port. */
   readonly vxlanPort?: number;
 }
@@ -13,12 +13,17 @@ export interface PodGuards {
 export const hasGuards = (guards: PodGuards): boolean => Object.values(guards).some(Boolean);
 
 /** @param bridge the pods' bridge, or the pattern of their interfaces */
-export function guardChains(family: Family, discovery: string, bridge: string, { toHost, ipip, vxlanPort }: PodGuards): NftBase["chains"] {
+export function guardChains(
+  family: Family,
+  ndpMatch: string,
+  bridge: string,
+  { dropToHost, dropIpip, vxlanPort }: PodGuards,
+): NftBase["chains"] {
   const from = `iifname "${bridge}"`;
-  const tunnels = [...(ipip ? [`${from} meta l4proto 4 drop`] : []), ...(vxlanPort ? [`${from} udp dport ${vxlanPort} drop`] : [])];
-  const input = [...(family === "IPv6" ? [`${discovery} accept`] : []), "ct state established,related accept", `${from} drop`];
+  const tunnels = [...(dropIpip ? [`${from} meta l4proto 4 drop`] : []), ...(vxlanPort ? [`${from} udp dport ${vxlanPort} drop`] : [])];
+  const input = [...(family === "IPv6" ? [`${ndpMatch} accept`] : []), "ct state established,related accept", `${from} drop`];
   return [
-    ...(toHost ? [{ name: "pods-to-host", hook: "filter hook input priority filter + 1", rules: input }] : []),
+    ...(dropToHost ? [{ name: "pods-to-host", hook: "filter hook input priority filter + 1", rules: input }] : []),
     ...(tunnels.length > 0 ? [{ name: "pod-tunnels", hook: "filter hook prerouting priority mangle + 1", rules: tunnels }] : []),
   ];
 }

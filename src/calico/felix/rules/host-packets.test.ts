@@ -74,7 +74,7 @@ test("an interface lets through exactly what its policies allow at each stage, a
   fc.assert(
     fc.property(policies, fc.boolean(), (planned, open) => {
       const end: ModelEndpoint = { labels: { app: "edge" }, nets: [HOST], interfaceName: "eth0", open };
-      const world: CalicoWorld = { namespaces: {}, accounts: {}, ends: [end, ...sets], tiers, policies: planned };
+      const world: CalicoWorld = { namespaces: {}, accounts: {}, endpoints: [end, ...sets], tiers, policies: planned };
       const { filter } = buildCalico(world, failsafe);
       for (const { direction, packet } of packets) {
         const expected = hostAllows({ world, end, failsafeIn: ["TCP/22"], failsafeOut: ["UDP/53"] }, packet, direction);
@@ -93,7 +93,7 @@ test("a closed host still passes the tunnels that pools use, between nodes only"
   const end: ModelEndpoint = { labels: {}, nets: [HOST], interfaceName: "*", open: false };
   const passing = (pool: object, felix: object, other: string): string[] => {
     const tunnels = tunnelsOf([node as never], [{ metadata: {}, spec: { cidr: "10.244.0.0/16", ...pool } }], felix);
-    const { filter } = buildCalico({ namespaces: {}, accounts: {}, ends: [end], tiers, policies: [] }, { ...failsafe, tunnels });
+    const { filter } = buildCalico({ namespaces: {}, accounts: {}, endpoints: [end], tiers, policies: [] }, { ...failsafe, tunnels });
     const kinds = { vxlan: [17, 4789], "vxlan on 8472": [17, 8472], ipip: [4], wireguard: [17, 51820] };
     return Object.entries(kinds).flatMap(([name, [protocol = 0, destinationPort]]) => {
       const inbound = filter.passes({ source: other, destination: HOST, protocol, destinationPort }, ...directions.in);

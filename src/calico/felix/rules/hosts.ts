@@ -1,6 +1,6 @@
 // Renders host endpoints. Each of the four policy stages has its own chains.
 import { type Address, type Family, formatAddress, type Network } from "../../../api/rules/ip.ts";
-import type { NftBase, NftPiece } from "../../../network/table.ts";
+import type { NftBase, NftFragment } from "../../../network/table.ts";
 import type { Graph } from "../graph/graph.ts";
 import type { Direction, Stage } from "../model/types.ts";
 import { type EndpointChains, endpointChains } from "./chains.ts";
@@ -86,7 +86,7 @@ function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, ou
 /** Returns the base chains for host endpoints, and their dispatch maps. */
 export function hostBase(
   family: Family,
-  discovery: string,
+  ndpMatch: string,
   bridge: string | undefined,
   failsafe: Failsafe,
 ): Required<Omit<NftBase, "sets">> {
@@ -101,7 +101,7 @@ export function hostBase(
           hook: h.hook,
           rules: [
             `${link} lo accept`,
-            ...(family === "IPv6" ? [`${discovery} accept`] : []),
+            ...(family === "IPv6" ? [`${ndpMatch} accept`] : []),
             ...(h.stage === "untracked" ? [] : ["ct state established,related accept", "ct state untracked accept"]),
             // Pod traffic is covered by the pods' policies.
             ...(bridge ? [`${link}name "${bridge}" accept`] : []),
@@ -116,10 +116,10 @@ export function hostBase(
 }
 
 /** Empty wildcard chains, which allow everything while there is no wildcard endpoint. */
-export const emptyWildcardChains: NftPiece = { chains: new Map(hooks.map(({ name }) => [wildcardChain(name), []])) };
+export const emptyWildcardChains: NftFragment = { chains: new Map(hooks.map(({ name }) => [wildcardChain(name), []])) };
 
 /** Renders a host endpoint's dispatch entries and chains for all stages. */
-export function hostPiece(graph: Graph, key: string, family: Family): { piece: NftPiece; stageChains: EndpointChains[] } | undefined {
+export function hostPiece(graph: Graph, key: string, family: Family): { piece: NftFragment; stageChains: EndpointChains[] } | undefined {
   const host = graph.member(key)?.host;
   if (!host) return undefined;
   const stageChains: EndpointChains[] = [];
@@ -133,7 +133,7 @@ export function hostPiece(graph: Graph, key: string, family: Family): { piece: N
       isLocalStage || stage === "forward" ? tiers : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),
       direction,
       family,
-      isLocalStage && !host.open ? "drop" : "accept",
+      isLocalStage && !host.defaultAllow ? "drop" : "accept",
     );
     stageChains.push(rendered);
     for (const link of host.interfaces) {

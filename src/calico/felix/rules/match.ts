@@ -1,9 +1,18 @@
 // Renders a policy rule's match criteria as nftables rules.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { Selector } from "../model/selector.ts";
-import { type EntityMatch, type IcmpMatch, KUBERNETES, ORCHESTRATOR, protocols, type Rule, SERVICE, withPorts } from "../model/types.ts";
+import {
+  type EntityMatch,
+  type IcmpMatch,
+  KUBERNETES,
+  ORCHESTRATOR,
+  protocols,
+  protocolsWithPorts,
+  type Rule,
+  SERVICE,
+} from "../model/types.ts";
 import { addressSet, networkSet, portSet } from "./names.ts";
-import { merged, networkText, oneOf, outermost, rangeText } from "./networks.ts";
+import { mergeRanges, networkText, oneOf, rangeText, withoutNestedNetworks } from "./networks.ts";
 
 /** A disjunction of conjunctions of nftables matches. An empty list never matches. */
 type Alternatives = readonly (readonly string[])[];
@@ -28,8 +37,8 @@ export const selectsNetworks = (selector: Selector): boolean =>
 const matchesAnyAddress = (net: { prefix: number }) => net.prefix === 0;
 
 function netMatches({ nets, notNets = [] }: EntityMatch, family: Family, address: string): Alternatives {
-  const included = nets && outermost(nets, family);
-  const excluded = outermost(notNets, family);
+  const included = nets && withoutNestedNetworks(nets, family);
+  const excluded = withoutNestedNetworks(notNets, family);
   if (included?.length === 0 || excluded.some(matchesAnyAddress)) return matchesNothing;
   return [
     [
@@ -60,7 +69,7 @@ function selectorAndPortMatches(entity: EntityMatch, address: string, port: stri
 
 function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, port: string): Alternatives {
   const parts = (all: NonNullable<EntityMatch["ports"]>) => ({
-    numbers: merged(all.filter((p) => typeof p !== "string")).map(rangeText),
+    numbers: mergeRanges(all.filter((p) => typeof p !== "string")).map(rangeText),
     names: all.filter((p) => typeof p === "string"),
   });
   const named = `${address} . meta l4proto . ${port}`;
@@ -86,7 +95,7 @@ function protocolMatches(rule: Rule, family: Family): Alternatives {
   if (rule.protocol === protocols[other]) return matchesNothing;
   const matches: string[] = [];
   if (rule.protocol !== undefined) matches.push(`meta l4proto ${rule.protocol}`);
-  else if (hasPorts(rule.source) || hasPorts(rule.destination)) matches.push(`meta l4proto ${oneOf(withPorts.map(String))}`);
+  else if (hasPorts(rule.source) || hasPorts(rule.destination)) matches.push(`meta l4proto ${oneOf(protocolsWithPorts.map(String))}`);
   if (rule.notProtocol !== undefined) matches.push(`meta l4proto != ${rule.notProtocol}`);
   const icmpMatches = ({ type, code }: IcmpMatch) => [
     ...(type === undefined ? [] : [`${icmp} type ${type}`]),

@@ -2,7 +2,7 @@
 import { addressBits, type Family, formatNetwork, type Network } from "../../../api/rules/ip.ts";
 
 /** Returns a family's networks sorted by address, omitting each network that is contained in another network of the list. */
-export function outermost(networks: readonly Network[], family: Family): Network[] {
+export function withoutNestedNetworks(networks: readonly Network[], family: Family): Network[] {
   const sorted = networks
     .filter((n) => n.family === family)
     .sort((a, b) => (a.base < b.base ? -1 : a.base > b.base ? 1 : a.prefix - b.prefix));
@@ -26,7 +26,7 @@ export interface Range {
 }
 
 /** Sorts ranges, and merges overlapping or adjacent ranges. */
-export function merged(ranges: readonly Range[]): Range[] {
+export function mergeRanges(ranges: readonly Range[]): Range[] {
   const found: Range[] = [];
   for (const range of [...ranges].sort((a, b) => a.first - b.first)) {
     const last = found.at(-1);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { addressBits, type Family, type Network, networkOf, parseNetwork } from "../../../api/rules/ip.ts";
-import { networkText, outermost } from "./networks.ts";
+import { networkText, withoutNestedNetworks } from "./networks.ts";
 import { OverlapSuppressor } from "./overlap-suppressor.ts";
 
 /** Few bits vary, so that networks are often nested. */
@@ -24,7 +24,7 @@ test("the uncovered networks are reported as networks are added and removed", ()
             if (isIn) known.add(text);
             else known.delete(text);
           }
-          expect([...known].sort()).toEqual(outermost(present, family).map(networkText).sort());
+          expect([...known].sort()).toEqual(withoutNestedNetworks(present, family).map(networkText).sort());
         };
         for (const [next, removes, verifies] of steps) {
           if (removes && present.length > 0) kept.delete(present.splice(next.prefix % present.length, 1)[0]!);

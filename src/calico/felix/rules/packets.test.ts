@@ -9,7 +9,7 @@ import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { PacketFilter } from "../testing/packets.ts";
 import { arbitraryPolicy } from "../testing/random.ts";
-import { type Attempt, type ModelPod, mayConnect, type World } from "../testing/reference.ts";
+import { type ConnectionAttempt, type ModelPod, mayConnect, type World } from "../testing/reference.ts";
 import { PolicyTable } from "./policy-table.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
@@ -70,12 +70,12 @@ const podObject = ({ name, namespace, labels, ip, node, ports }: ModelPod): core
     status: { podIP: ip, phase: "Running" },
   }) as coreV1.Pod;
 
-const attempts: Attempt[] = [...pods, OUTSIDE].flatMap((from) =>
+const attempts: ConnectionAttempt[] = [...pods, OUTSIDE].flatMap((from) =>
   [...pods, OUTSIDE].flatMap((to) =>
     from === OUTSIDE && to === OUTSIDE
       ? []
       : (["TCP/80", "TCP/81", "TCP/82", "TCP/443", "UDP/53", "UDP/80", "SCTP/80"] as const).map((text) => {
-          const [protocol, port] = text.split("/") as [Attempt["protocol"], string];
+          const [protocol, port] = text.split("/") as [ConnectionAttempt["protocol"], string];
           return { from, to, protocol, port: Number(port) };
         }),
   ),

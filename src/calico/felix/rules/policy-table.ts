@@ -1,7 +1,7 @@
 // Keeps one family's desired nftables table in sync with the calculation graph.
 import { deepEqual } from "../../../api/equal.ts";
 import { type Family, type Network, parseAddress } from "../../../api/rules/ip.ts";
-import { type NftPiece, NftTable } from "../../../network/table.ts";
+import { type NftFragment, NftTable } from "../../../network/table.ts";
 import { type Changes, type EndpointPolicies, type Graph, portNamesOf, selectorsOf } from "../graph/graph.ts";
 import type { Selection } from "../graph/label-index.ts";
 import type { Direction } from "../model/types.ts";
@@ -45,13 +45,13 @@ export class PolicyTable {
   setFailsafe(failsafe: Failsafe): void {
     if (deepEqual(failsafe, this.#base.failsafe)) return;
     this.#base = { ...this.#base, failsafe };
-    if (this.#hosts.size > 0) this.table.rebase(policyBase(this.family, this.#base, true));
+    if (this.#hosts.size > 0) this.table.setBase(policyBase(this.family, this.#base, true));
   }
 
   setGuards(guards: PodGuards): void {
     if (deepEqual(guards, this.#base.guards ?? {})) return;
     this.#base = { ...this.#base, guards };
-    this.table.rebase(policyBase(this.family, this.#base, this.#hosts.size > 0));
+    this.table.setBase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }
 
   /** Applies the graph's changes. */
@@ -59,9 +59,9 @@ export class PolicyTable {
     for (const name of changes.policies) this.table.set(`policy ${name}`, this.#policy(graph, name));
     for (const key of changes.members) this.table.set(`member ${key}`, this.#member(graph, key));
     for (const key of changes.endpoints) {
-      const applied = graph.endpoint(key);
-      this.#updateHost(key, applied?.member.host !== undefined);
-      this.table.set(`endpoint ${key}`, this.#hosts.has(key) ? this.#host(graph, key) : this.#endpoint(key, applied));
+      const endpointPolicies = graph.endpoint(key);
+      this.#updateHost(key, endpointPolicies?.member.host !== undefined);
+      this.table.set(`endpoint ${key}`, this.#hosts.has(key) ? this.#host(graph, key) : this.#endpoint(key, endpointPolicies));
     }
     for (const selection of changes.networks) this.#updateNetworks(graph, selection);
   }
@@ -82,13 +82,13 @@ export class PolicyTable {
     }
     this.#networks.set(id, { suppressor, members });
     const set = networkSet(selector);
-    this.table.change(
+    this.table.updateElements(
       `networks ${id}`,
       new Map(Array.from(suppressor.takeChanges(), ([network, isIn]) => [`${set} ${network}`, isIn ? "" : undefined])),
     );
   }
 
-  #policy(graph: Graph, name: string): NftPiece | undefined {
+  #policy(graph: Graph, name: string): NftFragment | undefined {
     const policy = graph.policy(name);
     if (!policy) return undefined;
     const { address } = families[this.family];
@@ -105,14 +105,14 @@ export class PolicyTable {
     return addresses.filter((a) => parseAddress(a)?.family === this.family);
   }
 
-  #member(graph: Graph, key: string): NftPiece | undefined {
+  #member(graph: Graph, key: string): NftFragment | undefined {
     const member = graph.member(key);
     const addresses = this.#addresses(member?.addresses ?? []);
     if (!member || addresses.length === 0) return undefined;
     this.needed = true;
     const elements = new Map<string, string>();
     for (const address of addresses) {
-      for (const selector of graph.setsOf(key)) elements.set(`${addressSet(selector)} ${address}`, "");
+      for (const selector of graph.ipSetSelectorsOf(key)) elements.set(`${addressSet(selector)} ${address}`, "");
       for (const { name, protocol, port } of member.ports ?? [])
         if (graph.usesPort(name)) elements.set(`${portSet(name)} ${address} . ${protocol} . ${port}`, "");
     }
@@ -127,24 +127,27 @@ export class PolicyTable {
     const hasHosts = this.#hosts.size > 0;
     if (hadHosts === hasHosts) return;
     this.needed ||= hasHosts;
-    this.table.rebase(policyBase(this.family, this.#base, hasHosts));
+    this.table.setBase(policyBase(this.family, this.#base, hasHosts));
     // This key sorts after the endpoints' keys, so their chains take precedence.
     this.table.set("none for any interface", hasHosts ? emptyWildcardChains : undefined);
   }
 
-  #host(graph: Graph, key: string): NftPiece {
+  #host(graph: Graph, key: string): NftFragment {
     const { piece, stageChains: rendered } = hostPiece(graph, key, this.family)!;
     this.#updateChainRefs(key, rendered);
     return piece;
   }
 
-  #endpoint(key: string, applied: EndpointPolicies | undefined): NftPiece | undefined {
-    const rendered = applied && { from: this.#renderChains(applied, "egress"), to: this.#renderChains(applied, "ingress") };
+  #endpoint(key: string, endpointPolicies: EndpointPolicies | undefined): NftFragment | undefined {
+    const rendered = endpointPolicies && {
+      from: this.#renderChains(endpointPolicies, "egress"),
+      to: this.#renderChains(endpointPolicies, "ingress"),
+    };
     this.#updateChainRefs(key, rendered ? Object.values(rendered) : []);
     if (!rendered) return undefined;
     const hasPolicies = Object.values(rendered).some((f) => f.chains.size > 0);
     const elements = new Map<string, string>();
-    for (const address of this.#addresses(applied.member.addresses)) {
+    for (const address of this.#addresses(endpointPolicies.member.addresses)) {
       for (const [map, { verdict }] of Object.entries(rendered)) elements.set(`${map}-endpoint ${address}`, verdict);
       if (!hasPolicies) continue;
       elements.set(`policed ${address}`, "");
@@ -153,8 +156,8 @@ export class PolicyTable {
     return { elements };
   }
 
-  #renderChains(applied: EndpointPolicies, direction: Direction): EndpointChains {
-    return endpointChains(applied[direction], direction, this.family);
+  #renderChains(endpointPolicies: EndpointPolicies, direction: Direction): EndpointChains {
+    return endpointChains(endpointPolicies[direction], direction, this.family);
   }
 
   /** Updates the references to shared chains, and deletes unused ones. */

@@ -8,21 +8,21 @@ const maybe = <T>(item: fc.Arbitrary<T>, freq = 2) => fc.option(item, { nil: und
 export function expression(key: string, values: readonly string[]): fc.Arbitrary<Expression> {
   const value = fc.constantFrom(...values);
   const one = fc.oneof(
-    value.map((v): Expression => ({ text: `${key} == '${v}'`, holds: (l) => l[key] === v })),
-    value.map((v): Expression => ({ text: `${key} != "${v}"`, holds: (l) => l[key] !== v })),
-    value.map((v): Expression => ({ text: `${key} contains '${v.slice(1)}'`, holds: (l) => l[key]?.includes(v.slice(1)) ?? false })),
-    value.map((v): Expression => ({ text: `${key} starts with '${v[0]}'`, holds: (l) => l[key]?.startsWith(v[0]!) ?? false })),
+    value.map((v): Expression => ({ text: `${key} == '${v}'`, matches: (l) => l[key] === v })),
+    value.map((v): Expression => ({ text: `${key} != "${v}"`, matches: (l) => l[key] !== v })),
+    value.map((v): Expression => ({ text: `${key} contains '${v.slice(1)}'`, matches: (l) => l[key]?.includes(v.slice(1)) ?? false })),
+    value.map((v): Expression => ({ text: `${key} starts with '${v[0]}'`, matches: (l) => l[key]?.startsWith(v[0]!) ?? false })),
     fc
       .subarray([...values])
-      .map((some): Expression => ({ text: `${key} in {${some.map((v) => `'${v}'`).join(", ")}}`, holds: (l) => some.includes(l[key]!) })),
+      .map((some): Expression => ({ text: `${key} in {${some.map((v) => `'${v}'`).join(", ")}}`, matches: (l) => some.includes(l[key]!) })),
     fc.subarray([...values]).map(
       (some): Expression => ({
         text: `${key} not in { ${some.map((v) => `'${v}'`).join(",")} }`,
-        holds: (l) => !some.includes(l[key]!),
+        matches: (l) => !some.includes(l[key]!),
       }),
     ),
-    fc.constant<Expression>({ text: `has(${key})`, holds: (l) => key in l }),
-    fc.constant<Expression>({ text: `!has(${key})`, holds: (l) => !(key in l) }),
+    fc.constant<Expression>({ text: `has(${key})`, matches: (l) => key in l }),
+    fc.constant<Expression>({ text: `!has(${key})`, matches: (l) => !(key in l) }),
   );
   return fc.oneof(
     { weight: 6, arbitrary: one },
@@ -30,13 +30,13 @@ export function expression(key: string, values: readonly string[]): fc.Arbitrary
       weight: 1,
       arbitrary: fc
         .tuple(one, one)
-        .map(([a, b]): Expression => ({ text: `${a.text} && !(${b.text})`, holds: (l) => a.holds(l) && !b.holds(l) })),
+        .map(([a, b]): Expression => ({ text: `${a.text} && !(${b.text})`, matches: (l) => a.matches(l) && !b.matches(l) })),
     },
     {
       weight: 1,
       arbitrary: fc
         .tuple(one, one)
-        .map(([a, b]): Expression => ({ text: `(${a.text} || ${b.text})`, holds: (l) => a.holds(l) || b.holds(l) })),
+        .map(([a, b]): Expression => ({ text: `(${a.text} || ${b.text})`, matches: (l) => a.matches(l) || b.matches(l) })),
     },
   );
 }
@@ -53,7 +53,7 @@ export interface CalicoVocabulary {
   ports: readonly (number | string)[];
 }
 
-const everything: Expression = { text: "all()", holds: () => true };
+const everything: Expression = { text: "all()", matches: () => true };
 
 const omitUndefined = <T extends object>(fields: T): T =>
   Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;

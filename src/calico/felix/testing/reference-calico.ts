@@ -4,7 +4,7 @@ import type { CalicoPolicy } from "../convert/calico.ts";
 /** A selector's text, and its meaning as a function. */
 export interface Expression {
   text: string;
-  holds(labels: Readonly<Record<string, string>>): boolean;
+  matches(labels: Readonly<Record<string, string>>): boolean;
 }
 
 export interface ModelEntity {
@@ -66,7 +66,7 @@ export interface ModelEndpoint {
 export interface CalicoWorld {
   namespaces: Record<string, Record<string, string>>;
   accounts: Record<string, Record<string, string>>;
-  ends: readonly ModelEndpoint[];
+  endpoints: readonly ModelEndpoint[];
   tiers: readonly ModelTier[];
   policies: readonly ModelPolicy[];
 }
@@ -95,13 +95,13 @@ function isSelected(entity: ModelEntity, end: ModelEndpoint, policyNamespace: st
       : namespaces === "global()"
         ? end.namespace === undefined
         : namespaces
-          ? namespaces.holds(world.namespaces[end.namespace ?? ""] ?? {})
+          ? namespaces.matches(world.namespaces[end.namespace ?? ""] ?? {})
           : policyNamespace === undefined || end.namespace === policyNamespace;
   const hasAccount =
     !accounts ||
     ((!accounts.names || accounts.names.includes(end.account ?? "")) &&
-      (!accounts.selector || accounts.selector.holds(world.accounts[end.account ?? ""] ?? {})));
-  return inNamespace && hasAccount && (!selector || selector.holds(end.labels));
+      (!accounts.selector || accounts.selector.matches(world.accounts[end.account ?? ""] ?? {})));
+  return inNamespace && hasAccount && (!selector || selector.matches(end.labels));
 }
 
 function portMatches(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly ModelEndpoint[]): boolean {
@@ -120,17 +120,17 @@ function entityMatches(
   world: CalicoWorld,
 ): boolean {
   if (!entity) return true;
-  const endpoints = world.ends.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
+  const endpoints = world.endpoints.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
   const { nets, notNets, selector, notSelector, namespaceSelector, accounts, ports, notPorts } = entity;
   const hasSelector = selector ?? namespaceSelector ?? accounts ?? (policyNamespace === undefined ? undefined : notSelector);
   const selected = hasSelector
-    ? endpoints.filter((end) => isSelected(entity, end, policyNamespace, world) && !notSelector?.holds(end.labels))
+    ? endpoints.filter((end) => isSelected(entity, end, policyNamespace, world) && !notSelector?.matches(end.labels))
     : endpoints;
   return (
     (!nets || nets.some((net) => inNet(ip, net))) &&
     !notNets?.some((net) => inNet(ip, net)) &&
     (!hasSelector || selected.length > 0) &&
-    !(!hasSelector && notSelector && endpoints.some((end) => notSelector.holds(end.labels))) &&
+    !(!hasSelector && notSelector && endpoints.some((end) => notSelector.matches(end.labels))) &&
     (!ports || ports.some((wanted) => portMatches(wanted, port, protocol, selected))) &&
     !notPorts?.some((wanted) => portMatches(wanted, port, protocol, selected))
   );
@@ -152,8 +152,8 @@ function ruleMatches(rule: ModelRule, packet: ModelPacket, policyNamespace: stri
 /** Whether a policy selects an endpoint. */
 const appliesTo = ({ namespace, selector, accountSelector }: ModelPolicy, end: ModelEndpoint, { accounts }: CalicoWorld) =>
   (namespace === undefined || namespace === end.namespace) &&
-  selector.holds(end.labels) &&
-  (!accountSelector || accountSelector.holds(accounts[end.account ?? ""] ?? {}));
+  selector.matches(end.labels) &&
+  (!accountSelector || accountSelector.matches(accounts[end.account ?? ""] ?? {}));
 
 const inOrder = <T extends { name: string; order?: number }>(all: readonly T[]): T[] =>
   all.toSorted((a, b) => (a.order ?? Number.MAX_VALUE) - (b.order ?? Number.MAX_VALUE) || (a.name < b.name ? -1 : 1));

@@ -12,7 +12,7 @@ export interface ModelPod {
   ports: Record<string, string>;
 }
 
-export interface Attempt {
+export interface ConnectionAttempt {
   /** A pod, or an external address. */
   from: ModelPod | string;
   to: ModelPod | string;
@@ -47,26 +47,26 @@ function inCidr(ip: string, cidr: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function peerMatches(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, policyNamespace: string, world: World): boolean {
+function peerMatches(peer: networkingV1.NetworkPolicyPeer, endpoint: ModelPod | string, policyNamespace: string, world: World): boolean {
   if (peer.ipBlock) {
-    const ip = typeof end === "string" ? end : end.ip;
+    const ip = typeof endpoint === "string" ? endpoint : endpoint.ip;
     return inCidr(ip, peer.ipBlock.cidr) && !peer.ipBlock.except?.some((e) => inCidr(ip, e));
   }
-  if (typeof end === "string") return false;
+  if (typeof endpoint === "string") return false;
   const inNamespace = peer.namespaceSelector
-    ? selects(peer.namespaceSelector, world.namespaces[end.namespace]!)
-    : end.namespace === policyNamespace;
-  return inNamespace && selects(peer.podSelector ?? {}, end.labels);
+    ? selects(peer.namespaceSelector, world.namespaces[endpoint.namespace]!)
+    : endpoint.namespace === policyNamespace;
+  return inNamespace && selects(peer.podSelector ?? {}, endpoint.labels);
 }
 
-function portMatches(port: networkingV1.NetworkPolicyPort, { to, protocol, port: actual }: Attempt): boolean {
+function portMatches(port: networkingV1.NetworkPolicyPort, { to, protocol, port: actual }: ConnectionAttempt): boolean {
   if ((port.protocol ?? "TCP") !== protocol) return false;
   if (port.port === undefined) return true;
   if (typeof port.port === "string") return typeof to !== "string" && to.ports[port.port] === `${protocol}/${actual}`;
   return port.port <= actual && actual <= (port.endPort ?? port.port);
 }
 
-function allows(direction: "ingress" | "egress", attempt: Attempt, world: World): boolean {
+function allows(direction: "ingress" | "egress", attempt: ConnectionAttempt, world: World): boolean {
   const [self, other] = direction === "ingress" ? [attempt.to, attempt.from] : [attempt.from, attempt.to];
   if (typeof self === "string") return true;
   const type = direction === "ingress" ? "Ingress" : "Egress";
@@ -88,5 +88,5 @@ function allows(direction: "ingress" | "egress", attempt: Attempt, world: World)
 }
 
 /** Both ends must allow a connection. A pod can always reach itself. */
-export const mayConnect = (attempt: Attempt, world: World): boolean =>
+export const mayConnect = (attempt: ConnectionAttempt, world: World): boolean =>
   attempt.from === attempt.to || (allows("egress", attempt, world) && allows("ingress", attempt, world));

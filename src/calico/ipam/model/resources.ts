@@ -2,7 +2,7 @@
 import type { KubeObject } from "../../../api/object.ts";
 import { type Collection, collection } from "../../../client/resources.ts";
 
-export type Use = "Workload" | "Tunnel" | "LoadBalancer";
+export type AllowedUse = "Workload" | "Tunnel" | "LoadBalancer";
 export type Encapsulation = "Never" | "Always" | "CrossSubnet" | "";
 
 export interface IpPool extends KubeObject {
@@ -13,7 +13,7 @@ export interface IpPool extends KubeObject {
     disableBGPExport?: boolean;
     nodeSelector?: string;
     namespaceSelector?: string;
-    allowedUses?: Use[];
+    allowedUses?: AllowedUse[];
     assignmentMode?: "Automatic" | "Manual";
     ipipMode?: Encapsulation;
     vxlanMode?: Encapsulation;
@@ -21,7 +21,7 @@ export interface IpPool extends KubeObject {
   };
 }
 
-export interface Attribute {
+export interface AllocationAttribute {
   handle_id?: string;
   /** What upstream calls the active owner: node, namespace, pod, timestamp. */
   secondary?: Readonly<Record<string, string>>;
@@ -39,7 +39,7 @@ export interface BlockSpec {
   allocations: readonly (number | null)[];
   /** The free ordinals, least recently used first. */
   unallocated: readonly number[];
-  attributes: readonly Attribute[];
+  attributes: readonly AllocationAttribute[];
   /** Upstream starts it at a nanosecond timestamp, which loses precision as a JavaScript number. kubun never compares the value. */
   sequenceNumber?: number;
   sequenceNumberForAllocation?: Readonly<Record<string, number>>;
@@ -74,11 +74,12 @@ export interface IpReservation extends KubeObject {
   spec?: { reservedCIDRs?: string[] };
 }
 
-const of = <T>(resource: string, kind: string): Collection<T> => collection<T>("projectcalico.org", "v3", resource, kind, "Cluster");
+const calicoCollection = <T>(resource: string, kind: string): Collection<T> =>
+  collection<T>("projectcalico.org", "v3", resource, kind, "Cluster");
 
-export const ipPools = of<IpPool>("ippools", "IPPool");
-export const ipamBlocks = of<IpamBlock>("ipamblocks", "IPAMBlock");
-export const blockAffinities = of<BlockAffinity>("blockaffinities", "BlockAffinity");
-export const ipamHandles = of<IpamHandle>("ipamhandles", "IPAMHandle");
-export const ipamConfigurations = of<IpamConfiguration>("ipamconfigurations", "IPAMConfiguration");
-export const ipReservations = of<IpReservation>("ipreservations", "IPReservation");
+export const ipPools = calicoCollection<IpPool>("ippools", "IPPool");
+export const ipamBlocks = calicoCollection<IpamBlock>("ipamblocks", "IPAMBlock");
+export const blockAffinities = calicoCollection<BlockAffinity>("blockaffinities", "BlockAffinity");
+export const ipamHandles = calicoCollection<IpamHandle>("ipamhandles", "IPAMHandle");
+export const ipamConfigurations = calicoCollection<IpamConfiguration>("ipamconfigurations", "IPAMConfiguration");
+export const ipReservations = calicoCollection<IpReservation>("ipreservations", "IPReservation");

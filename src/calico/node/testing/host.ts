@@ -11,7 +11,7 @@ import { untilTrue } from "../../../testing/until.ts";
 import { Ipam } from "../../ipam/mod.ts";
 import { ipPools } from "../../ipam/model/resources.ts";
 import { datastoreTransport } from "../../model/datastore-transport.ts";
-import { allDefinitions } from "../../resources/all.ts";
+import { calicoCrds } from "../../resources/all.ts";
 import { createDefaultPools } from "../startup.ts";
 
 const ip = async (line: string) => (await run(["ip", ...line.split(" ")])).stdout.trim();
@@ -27,10 +27,10 @@ for (const line of [
 
 await using server = await startApiServer();
 const direct = server.api.transport({ name: "admin", groups: ["system:masters"] });
-for (const definition of allDefinitions) {
-  const twin = synthesizeV1Crd(definition as never);
-  if (!twin) continue;
-  const { apiVersion, kind, metadata, spec } = twin;
+for (const definition of calicoCrds) {
+  const v1Crd = synthesizeV1Crd(definition as never);
+  if (!v1Crd) continue;
+  const { apiVersion, kind, metadata, spec } = v1Crd;
   await direct.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), {
     apiVersion,
     kind,

@@ -32,12 +32,12 @@ type Values = Settings<typeof authorizationFlags>;
 export async function openAuthorization(
   o: Values,
   modes: readonly AuthorizationMode[],
-  given: ReadonlySet<string>,
+  explicitFlags: ReadonlySet<string>,
 ): Promise<Authorization | undefined> {
   const { "authorization-config": path, "authorization-webhook-config-file": webhook } = o;
   const hasWebhookMode = modes.includes("Webhook");
   if (path) {
-    const other = [...given].find((flag) => flag === "authorization-mode" || flag.startsWith("authorization-webhook-"));
+    const other = [...explicitFlags].find((flag) => flag === "authorization-mode" || flag.startsWith("authorization-webhook-"));
     if (other) throw new UsageError(`--authorization-config can not be specified when --${other} is`);
   } else if (hasWebhookMode && !webhook)
     throw new UsageError("authorization-mode Webhook's authorization config file not passed: --authorization-webhook-config-file");

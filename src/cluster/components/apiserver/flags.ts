@@ -10,8 +10,8 @@ import { parseTokenFile } from "../../../apiserver/auth/authenticator.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { type AuthorizationMode, apiServerOptions } from "../../../apiserver/model/settings.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
-import { type ComponentFlags, managed, verbosityIsShared, type Warn } from "../model/arguments.ts";
-import { each, ignoredFlag } from "../model/unused-flags.ts";
+import { type ComponentFlags, clusterManagedFlag, sharedVerbosityFlag, type Warn } from "../model/arguments.ts";
+import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
 import { unusedApiserverFlags } from "../upstream/apiserver.ts";
 import { admissionFlags, openAdmission } from "./admission-flags.ts";
 import { auditFlags, auditOptions } from "./audit-flags.ts";
@@ -53,7 +53,7 @@ const flags = {
   "storage-backend": storageBackend,
 };
 
-const ownFlag = (flag: string) => managed(`use --${flag} of 'kubun up'`);
+const replacedByUpFlag = (flag: string) => clusterManagedFlag(`use --${flag} of 'kubun up'`);
 
 export const apiServerFlags = {
   name: "apiserver",
@@ -61,30 +61,30 @@ export const apiServerFlags = {
   settings: apiServerOptions,
   unused: unusedApiserverFlags,
   managed: {
-    ...verbosityIsShared,
+    ...sharedVerbosityFlag,
     ...Object.fromEntries(
       "etcd-servers etcd-cafile etcd-certfile etcd-keyfile etcd-prefix storage-media-type bind-address"
         .split(" ")
-        .map((flag) => [flag, ownFlag(flag)]),
+        .map((flag) => [flag, replacedByUpFlag(flag)]),
     ),
-    "etcd-servers-overrides": managed("all objects are in one etcd, which backups rely on"),
-    ...each(
+    "etcd-servers-overrides": clusterManagedFlag("all objects are in one etcd, which backups rely on"),
+    ...forFlags(
       "peer-ca-file peer-advertise-ip peer-advertise-port",
       ignoredFlag("the API servers of a cluster reach each other at their own addresses, with its CA"),
     ),
-    "secure-port": ownFlag("port"),
-    "advertise-address": ownFlag("node-ip"),
-    "service-cluster-ip-range": ownFlag("service-cidr"),
-    ...each("tls-cert-file tls-private-key-file cert-dir", ownFlag("tls-san")),
-    ...each(
+    "secure-port": replacedByUpFlag("port"),
+    "advertise-address": replacedByUpFlag("node-ip"),
+    "service-cluster-ip-range": replacedByUpFlag("service-cidr"),
+    ...forFlags("tls-cert-file tls-private-key-file cert-dir", replacedByUpFlag("tls-san")),
+    ...forFlags(
       "client-ca-file service-account-signing-key-file service-account-signing-endpoint kubelet-certificate-authority " +
         "kubelet-client-certificate kubelet-client-key proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file",
-      managed("its keys and certificates are in DATA-DIR/pki"),
+      clusterManagedFlag("its keys and certificates are in DATA-DIR/pki"),
     ),
-    ...each(
+    ...forFlags(
       "requestheader-allowed-names requestheader-username-headers requestheader-uid-headers requestheader-group-headers " +
         "requestheader-extra-headers-prefix",
-      managed("extension API servers depend on these headers"),
+      clusterManagedFlag("extension API servers depend on these headers"),
     ),
   },
 } satisfies ComponentFlags;
@@ -93,7 +93,7 @@ export const apiServerFlags = {
 export async function openAccessControl(
   o: Settings<typeof flags>,
   modes: readonly AuthorizationMode[],
-  given: ReadonlySet<string>,
+  explicitFlags: ReadonlySet<string>,
   warn: Warn,
   gates: FeatureGates,
 ) {
@@ -105,8 +105,8 @@ export async function openAccessControl(
     disabledAdmission: disabled,
     admissionConfig: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig, gates),
     encryption: await openEncryption(o),
-    authentication: await openAuthentication(o, o["service-account-issuer"], readFlagFile, given.has("anonymous-auth")),
-    authorization: await openAuthorization(o, modes, given),
+    authentication: await openAuthentication(o, o["service-account-issuer"], readFlagFile, explicitFlags.has("anonymous-auth")),
+    authorization: await openAuthorization(o, modes, explicitFlags),
     bootstrapTokens: o["enable-bootstrap-token-auth"],
     audit: await auditOptions(o, warn, gates),
   } satisfies Partial<ApiServerOptions>;

@@ -12,7 +12,7 @@ import { SpecError } from "../../model/spec-error.ts";
 import { versionOf } from "../../model/upgrade.ts";
 import { type ConfigKind, configDirFlag, configFlag, flagsOfConfig, readConfig } from "./component-config.ts";
 import { gateWarnings } from "./gate-warnings.ts";
-import { checkUnused, notEnforced, rejectedFlag, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
+import { checkUnused, notEnforced, rejectedFlag, type UnusedFlag, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
 
 export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
   /** The name of the component's command, and of `--NAME-arg`. */
@@ -29,18 +29,19 @@ export interface ComponentFlags<F extends Options = Options, S extends Options =
 
 /**
  * Defines a flag that users cannot set, because the cluster controls it.
- * @param instead advice for the error message, such as "use --node-name"
- * @param silent values that are accepted anyway, because they match the cluster's behavior
+ * @param advice text for the error message, such as "use --node-name"
+ * @param acceptedValues values that are accepted anyway, because they match the cluster's behavior
  */
-export const managed = (instead: string, ...silent: string[]): Unused => rejectedFlag(`the cluster sets it; ${instead}`, ...silent);
+export const clusterManagedFlag = (advice: string, ...acceptedValues: string[]): UnusedFlag =>
+  rejectedFlag(`the cluster sets it; ${advice}`, ...acceptedValues);
 
-export const verbosityIsShared: UnusedFlags = { v: managed("use -v of 'kubun up'") };
+export const sharedVerbosityFlag: UnusedFlags = { v: clusterManagedFlag("use -v of 'kubun up'") };
 
 /** Splits "name=value" or "name" into a name and an optional value. Leading dashes are ignored. */
 export const splitArgument = (argument: string): [name: string, value: string | undefined] => splitPair(argument.replace(/^--?/, ""));
 
 /** Returns the table of all flags that `--NAME-arg` recognizes for a component, including unused and cluster-managed flags. */
-export function tableOf({ flags, settings, unused, managed, config }: ComponentFlags): Options {
+export function flagTableOf({ flags, settings, unused, managed, config }: ComponentFlags): Options {
   return {
     ...unusedFlags(unused),
     ...flagsOf(settings),
@@ -64,9 +65,9 @@ export async function withFieldInErrors<T>({ name }: Pick<ComponentFlags, "name"
 
 /** Returns the arguments' values by flag name, without defaults. */
 function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<string, unknown> {
-  const table = tableOf(c);
+  const table = flagTableOf(c);
   const values: Record<string, unknown> = {};
-  for (const [name, written] of args.map(splitArgument)) {
+  for (const [name, rawValue] of args.map(splitArgument)) {
     if (!Object.hasOwn(table, name)) {
       const suggestion = closestMatch(name, Object.keys(table));
       throw new UsageError(
@@ -74,7 +75,7 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<
       );
     }
     const flag = table[name]!;
-    const text = written ?? (flag.boolean || name in c.managed ? "true" : undefined);
+    const text = rawValue ?? (flag.boolean || name in c.managed ? "true" : undefined);
     if (text === undefined) throw new UsageError(`${name} needs a value, as in ${name}=${flag.placeholder}`);
     try {
       values[name] = flag.merge && name in values ? flag.merge(values[name], flag.parse(text)) : flag.parse(text);
@@ -100,7 +101,7 @@ export async function expandConfig(c: ComponentFlags, args: readonly string[], i
   const values = parse(c, args);
   const [file, dir] = [values.config, values["config-dir"]] as (string | undefined)[];
   if (inline && (file || dir)) throw new UsageError(`the ClusterSpec has ${c.name}.config already: use either that or a file`);
-  const table = tableOf(c);
+  const table = flagTableOf(c);
   const kind = { ...c.config, flags: { ...c.config.flags, ...flagsByField(c.settings) } };
   const read = inline ? flagsOfConfig(inline, kind, table, `${c.name}.config`) : await readConfig(file, kind, table, dir);
   read.warnings.forEach(warn);
@@ -108,7 +109,7 @@ export async function expandConfig(c: ComponentFlags, args: readonly string[], i
   return [...fields.map((field) => field.join("=")), ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0]))];
 }
 
-export interface Resolved<F extends Options, S extends Options> {
+export interface ResolvedArguments<F extends Options, S extends Options> {
   /** The value of every flag. Flags that the user did not set have upstream's defaults. */
   values: Settings<F>;
   /** Only the flags that the user set. Used for flags whose default comes from the cluster rather than from upstream. */
@@ -126,9 +127,9 @@ export async function resolveArguments<F extends Options, S extends Options>(
   args: readonly string[],
   cluster: Features,
   warn: Warn,
-): Promise<Resolved<F, S>> {
+): Promise<ResolvedArguments<F, S>> {
   const overrides = parse(c, args, warn);
-  const values = { ...Object.fromEntries(Object.entries(tableOf(c)).map(([name, { fallback }]) => [name, fallback])), ...overrides };
+  const values = { ...Object.fromEntries(Object.entries(flagTableOf(c)).map(([name, { fallback }]) => [name, fallback])), ...overrides };
   checkUnused({ ...c.unused, ...c.managed }, (name) => values[name]).forEach(warn);
   for (const flag of ["kubernetes-version", "emulated-version"])
     if (overrides[flag] && overrides[flag] !== versionOf(cluster))

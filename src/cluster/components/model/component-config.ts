@@ -13,7 +13,7 @@ export interface ConfigKind {
   /** Maps field paths to flag names that can't be derived from the path, such as "authentication.anonymous.enabled" to "anonymous-auth". */
   flags: Readonly<Record<string, string>>;
   /** Fields without a flag, which the command reads itself with `parseConfig`. */
-  own?: readonly string[];
+  fieldsWithoutFlag?: readonly string[];
   /** The command takes --config-dir. */
   dropIns?: boolean;
 }
@@ -112,7 +112,7 @@ export async function readConfig(file: string | undefined, configKind: ConfigKin
 
 /** @param source names the configuration in messages */
 export function flagsOfConfig(config: object, configKind: ConfigKind, flags: Options, source: string): ConfigFlags {
-  const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !configKind.own?.includes(name)));
+  const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !configKind.fieldsWithoutFlag?.includes(name)));
   const flagOf = (path: string) => configKind.flags[path] ?? kebabCase(path.replaceAll(".", "-"));
   const values = new Map<string, string>();
   const warnings: string[] = [];

@@ -3,9 +3,9 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { type ComponentFlags, splitArgument, tableOf } from "./arguments.ts";
+import { type ComponentFlags, flagTableOf, splitArgument } from "./arguments.ts";
 
-export const COPIES = "spec-files";
+export const SPEC_FILES_DIR = "spec-files";
 
 /** "input" is read by the control plane, "output" written by it, and "node" is on each node's own machine. */
 export type PathUse = "input" | "output" | "node";
@@ -17,7 +17,7 @@ function useOf({ name }: ComponentFlags, flag: string): PathUse {
 
 /** Applies `replace` to every file or directory path in the arguments, and returns the new arguments. */
 export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (path: string, use: PathUse) => string): string[] {
-  const table = tableOf(c);
+  const table = flagTableOf(c);
   return args.map((argument) => {
     const [name, value] = splitArgument(argument);
     const placeholder = table[name]?.placeholder ?? "";
@@ -28,12 +28,12 @@ export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (p
 }
 
 /** Returns the path of a file's copy, relative to the data directory. */
-export const copyOf = (path: string): string =>
-  join(COPIES, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
+export const specFileCopyPath = (path: string): string =>
+  join(SPEC_FILES_DIR, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
 
 /** Resolves a stored path against the data directory. If an input file is missing on this machine, returns its copy in spec-files/. */
 export function locatePath(path: string, use: PathUse, dataDir: string): string {
-  const [original, copy] = [resolve(dataDir, path), join(dataDir, copyOf(path))];
+  const [original, copy] = [resolve(dataDir, path), join(dataDir, specFileCopyPath(path))];
   return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
 }
 

@@ -3,23 +3,32 @@
 import type { Option } from "../../../api/options/option.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 
-export interface Unused {
+export interface UnusedFlag {
   /** The values that cause no warning: what kubun does anyway, or upstream's default. */
-  readonly silent: readonly string[];
+  readonly acceptedValues: readonly string[];
   readonly boolean?: true;
   /** Any other value is a fatal error. */
-  readonly refused?: true;
-  readonly restricts?: true;
-  readonly why: string;
+  readonly isRejected?: true;
+  /** The flag is a security setting, so ignoring it is reported as a problem in `kubun status`. */
+  readonly isSecurityRelevant?: true;
+  readonly reason: string;
 }
 
-export type UnusedFlags = Readonly<Record<string, Unused>>;
+export type UnusedFlags = Readonly<Record<string, UnusedFlag>>;
 
-export const ignoredFlag = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], why });
-export const ignoredBoolean = (why: string, silent: "true" | "false"): Unused => ({ silent: [silent], boolean: true, why });
-export const rejectedFlag = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], refused: true, why });
-export const rejectedIfTrue = (why: string): Unused => ({ silent: ["false"], boolean: true, refused: true, why });
-export const restricts = (unused: Unused): Unused => ({ ...unused, restricts: true });
+export const ignoredFlag = (reason: string, ...silent: string[]): UnusedFlag => ({ acceptedValues: ["", ...silent], reason });
+export const ignoredBoolean = (reason: string, silent: "true" | "false"): UnusedFlag => ({
+  acceptedValues: [silent],
+  boolean: true,
+  reason,
+});
+export const rejectedFlag = (reason: string, ...silent: string[]): UnusedFlag => ({
+  acceptedValues: ["", ...silent],
+  isRejected: true,
+  reason,
+});
+export const rejectedIfTrue = (reason: string): UnusedFlag => ({ acceptedValues: ["false"], boolean: true, isRejected: true, reason });
+export const securityRelevant = (unused: UnusedFlag): UnusedFlag => ({ ...unused, isSecurityRelevant: true });
 
 const NOT_ENFORCED = " is not enforced: ";
 /** Formats the warning for a security setting that kubun does not enforce. `kubun status` also reports these warnings. */
@@ -27,15 +36,16 @@ export const notEnforced = (what: string, why: string): string => what + NOT_ENF
 export const isNotEnforced = (warning: string): boolean => warning.includes(NOT_ENFORCED);
 
 /** Applies one rule to a space-separated list of flags. */
-export const each = (names: string, unused: Unused): UnusedFlags => Object.fromEntries(names.split(" ").map((name) => [name, unused]));
+export const forFlags = (names: string, unused: UnusedFlag): UnusedFlags =>
+  Object.fromEntries(names.split(" ").map((name) => [name, unused]));
 
 /** Hidden flags that accept any value. `checkUnused` validates them. */
 export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string | undefined>> =>
   Object.fromEntries(
-    Object.entries(unused).map(([name, { why, boolean }]) => [
+    Object.entries(unused).map(([name, { reason, boolean }]) => [
       name,
       {
-        help: why,
+        help: reason,
         hidden: true,
         fallback: undefined,
         parse: (s: string) => (boolean ? String(/^(true|t|1)$/i.test(s)) : s),
@@ -45,13 +55,13 @@ export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string |
   );
 
 /** Returns warnings for the flags that were set. Throws UsageError for a refused value. */
-export function checkUnused(unused: UnusedFlags, given: (name: string) => unknown): string[] {
+export function checkUnused(unused: UnusedFlags, valueOfFlag: (name: string) => unknown): string[] {
   const warnings: string[] = [];
-  for (const [name, { silent, refused, restricts, why }] of Object.entries(unused)) {
-    const value = given(name) as string | undefined;
-    if (value === undefined || silent.includes(value)) continue;
-    if (refused) throw new UsageError(`--${name}=${value} is not supported: ${why}`);
-    warnings.push(restricts ? notEnforced(`--${name}`, why) : `--${name} is ignored: ${why}`);
+  for (const [name, { acceptedValues, isRejected, isSecurityRelevant, reason }] of Object.entries(unused)) {
+    const value = valueOfFlag(name) as string | undefined;
+    if (value === undefined || acceptedValues.includes(value)) continue;
+    if (isRejected) throw new UsageError(`--${name}=${value} is not supported: ${reason}`);
+    warnings.push(isSecurityRelevant ? notEnforced(`--${name}`, reason) : `--${name} is ignored: ${reason}`);
   }
   return warnings;
 }

@@ -1,31 +1,31 @@
 // kube-apiserver's flags that kubun does not implement.
-import { each, ignoredBoolean, ignoredFlag, rejectedFlag, restricts, type UnusedFlags } from "../model/unused-flags.ts";
-import { common, serving, versioned } from "./common.ts";
+import { forFlags, ignoredBoolean, ignoredFlag, rejectedFlag, securityRelevant, type UnusedFlags } from "../model/unused-flags.ts";
+import { unusedCommonFlags, unusedEmulationFlags, unusedServingFlags } from "./common.ts";
 
 const AUDIT_WEBHOOK = "batches are sent to the webhook one at a time, without a rate limit";
 const AUDIT_FILE = "each event is written immediately, not in a batch";
 const WATCH_CACHE = "the watch cache is always enabled for every resource";
 
 export const unusedApiserverFlags: UnusedFlags = {
-  ...common,
-  ...versioned,
-  ...serving,
+  ...unusedCommonFlags,
+  ...unusedEmulationFlags,
+  ...unusedServingFlags,
   "aggregator-reject-forwarding-redirect": ignoredBoolean("redirects from aggregated API servers are never forwarded", "true"),
   "enable-aggregator-routing": ignoredBoolean("aggregated API servers are always reached at their endpoints", "true"),
   "admission-control": rejectedFlag("use --enable-admission-plugins"),
   "apiserver-count": ignoredFlag("--endpoint-reconciler-type=lease counts the running API servers"),
   "audit-log-batch-throttle-enable": ignoredBoolean(AUDIT_FILE, "false"),
   "audit-webhook-batch-throttle-enable": ignoredBoolean(AUDIT_WEBHOOK, "false"),
-  ...each(
+  ...forFlags(
     "audit-log-batch-buffer-size audit-log-batch-max-size audit-log-batch-max-wait audit-log-batch-throttle-burst " +
       "audit-log-batch-throttle-qps audit-log-truncate-max-batch-size",
     ignoredFlag(AUDIT_FILE),
   ),
   "audit-log-version": rejectedFlag("events are always audit.k8s.io/v1", "audit.k8s.io/v1"),
-  ...each("audit-webhook-batch-throttle-burst audit-webhook-batch-throttle-qps", ignoredFlag(AUDIT_WEBHOOK)),
+  ...forFlags("audit-webhook-batch-throttle-burst audit-webhook-batch-throttle-qps", ignoredFlag(AUDIT_WEBHOOK)),
   "audit-webhook-version": rejectedFlag("events are always audit.k8s.io/v1", "audit.k8s.io/v1"),
   "authorization-policy-file": rejectedFlag("ABAC is not supported; use Roles and ClusterRoles"),
-  ...each(
+  ...forFlags(
     "coordinated-leadership-lease-duration coordinated-leadership-renew-deadline coordinated-leadership-retry-period",
     ignoredFlag("coordinated leader election is not supported"),
   ),
@@ -34,7 +34,7 @@ export const unusedApiserverFlags: UnusedFlags = {
   "watch-cache-sizes": ignoredFlag(WATCH_CACHE),
   "watch-cache": ignoredBoolean(WATCH_CACHE, "true"),
   "delete-collection-workers": ignoredFlag("the objects of a collection are deleted concurrently"),
-  "disable-http2-serving": restricts(ignoredBoolean("kubun's own components and its gRPC API need HTTP/2", "false")),
+  "disable-http2-serving": securityRelevant(ignoredBoolean("kubun's own components and its gRPC API need HTTP/2", "false")),
   "disable-pod-subresources": rejectedFlag("deny them with RBAC or a ValidatingAdmissionPolicy"),
   "egress-selector-config-file": rejectedFlag("nodes, pods and etcd are reached directly"),
   "emulation-forward-compatible": ignoredBoolean("only the APIs of --kubernetes-version are served", "false"),
@@ -53,7 +53,7 @@ export const unusedApiserverFlags: UnusedFlags = {
   "kubelet-timeout": ignoredFlag("a request to a kubelet lasts as long as the request that caused it", "5s"),
   "kubernetes-service-node-port": rejectedFlag("the kubernetes Service has no node port", "0"),
   "livez-grace-period": ignoredFlag("/livez reports only failures that need a restart", "0s", "0"),
-  "max-connection-bytes-per-sec": restricts(ignoredFlag("the bandwidth of connections is not limited", "0")),
+  "max-connection-bytes-per-sec": securityRelevant(ignoredFlag("the bandwidth of connections is not limited", "0")),
   "service-account-extend-token-expiration": ignoredBoolean("a token never lasts longer than was requested", "false"),
   "service-account-jwks-uri": ignoredFlag("the discovery document always names this server's /openid/v1/jwks"),
   "service-account-lookup": ignoredBoolean("a token always becomes invalid when its service account is deleted", "true"),

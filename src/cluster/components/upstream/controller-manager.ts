@@ -1,6 +1,13 @@
 // kube-controller-manager's flags that kubun does not implement.
-import { each, ignoredBoolean, ignoredFlag, rejectedFlag, restricts, type UnusedFlags } from "../model/unused-flags.ts";
-import { client, common, delegated, leader, serving, versioned } from "./common.ts";
+import { forFlags, ignoredBoolean, ignoredFlag, rejectedFlag, securityRelevant, type UnusedFlags } from "../model/unused-flags.ts";
+import {
+  unusedClientFlags,
+  unusedCommonFlags,
+  unusedDelegatedAuthFlags,
+  unusedEmulationFlags,
+  unusedLeaderElectionFlags,
+  unusedServingFlags,
+} from "./common.ts";
 
 const NO_CLOUD = "there are no cloud providers";
 const NO_DELAY = "upstream ignores it too; use --horizontal-pod-autoscaler-downscale-stabilization";
@@ -10,20 +17,20 @@ const WATCHED = "nodes are reconciled when their volumes change";
 const AT_ONCE = "changes are written immediately";
 
 export const unusedManagerFlags: UnusedFlags = {
-  ...common,
-  ...versioned,
-  ...serving,
-  ...delegated,
-  ...client,
-  ...leader,
+  ...unusedCommonFlags,
+  ...unusedEmulationFlags,
+  ...unusedServingFlags,
+  ...unusedDelegatedAuthFlags,
+  ...unusedClientFlags,
+  ...unusedLeaderElectionFlags,
   "cidr-allocator-type": rejectedFlag("all nodes get equal-sized parts of --cluster-cidr", "RangeAllocator"),
-  ...each("cloud-config cloud-provider external-cloud-volume-plugin", rejectedFlag(NO_CLOUD, "external")),
-  ...each("allow-untagged-cloud configure-cloud-routes", ignoredBoolean(NO_CLOUD, "false")),
+  ...forFlags("cloud-config cloud-provider external-cloud-volume-plugin", rejectedFlag(NO_CLOUD, "external")),
+  ...forFlags("allow-untagged-cloud configure-cloud-routes", ignoredBoolean(NO_CLOUD, "false")),
   "route-reconciliation-period": ignoredFlag(NO_CLOUD),
   "cluster-domain": ignoredFlag(NO_SERVING_SIGNER, "cluster.local"),
   "cluster-name": ignoredFlag(NO_CLOUD, "kubernetes"),
   "concurrent-certificate-syncs": ignoredFlag("the certificate controllers have a fixed number of workers"),
-  ...each(
+  ...forFlags(
     "concurrent-eviction-request-syncs concurrent-imperative-eviction-responder-syncs",
     ignoredFlag("EvictionRequests are not implemented"),
   ),
@@ -37,7 +44,7 @@ export const unusedManagerFlags: UnusedFlags = {
   "enable-hostpath-provisioner": ignoredBoolean("'kubun provisioner' provisions local volumes", "false"),
   "flex-volume-plugin-dir": ignoredFlag("FlexVolume is not supported"),
   "pvclaimbinder-sync-period": ignoredFlag("PVCs are bound when they or their volumes change"),
-  ...each(
+  ...forFlags(
     "pv-recycler-increment-timeout-nfs pv-recycler-minimum-timeout-hostpath " +
       "pv-recycler-minimum-timeout-nfs pv-recycler-pod-template-filepath-hostpath pv-recycler-pod-template-filepath-nfs " +
       "pv-recycler-timeout-increment-hostpath",
@@ -47,21 +54,21 @@ export const unusedManagerFlags: UnusedFlags = {
   "enable-leader-migration": ignoredBoolean(NO_CLOUD, "false"),
   "leader-elect-recovery-deadline": ignoredFlag("a leader gives up after --leader-elect-renew-deadline", "0s", "0"),
   "leader-migration-config": rejectedFlag(NO_CLOUD),
-  ...each(
+  ...forFlags(
     "endpoint-updates-batch-period endpointslice-updates-batch-period mirroring-endpointslice-updates-batch-period",
     ignoredFlag(AT_ONCE, "0s", "0"),
   ),
   "max-endpoints-per-slice": ignoredFlag("a slice has up to 100 endpoints", "100"),
-  ...each("horizontal-pod-autoscaler-downscale-delay horizontal-pod-autoscaler-upscale-delay", ignoredFlag(NO_DELAY)),
-  "kubernetes-service-account-token-cleanup-period": restricts(ignoredFlag("use --legacy-service-account-token-clean-up-period")),
+  ...forFlags("horizontal-pod-autoscaler-downscale-delay horizontal-pod-autoscaler-upscale-delay", ignoredFlag(NO_DELAY)),
+  "kubernetes-service-account-token-cleanup-period": securityRelevant(ignoredFlag("use --legacy-service-account-token-clean-up-period")),
   "large-cluster-size-threshold": ignoredFlag("a zone is large if it has more than 50 nodes", "50"),
   "min-resync-period": ignoredFlag("informers do not resync while their watches are open"),
   "namespace-sync-period": ignoredFlag("informers do not resync while their watches are open"),
-  ...each(
+  ...forFlags(
     "node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6",
     ignoredFlag("--node-cidr-mask-size applies to the IP family of --cluster-cidr", "24", "64"),
   ),
   "secondary-node-eviction-rate": ignoredFlag("a large unhealthy zone evicts 0.01 nodes a second", "0.01"),
-  ...each("service-serving-signer-cert service-serving-signer-key service-serving-trust-bundle", rejectedFlag(NO_SERVING_SIGNER)),
+  ...forFlags("service-serving-signer-cert service-serving-signer-key service-serving-trust-bundle", rejectedFlag(NO_SERVING_SIGNER)),
   "unhealthy-zone-threshold": ignoredFlag("a zone is unhealthy if 55% of its nodes are", "0.55"),
 };

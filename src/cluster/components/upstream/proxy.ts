@@ -1,33 +1,33 @@
 // kube-proxy's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
-import { each, ignoredBoolean, ignoredFlag, rejectedFlag, rejectedIfTrue, type UnusedFlags } from "../model/unused-flags.ts";
-import { client, common } from "./common.ts";
+import { forFlags, ignoredBoolean, ignoredFlag, rejectedFlag, rejectedIfTrue, type UnusedFlags } from "../model/unused-flags.ts";
+import { unusedClientFlags, unusedCommonFlags } from "./common.ts";
 
 const NFTABLES = "only the nftables mode is supported";
 const CONNTRACK = "the kernel's conntrack settings are left unchanged";
 
 export const unusedProxyFlags: UnusedFlags = {
-  ...common,
-  ...client,
+  ...unusedCommonFlags,
+  ...unusedClientFlags,
   "write-config-to": rejectedFlag("kube-proxy does not write its configuration"),
   "bind-address": ignoredFlag("the node's address is taken from its Node object", "0.0.0.0", "::"),
   "bind-address-hard-fail": ignoredBoolean("a port that is in use stops kube-proxy only in its own process", "false"),
   "config-sync-period": ignoredFlag("changes arrive through watches", "15m0s"),
-  ...each(
+  ...forFlags(
     "conntrack-max-per-core conntrack-min conntrack-tcp-timeout-close-wait conntrack-tcp-timeout-established",
     ignoredFlag(CONNTRACK),
   ),
-  ...each("conntrack-udp-timeout conntrack-udp-timeout-stream", ignoredFlag(CONNTRACK)),
+  ...forFlags("conntrack-udp-timeout conntrack-udp-timeout-stream", ignoredFlag(CONNTRACK)),
   "conntrack-tcp-be-liberal": ignoredBoolean(CONNTRACK, "false"),
   "detect-local-mode": rejectedFlag("pod traffic is detected by --cluster-cidr", "ClusterCIDR"),
-  ...each("pod-bridge-interface pod-interface-name-prefix", ignoredFlag("pod traffic is detected by --cluster-cidr")),
+  ...forFlags("pod-bridge-interface pod-interface-name-prefix", ignoredFlag("pod traffic is detected by --cluster-cidr")),
   "healthz-port": rejectedFlag("give --healthz-bind-address", "10256"),
   "metrics-port": rejectedFlag("give --metrics-bind-address", "10249"),
   "init-only": rejectedIfTrue("it needs root for as long as it runs"),
   "iptables-masquerade-bit": ignoredFlag("packets to be masqueraded are marked with bit 14", "14"),
   "iptables-min-sync-period": ignoredFlag("use --nftables-min-sync-period"),
   "iptables-sync-period": ignoredFlag("use --nftables-sync-period"),
-  ...each(
+  ...forFlags(
     "ipvs-exclude-cidrs ipvs-min-sync-period ipvs-scheduler ipvs-sync-period ipvs-tcp-timeout ipvs-tcpfin-timeout ipvs-udp-timeout",
     ignoredFlag(NFTABLES),
   ),

@@ -1,15 +1,22 @@
 // kube-scheduler's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
 import { rejectedFlag, type UnusedFlags } from "../model/unused-flags.ts";
-import { client, common, delegated, leader, serving, versioned } from "./common.ts";
+import {
+  unusedClientFlags,
+  unusedCommonFlags,
+  unusedDelegatedAuthFlags,
+  unusedEmulationFlags,
+  unusedLeaderElectionFlags,
+  unusedServingFlags,
+} from "./common.ts";
 
 export const unusedSchedulerFlags: UnusedFlags = {
-  ...common,
-  ...versioned,
-  ...serving,
-  ...delegated,
-  ...client,
-  ...leader,
+  ...unusedCommonFlags,
+  ...unusedEmulationFlags,
+  ...unusedServingFlags,
+  ...unusedDelegatedAuthFlags,
+  ...unusedClientFlags,
+  ...unusedLeaderElectionFlags,
   "write-config-to": rejectedFlag("the scheduler does not write its configuration"),
 };
 
@@ -31,5 +38,5 @@ export const schedulerConfig: ConfigKind = {
     ),
     "leaderElection.leaderElect": "leader-elect",
   },
-  own: ["profiles", "extenders", "percentageOfNodesToScore", "podInitialBackoffSeconds", "podMaxBackoffSeconds"],
+  fieldsWithoutFlag: ["profiles", "extenders", "percentageOfNodesToScore", "podInitialBackoffSeconds", "podMaxBackoffSeconds"],
 };

@@ -71,12 +71,12 @@ export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: B
   );
 }
 
-export const WORKER_TOKEN = "this token is for workers only; create another with 'kubun token create --control-plane'";
+export const WORKER_TOKEN_MESSAGE = "this token is for workers only; create another with 'kubun token create --control-plane'";
 
 /** @param api authenticates with the token */
 export async function downloadBundle(api: ApiTransport, tokenId: string, key: string): Promise<Bundle> {
   const secret = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: nameOf(tokenId) }).catch((error: unknown) => {
-    throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN) : error;
+    throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN_MESSAGE) : error;
   });
   try {
     return unseal(secret.data?.["bundle-v2"] ?? secret.data?.bundle ?? "", Buffer.from(key, "hex"));

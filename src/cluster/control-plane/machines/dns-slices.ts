@@ -1,12 +1,12 @@
 // Every control plane machine runs a DNS server. Each has an EndpointSlice of its own, because their ports differ.
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import { SERVICE_NAME_LABEL } from "../../../api/rules/well-known.ts";
-import { DNS, dnsSlice, MANAGED_BY, MANAGER } from "../../model/dns-slice.ts";
+import { DNS_SERVICE_NAME, DNS_SLICE_MANAGER, dnsSlice, MANAGED_BY_LABEL } from "../../model/dns-slice.ts";
 import type { MachineRecords } from "./records.ts";
 
 type Slice = discovery.EndpointSlice;
 
-export const SLICE_SELECTOR = `${SERVICE_NAME_LABEL} in (kubernetes,${DNS})`;
+export const SLICE_SELECTOR = `${SERVICE_NAME_LABEL} in (kubernetes,${DNS_SERVICE_NAME})`;
 
 export interface SliceChanges {
   create: Slice[];
@@ -16,7 +16,7 @@ export interface SliceChanges {
 }
 
 const isDnsSlice = ({ metadata: { namespace, labels } }: Slice): boolean =>
-  namespace === "kube-system" && labels?.[SERVICE_NAME_LABEL] === DNS && labels[MANAGED_BY] === MANAGER;
+  namespace === "kube-system" && labels?.[SERVICE_NAME_LABEL] === DNS_SERVICE_NAME && labels[MANAGED_BY_LABEL] === DNS_SLICE_MANAGER;
 
 const summary = ({ endpoints, ports }: Slice): string =>
   JSON.stringify([(endpoints ?? []).map(({ addresses, conditions }) => [addresses, conditions?.ready]), ports?.map(({ port }) => port)]);
@@ -40,7 +40,7 @@ export function dnsSliceChanges(records: MachineRecords, slices: readonly Slice[
   }
   for (const slice of existing.values()) {
     // The first machine's slice, kube-dns, is emptied instead of deleted, because its annotations hold cluster-wide state.
-    if (slice.metadata.name !== DNS) changes.remove.push(slice);
+    if (slice.metadata.name !== DNS_SERVICE_NAME) changes.remove.push(slice);
     else if (slice.endpoints?.length) changes.update.push({ ...slice, endpoints: [] });
   }
   return changes;

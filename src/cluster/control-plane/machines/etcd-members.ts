@@ -42,7 +42,7 @@ export class EtcdMembers {
   }
 
   /** Sends a Status request to the member, which works without a quorum. Returns the error message, or undefined on success. */
-  async problemOf({ clientURLs: [url] }: Pick<EtcdMember, "clientURLs">): Promise<string | undefined> {
+  async probeError({ clientURLs: [url] }: Pick<EtcdMember, "clientURLs">): Promise<string | undefined> {
     if (url === undefined) return "it has never started";
     using channel = connect(addressOf(url), { tls: this.#tls, connectTimeout: CONNECT_TIMEOUT });
     return await createClient(Maintenance, channel)

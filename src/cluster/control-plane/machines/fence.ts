@@ -14,7 +14,7 @@ import type { DataDir } from "../../model/data-dir.ts";
 import { problem } from "../../model/problems.ts";
 import { adminApi, knownServers, PROBE_TIMEOUT, storedPeers } from "./admin.ts";
 import { readMembership, writeMembership } from "./membership.ts";
-import { readRecords } from "./records.ts";
+import { readMachineRecords } from "./records.ts";
 
 const log = logger("kubun");
 
@@ -44,7 +44,7 @@ export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise
   if (newer.length === 0) return undefined;
   // Ignore a newer server that is no longer in the cluster's machine records: it may have been removed while this machine was down.
   using api = adminApi(dir, cluster, knownServers(dir, cluster), PROBE_TIMEOUT);
-  const records = await readRecords(api).catch(() => undefined);
+  const records = await readMachineRecords(api).catch(() => undefined);
   return newer.find((server) => records?.values().some((record) => record.server === server) ?? true);
 }
 

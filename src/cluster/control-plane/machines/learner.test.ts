@@ -23,7 +23,7 @@ async function joinBeside(learnerProblem: string | undefined): Promise<[string, 
     async remove(id: bigint) {
       members = members.filter(({ ID }) => ID !== id);
     },
-    problemOf: async ({ clientURLs }: Pick<EtcdMember, "clientURLs">) => (clientURLs[0] === "https://b:2379" ? learnerProblem : undefined),
+    probeError: async ({ clientURLs }: Pick<EtcdMember, "clientURLs">) => (clientURLs[0] === "https://b:2379" ? learnerProblem : undefined),
   };
   let outcome: string | undefined;
   void addLearner(api, { name: "c", peerUrl: "https://c:2380" }, new AbortController().signal, clock)

@@ -13,17 +13,17 @@ const MAX_WAIT = 300_000;
 const RETRY_INTERVAL = 500;
 const MAX_FAILURES = 4;
 
-export interface Joiner {
+export interface JoiningMember {
   name: string;
   peerUrl: string;
 }
 
-type MembersApi = Pick<EtcdMembers, "list" | "addLearner" | "remove" | "problemOf">;
+type MembersApi = Pick<EtcdMembers, "list" | "addLearner" | "remove" | "probeError">;
 
 export const nameOfMember = ({ name, peerURLs }: Pick<EtcdMember, "name" | "peerURLs">): string => name || (peerURLs[0] ?? "");
 
 /** Throws UsageError if etcd would never promote the joiner, or mistake it for another member. */
-export async function checkVoters(api: MembersApi, members: readonly EtcdMember[], { name, peerUrl }: Joiner): Promise<void> {
+export async function checkVoters(api: MembersApi, members: readonly EtcdMember[], { name, peerUrl }: JoiningMember): Promise<void> {
   const voters = members.filter((member) => !member.isLearner);
   const duplicate = voters.find((member) => member.name === name || member.peerURLs.includes(peerUrl));
   if (duplicate) {
@@ -32,7 +32,7 @@ export async function checkVoters(api: MembersApi, members: readonly EtcdMember[
     );
   }
   for (const voter of voters) {
-    const problem = await api.problemOf(voter);
+    const problem = await api.probeError(voter);
     if (problem === undefined) continue;
     throw new UsageError(
       `the etcd member on ${voter.name} does not respond at ${voter.clientURLs.join()} (${problem}); open TCP ports ${[...voter.clientURLs, ...voter.peerURLs].map((url) => new URL(url).port).join(" and ")} between the control plane machines, start that machine, or remove it with 'kubun machines remove ${voter.name}'`,
@@ -44,11 +44,16 @@ export async function checkVoters(api: MembersApi, members: readonly EtcdMember[
  * Adds a member that has no data yet as a learner. Resumes where an earlier call was interrupted.
  * @returns all members, with the new one
  */
-export async function addLearner(api: MembersApi, joiner: Joiner, signal: AbortSignal, clock: Clock = realClock): Promise<EtcdMember[]> {
+export async function addLearner(
+  api: MembersApi,
+  joiner: JoiningMember,
+  signal: AbortSignal,
+  clock: Clock = realClock,
+): Promise<EtcdMember[]> {
   const deadline = clock.elapsed() + MAX_WAIT;
   let unresponsive: { id: bigint; since: number } | undefined;
   const isAbandoned = async (learner: EtcdMember): Promise<boolean> => {
-    if ((await api.problemOf(learner)) === undefined) unresponsive = undefined;
+    if ((await api.probeError(learner)) === undefined) unresponsive = undefined;
     else if (unresponsive?.id !== learner.ID) unresponsive = { id: learner.ID, since: clock.elapsed() };
     return unresponsive !== undefined && clock.elapsed() - unresponsive.since >= ABANDONED_AFTER;
   };

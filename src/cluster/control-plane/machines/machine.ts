@@ -14,7 +14,7 @@ import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 import type { Store } from "../../../store/mod.ts";
-import { DNS, type DnsEndpoint } from "../../model/dns-slice.ts";
+import { DNS_SERVICE_NAME, type DnsEndpoint } from "../../model/dns-slice.ts";
 import type { Problem } from "../../model/problems.ts";
 import type { MemberStatus } from "../../processes/status-socket.ts";
 import { SLICE_SELECTOR } from "./dns-slices.ts";
@@ -22,7 +22,7 @@ import type { Fence } from "./fence.ts";
 import { memberProblems, versionProblems } from "./member-status.ts";
 import { electionIdentity, type Membership, readMembership, writeMembership } from "./membership.ts";
 import { RecordReconciler, syncDnsSlices } from "./record-reconciler.ts";
-import { deleteRecord, httpsUrl, type MachineRecord, type MachineRecords, readRecords } from "./records.ts";
+import { deleteRecord, httpsUrl, type MachineRecord, type MachineRecords, readMachineRecords } from "./records.ts";
 import type { StoreMember, StoreMemberOptions } from "./store-member.ts";
 
 const log = logger("kubun");
@@ -70,12 +70,12 @@ export class ControlPlaneMachine implements Component {
   }
 
   /** Changes the machine's address. Allowed only while the machine does not admit peers. */
-  useAddress(address: string): void {
+  setAddress(address: string): void {
     this.#options = { ...this.#options, address };
   }
 
   /** Publishes this machine's DNS endpoint. Its port changes with each restart, so the record is updated without waiting for `start`. */
-  async serveDns(endpoint: DnsEndpoint): Promise<void> {
+  async publishDnsEndpoint(endpoint: DnsEndpoint): Promise<void> {
     this.#dns = endpoint;
     const membership = readMembership(this.#options.dir);
     if (membership && !membership.joining && !this.#options.store.standalone) await this.#admitPeers(membership);
@@ -196,7 +196,7 @@ export class ControlPlaneMachine implements Component {
 
   #record(): MachineRecord {
     const { name, hasJoined, address, port, endpoint, version } = this.#options;
-    const dns = this.#dns && { slice: hasJoined ? `${DNS}-${name}` : DNS, ...this.#dns };
+    const dns = this.#dns && { slice: hasJoined ? `${DNS_SERVICE_NAME}-${name}` : DNS_SERVICE_NAME, ...this.#dns };
     return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, version, dns };
   }
 
@@ -209,13 +209,13 @@ export class ControlPlaneMachine implements Component {
 
 /** Deletes the stale machine records and DNS EndpointSlices that a cluster has after a restore. */
 async function deleteStaleRecords(api: ApiTransport): Promise<void> {
-  const records = await readRecords(api);
+  const records = await readMachineRecords(api);
   if (records.size === 0) return;
   const { items } = await api.list<discovery.EndpointSlice>(endpointSlices, { labelSelector: SLICE_SELECTOR });
   await syncDnsSlices(
     api,
     new Map(),
-    items.filter(({ metadata }) => metadata.name !== DNS),
+    items.filter(({ metadata }) => metadata.name !== DNS_SERVICE_NAME),
   );
   for (const name of records.keys()) await deleteRecord(api, name);
 }

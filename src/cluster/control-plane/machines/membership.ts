@@ -9,7 +9,7 @@ import type { DataDir } from "../../model/data-dir.ts";
 import { remedy } from "../../model/remedy.ts";
 import type { ResolvedSpec } from "../../model/spec.ts";
 import { SpecError } from "../../model/spec-error.ts";
-import { portOf } from "../../model/spec-values.ts";
+import { apiServerPortOf } from "../../model/spec-values.ts";
 
 export const MEMBERSHIP_FILE = "membership.json";
 
@@ -55,10 +55,12 @@ export function checkMemberSpec(dir: DataDir, stored: ClusterFile, { port, nodes
   if (roleOf(stored) === "control-plane" && !isMember)
     throw new UsageError(`the join in ${dir.path} was interrupted: run the same 'kubun join' line again`);
   if (!isMember) return;
-  const refuse = (field: string, why: string) =>
+  const specError = (field: string, why: string) =>
     new SpecError(`${field}: this cluster has or expects several control plane machines, ${why}`);
-  if (controlPlanes > 1) throw refuse(`{controlPlane.replicas} ${controlPlanes}`, `which ${remedy("token create --control-plane")} adds`);
-  if (port !== portOf(stored)) throw refuse(`{apiServer.port} ${port}`, `whose API servers all use port ${portOf(stored)}`);
+  if (controlPlanes > 1)
+    throw specError(`{controlPlane.replicas} ${controlPlanes}`, `which ${remedy("token create --control-plane")} adds`);
+  if (port !== apiServerPortOf(stored))
+    throw specError(`{apiServer.port} ${port}`, `whose API servers all use port ${apiServerPortOf(stored)}`);
   if (roleOf(stored) === "control-plane" && (nodes > 1 || runtime === "none"))
-    throw refuse(runtime === "none" ? "{controlPlane.only}" : `{nodes.count} ${nodes}`, "and one that joined has exactly one node");
+    throw specError(runtime === "none" ? "{controlPlane.only}" : `{nodes.count} ${nodes}`, "and one that joined has exactly one node");
 }

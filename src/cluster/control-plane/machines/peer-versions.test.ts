@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { askPeers } from "./peer-versions.ts";
+import { queryPeerVersions } from "./peer-versions.ts";
 
 test("a slow API server is retried with a longer timeout, one that is down is not, and a silent one is reported", async () => {
   const needs: Record<string, number> = { fast: 10, slow: 5000, frozen: Number.POSITIVE_INFINITY, down: Number.POSITIVE_INFINITY };
   const requests: string[] = [];
-  const { versions, silent } = await askPeers(Object.keys(needs), {
+  const { versions, unresponsive } = await queryPeerVersions(Object.keys(needs), {
     async version(server, timeout) {
       requests.push(server);
       if (needs[server]! > timeout) throw new Error("timeout");
@@ -12,6 +12,6 @@ test("a slow API server is retried with a longer timeout, one that is down is no
     },
     isListening: async (server) => server !== "down",
   });
-  expect([[...versions.keys()], silent]).toEqual([["fast", "slow"], ["frozen"]]);
+  expect([[...versions.keys()], unresponsive]).toEqual([["fast", "slow"], ["frozen"]]);
   expect(requests.sort()).toEqual(["down", "fast", "frozen", "frozen", "slow", "slow"]);
 });

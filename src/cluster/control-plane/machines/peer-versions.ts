@@ -14,10 +14,10 @@ const TIMEOUT = 2000;
 /** The timeout in milliseconds of a second request, for a server that accepts connections and may only be busy. */
 const SLOW_TIMEOUT = 15_000;
 
-export interface Peers {
+export interface PeerVersionReport {
   versions: PeerVersions;
   /** The servers that accept connections and did not report a version. Those that are down are in neither list. */
-  silent: string[];
+  unresponsive: string[];
 }
 
 interface PeerAccess {
@@ -25,7 +25,7 @@ interface PeerAccess {
   isListening(server: string): Promise<boolean>;
 }
 
-export async function askPeers(servers: readonly string[], access: PeerAccess): Promise<Peers> {
+export async function queryPeerVersions(servers: readonly string[], access: PeerAccess): Promise<PeerVersionReport> {
   const versions = new Map<string, string>();
   const fetchVersion = async (server: string, timeout: number): Promise<boolean> => {
     try {
@@ -39,12 +39,12 @@ export async function askPeers(servers: readonly string[], access: PeerAccess): 
     const [answered, isListening] = await Promise.all([fetchVersion(server, TIMEOUT), access.isListening(server)]);
     return answered || !isListening || (await fetchVersion(server, SLOW_TIMEOUT)) ? [] : [server];
   });
-  return { silent: (await Promise.all(unresponsive)).flat(), versions };
+  return { unresponsive: (await Promise.all(unresponsive)).flat(), versions };
 }
 
-export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<Peers> {
+export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<PeerVersionReport> {
   await startFetchThread();
-  return askPeers(storedServers(dir.file(SERVERS_FILE)), {
+  return queryPeerVersions(storedServers(dir.file(SERVERS_FILE)), {
     async version(server, timeout) {
       using api = adminApi(dir, cluster, [server], timeout);
       return ((await api.raw("/version")) as { gitVersion: string }).gitVersion;

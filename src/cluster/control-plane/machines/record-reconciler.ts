@@ -7,7 +7,7 @@ import { endpointSlices } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { logger } from "../../../platform/log.ts";
 import { dnsSliceChanges, SLICE_SELECTOR } from "./dns-slices.ts";
-import { deleteRecord, type MachineRecord, type MachineRecords, recordsIn, recordsInformer, writeRecord } from "./records.ts";
+import { deleteRecord, type MachineRecord, type MachineRecords, parseMachineRecords, recordsInformer, writeRecord } from "./records.ts";
 
 const log = logger("kubun");
 
@@ -42,7 +42,7 @@ export class RecordReconciler {
 
   /** The last known records. They remain available without a quorum. */
   get records(): MachineRecords {
-    return recordsIn(this.#records.lister.list()[0]);
+    return parseMachineRecords(this.#records.lister.list()[0]);
   }
 
   /** Resolves after the first attempt to publish the record. */

@@ -7,9 +7,9 @@ import { configMaps } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { canConnect } from "../../../platform/runtime/can-connect.ts";
 
-export const RECORDS_NAME = "kubun-control-planes";
+export const MACHINE_RECORDS_CONFIGMAP = "kubun-control-planes";
 const NAMESPACE = "kube-system";
-const target = { ...configMaps, namespace: NAMESPACE, name: RECORDS_NAME };
+const target = { ...configMaps, namespace: NAMESPACE, name: MACHINE_RECORDS_CONFIGMAP };
 
 export interface MachineRecord {
   /** The URL at which other machines reach this machine's API server. */
@@ -38,7 +38,7 @@ function parseRecord(text: string): MachineRecord | undefined {
   }
 }
 
-export function recordsIn(configMap: core.ConfigMap | undefined): MachineRecords {
+export function parseMachineRecords(configMap: core.ConfigMap | undefined): MachineRecords {
   const records = new Map<string, MachineRecord>();
   for (const [name, text] of Object.entries(configMap?.data ?? {})) {
     const record = parseRecord(text);
@@ -52,24 +52,24 @@ const ignoreNotFound = (error: unknown): undefined => {
 };
 
 /** Reads the records. There are none in a cluster that has only ever had one control plane machine. */
-export const readRecords = async (api: ApiTransport): Promise<MachineRecords> =>
-  recordsIn(await api.get<core.ConfigMap>(target).catch(ignoreNotFound));
+export const readMachineRecords = async (api: ApiTransport): Promise<MachineRecords> =>
+  parseMachineRecords(await api.get<core.ConfigMap>(target).catch(ignoreNotFound));
 
 /**
  * Whether a control plane machine's API server accepts connections. Without any records, that machine is the only one, and it has just
  * served this request.
  */
 export async function isControlPlaneUp(api: ApiTransport, name: string): Promise<boolean> {
-  const records = await readRecords(api).catch(() => undefined);
+  const records = await readMachineRecords(api).catch(() => undefined);
   const url = URL.parse(records?.get(name)?.server ?? "");
   return url ? canConnect({ host: url.hostname, port: Number(url.port || 443) }) : records?.size === 0;
 }
 
 export const recordsInformer = (api: ApiTransport, options: InformerOptions = {}): Informer<core.ConfigMap> =>
-  new Informer(api, configMaps, { ...options, namespace: NAMESPACE, fieldSelector: `metadata.name=${RECORDS_NAME}` });
+  new Informer(api, configMaps, { ...options, namespace: NAMESPACE, fieldSelector: `metadata.name=${MACHINE_RECORDS_CONFIGMAP}` });
 
 export async function writeRecord(api: ApiTransport, name: string, record: MachineRecord): Promise<void> {
-  const metadata = { namespace: NAMESPACE, name: RECORDS_NAME };
+  const metadata = { namespace: NAMESPACE, name: MACHINE_RECORDS_CONFIGMAP };
   const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { [name]: JSON.stringify(record) } };
   // Each machine uses its own field manager, so that its apply keeps the other machines' entries. Manager names are limited to 128 bytes.
   await api.patch(target, "apply", object, { fieldManager: `kubun/${name}`.slice(0, 128), force: true });

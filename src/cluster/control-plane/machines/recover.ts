@@ -18,7 +18,7 @@ import { SERVERS_FILE } from "./server-list.ts";
 /** Nodes may have seen revisions that this member never received. Skipping past them makes every watcher relist. */
 const REVISION_BUMP = 1_000_000_000;
 
-export const BEFORE_RECOVERY = "etcd.before-recovery";
+export const PRE_RECOVERY_DIR = "etcd.before-recovery";
 
 async function buildStore(from: string, workDir: string, to: string): Promise<void> {
   const [copy, snapshot] = [join(workDir, "copy"), join(workDir, "snapshot.db")];
@@ -49,11 +49,11 @@ function startGeneration(dir: DataDir): void {
 }
 
 /**
- * Rebuilds the store as a single-member cluster, and keeps the old data in {@link BEFORE_RECOVERY}. It is safe to rerun if interrupted.
+ * Rebuilds the store as a single-member cluster, and keeps the old data in {@link PRE_RECOVERY_DIR}. It is safe to rerun if interrupted.
  * @throws DirectoryLocked while the member runs
  */
 export async function recoverStore(dir: DataDir): Promise<void> {
-  const [store, workDir, previousStore] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(BEFORE_RECOVERY)];
+  const [store, workDir, previousStore] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(PRE_RECOVERY_DIR)];
   const rebuilt = join(workDir, "etcd");
   if (existsSync(store) || !existsSync(rebuilt)) {
     if (!existsSync(join(store, "wal"))) throw new Error(`${store} has no data to recover from; use another machine, or 'kubun restore'`);

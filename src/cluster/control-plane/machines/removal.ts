@@ -7,7 +7,7 @@ import { remedy } from "../../model/remedy.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { nameOfMember } from "./learner.ts";
 
-type MembersApi = Pick<EtcdMembers, "list" | "remove" | "problemOf">;
+type MembersApi = Pick<EtcdMembers, "list" | "remove" | "probeError">;
 
 /**
  * Removes a machine's etcd member, unless the rest would have no quorum.
@@ -22,7 +22,7 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
     const remainingVoters = members.filter((m) => m !== member && !m.isLearner);
     if (remainingVoters.length === 0)
       throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
-    const problems = await Promise.all(remainingVoters.map((m) => api.problemOf(m)));
+    const problems = await Promise.all(remainingVoters.map((m) => api.probeError(m)));
     const down = remainingVoters.filter((_, i) => problems[i] !== undefined).map(nameOfMember);
     if (down.length * 2 >= remainingVoters.length) {
       throw new UsageError(
@@ -41,7 +41,7 @@ const LEASE_TIMEOUT = 45_000;
  * Waits for the lease of a dead API server to expire. Until then the `kubernetes` Service routes traffic
  * to its address, and no worker can join with that address. Throws after a timeout.
  */
-export async function untilEndpointGone(api: ApiTransport, address: string): Promise<void> {
+export async function waitForEndpointRemoval(api: ApiTransport, address: string): Promise<void> {
   await waitFor(
     api,
     endpoints,

@@ -5,7 +5,7 @@ import type { Informer } from "../../../client/informer.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { readJson, writeDurable } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
-import { recordsIn, recordsInformer } from "./records.ts";
+import { parseMachineRecords, recordsInformer } from "./records.ts";
 
 const log = logger("failover");
 
@@ -60,8 +60,9 @@ export class ServerList {
   }
 
   /** Watches the control plane machines' records, and updates the pool from them. */
-  follow(api: ApiTransport): void {
-    const onRecords = (configMap: core.ConfigMap) => this.#updateMembers(Array.from(recordsIn(configMap).values(), ({ server }) => server));
+  watchRecords(api: ApiTransport): void {
+    const onRecords = (configMap: core.ConfigMap) =>
+      this.#updateMembers(Array.from(parseMachineRecords(configMap).values(), ({ server }) => server));
     this.#informer = recordsInformer(api);
     this.#informer.on({ add: onRecords, update: (_, configMap) => onRecords(configMap) });
     this.#informer.start();

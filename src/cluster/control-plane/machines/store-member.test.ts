@@ -7,10 +7,10 @@ import { freePorts } from "../../../testing/ports.ts";
 import { until } from "../../../testing/until.ts";
 import { Renewal } from "../../certificates/renewal.ts";
 import { DataDir } from "../../model/data-dir.ts";
-import { specFrom } from "../../model/spec-values.ts";
+import { specFromValues } from "../../model/spec-values.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { newMembership, readMembership, writeMembership } from "./membership.ts";
-import { BEFORE_RECOVERY, recoverStore } from "./recover.ts";
+import { PRE_RECOVERY_DIR, recoverStore } from "./recover.ts";
 import { removeMember } from "./removal.ts";
 import { etcdClientTls, StoreMember } from "./store-member.ts";
 
@@ -29,7 +29,7 @@ class Machine {
   /** Creates a machine. If `first` is given, the machine gets the keys that it would receive by joining `first`. */
   constructor(name: string, first?: Machine) {
     this.name = name;
-    this.dir.create(specFrom({}));
+    this.dir.create(specFromValues({}));
     const joining = first && { server: "", endpoints: [first.member.address!] };
     const [client = 0, peer = 0] = freePorts(2);
     writeMembership(this.dir, { ...newMembership(), ports: { client, peer }, joining });
@@ -94,7 +94,7 @@ test("a running store grows to three by joins at the same time, outlives the fir
   const starting = a.start().then(() => {
     hasQuorum = true;
   });
-  await until("a to listen", async () => a.member.address && (await a.api.problemOf({ clientURLs: [a.member.address] })) === undefined);
+  await until("a to listen", async () => a.member.address && (await a.api.probeError({ clientURLs: [a.member.address] })) === undefined);
   expect(hasQuorum).toBe(false);
   await Promise.all([starting, c.start()]);
   expect(await a.keys()).toEqual(["before", "without-a"]);
@@ -140,7 +140,7 @@ test("a lost quorum is recovered from one member, above every earlier revision, 
   await expect(recoverStore(b.dir)).rejects.toThrow(/in use|locked/);
   await b.member.stop();
   await recoverStore(b.dir);
-  expect(existsSync(b.dir.file(BEFORE_RECOVERY, "wal"))).toBe(true);
+  expect(existsSync(b.dir.file(PRE_RECOVERY_DIR, "wal"))).toBe(true);
   // Simulate a recovery that was killed between its two renames.
   mkdirSync(b.dir.file("etcd.recovering"));
   renameSync(b.dir.file("etcd"), b.dir.file("etcd.recovering/etcd"));

@@ -32,7 +32,7 @@ const QUIET_PERIOD = 2000;
 /** Milliseconds within which a learner has to hear from the leader. */
 const CONTACT_TIMEOUT = 30_000;
 
-const wasRemoved = (): string =>
+const removedMessage = (): string =>
   `this machine was removed from the cluster; run ${remedy("leave")} here, and join it again with a new token`;
 
 export interface StoreMemberOptions {
@@ -52,7 +52,7 @@ const clientSpec = { name: "client", commonName: "root" };
 /** The TLS credentials with which commands on a control plane machine reach etcd. */
 export function etcdClientTls(dir: DataDir): TlsClientOptions {
   const pki = Pki.open(dir.file("pki/etcd"));
-  return { ...pki.leaf(clientSpec), ca: pki.trusted };
+  return { ...pki.leaf(clientSpec), ca: pki.caBundle };
 }
 
 /** Returns etcd's standard ports, or free ones if those are taken. The choice is made once. */
@@ -117,7 +117,7 @@ export class StoreMember implements Component {
 
   notReady(): string | undefined {
     if (!this.#store) return "not started";
-    return this.#store.member.removed ? wasRemoved() : this.#store.notReady();
+    return this.#store.member.removed ? removedMessage() : this.#store.notReady();
   }
 
   async stop(): Promise<void> {
@@ -134,7 +134,7 @@ export class StoreMember implements Component {
       this.#certificate = renewal.issue(pki, { name: "member", commonName: name, hosts: [address, "localhost", "127.0.0.1"], peer: true });
     }
     const { current } = this.#certificate;
-    const tls = { ...current, clientCa: pki.trusted, requireClientCert: true };
+    const tls = { ...current, clientCa: pki.caBundle, requireClientCert: true };
     const peerUrls = [httpsUrl(address, ports.peer)];
     return {
       name,
@@ -142,7 +142,7 @@ export class StoreMember implements Component {
       tls,
       advertiseClientUrls: [httpsUrl(address, ports.client)],
       peerUrls,
-      peer: { listen: [{ host: address, port: ports.peer }], currentUrls: peerUrls, tls, clientTls: { ...current, ca: pki.trusted } },
+      peer: { listen: [{ host: address, port: ports.peer }], currentUrls: peerUrls, tls, clientTls: { ...current, ca: pki.caBundle } },
     };
   }
 
@@ -152,7 +152,7 @@ export class StoreMember implements Component {
     const dataDir = dir.file("etcd");
     const options: StoreOptions = { ...timing, ...this.#network, dataDir, autoMaintenance: true };
     if (joining) {
-      const members = this.#remote(joining.endpoints);
+      const members = this.#membersClient(joining.endpoints);
       const peerUrl = this.#network.peerUrls[0]!;
       const hasData = existsSync(join(dataDir, "wal"));
       // Listing fails without a quorum. Start anyway, because the quorum may need this member.
@@ -173,11 +173,11 @@ export class StoreMember implements Component {
     this.#stop.signal.throwIfAborted();
     this.#store = new Store(options);
     await this.#store.start().catch((error: Error) => {
-      throw error.message === MEMBER_REMOVED_MESSAGE ? new UsageError(wasRemoved()) : error;
+      throw error.message === MEMBER_REMOVED_MESSAGE ? new UsageError(removedMessage()) : error;
     });
   }
 
-  #remote(endpoints: readonly string[]): EtcdMembers {
+  #membersClient(endpoints: readonly string[]): EtcdMembers {
     return new EtcdMembers(endpoints, this.#network.peer.clientTls!);
   }
 
@@ -194,7 +194,7 @@ export class StoreMember implements Component {
       // A leader that runs an older kubun version keeps sending Raft messages to this member's old address, so no leader is known here.
       // In that case, send the update through the other members' client API instead of proposing it.
       if (others.length > 0 && member.consensus.leader === 0n)
-        await this.#remote(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
+        await this.#membersClient(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
       else await member.propose({ type: "memberUpdate", id, peerUrls });
     });
   }
@@ -222,7 +222,7 @@ export class StoreMember implements Component {
     const quietUntil = performance.now() + QUIET_PERIOD;
     for (let logged: string | undefined; ; await delay(RETRY_INTERVAL)) {
       this.#stop.signal.throwIfAborted();
-      if (this.store.member.removed) throw new UsageError(wasRemoved());
+      if (this.store.member.removed) throw new UsageError(removedMessage());
       try {
         return await work();
       } catch (error) {

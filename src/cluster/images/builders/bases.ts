@@ -5,8 +5,8 @@ import { pipeline } from "node:stream/promises";
 import { MediaType } from "../../../api/rules/image-manifest.ts";
 import { normalizeReference, parseReference } from "../../../api/rules/image-reference.ts";
 import { which } from "../../../platform/runtime/which.ts";
-import type { Base, ExportedImage } from "../../../runtime/build/archive.ts";
-import { ownPlatform } from "../../../runtime/build/arguments.ts";
+import type { BaseImage, ExportedImage } from "../../../runtime/build/archive.ts";
+import { hostPlatform } from "../../../runtime/build/arguments.ts";
 import { filesOfTars } from "../../../runtime/build/base-files.ts";
 import { Unsupported } from "../../../runtime/build/dockerfile.ts";
 import { readArchive } from "../../../runtime/images/archive.ts";
@@ -14,15 +14,15 @@ import { compressionOfFile } from "../../../runtime/images/compression.ts";
 import { isManifest, parseConfig } from "../../../runtime/images/oci.ts";
 import { isConfigured, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { isBuiltIn } from "../../../runtime/targets/runtime.ts";
-import type { Nodes } from "../nodes.ts";
+import type { ClusterImages } from "../nodes.ts";
 import type { LocalImage } from "./builder.ts";
 import { type Engine, type EngineImage, enginePrograms, engines, inspectImage } from "./engines.ts";
 
 export interface BaseSources {
   /** Opens the cluster's nodes. Undefined if the build needs no cluster, and there is none. */
-  cluster(): Promise<Nodes | undefined>;
+  cluster(): Promise<ClusterImages | undefined>;
   /** Shows the progress of an image pull. */
-  watch<T>(name: string, nodes: Nodes, pull: Promise<T>): Promise<T>;
+  showPullProgress<T>(name: string, nodes: ClusterImages, pull: Promise<T>): Promise<T>;
   scratch: string;
 }
 
@@ -30,7 +30,7 @@ const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
 
 /** Whether an image matches a platform such as "linux/arm64". As in Docker, any architecture matches if no platform was requested. */
 const matchesPlatform = (architecture: string | undefined, platform: string): boolean =>
-  platform === ownPlatform || architecture === platform.split("/")[1];
+  platform === hostPlatform || architecture === platform.split("/")[1];
 
 async function exportFromEngine({ program, id }: EngineImage, scratch: string): Promise<ExportedImage> {
   const dir = mkdtempSync(join(scratch, "saved-"));
@@ -54,14 +54,14 @@ async function findInEngine(name: string, platform: string, scratch: string): Pr
   // Engines also match by ID, and Podman matches the same name in any registry. Podman names a local build of app:1 localhost/app:1.
   const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalizeReference).includes(normalizeReference(name));
   if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
-  return { id: image.id, holder: image.program.name as Engine, export: () => exportFromEngine(image, scratch) };
+  return { id: image.id, storedIn: image.program.name as Engine, export: () => exportFromEngine(image, scratch) };
 }
 
 async function findInCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
   const nodes = await cluster();
   const found = await nodes?.find(normalizeReference(name));
   if (found === undefined || !matchesPlatform(found.architecture, platform)) return undefined;
-  return { id: found.id, holder: "cluster", export: () => nodes!.export(normalizeReference(name), { dir: scratch }) };
+  return { id: found.id, storedIn: "cluster", export: () => nodes!.export(normalizeReference(name), { dir: scratch }) };
 }
 
 const findLocally = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
@@ -73,8 +73,8 @@ export async function findBase(name: string, platform: string, sources: BaseSour
   const { domain } = parseReference(name);
   // The builder knows nothing of the nodes' mirrors, and its localhost may not be the machine's.
   const needsNodePull = isBuiltIn(normalizeReference(name)) || isLoopback(domain) || isConfigured(domain);
-  if (found !== undefined || nodes === undefined || !needsNodePull || platform !== ownPlatform) return found;
-  const pulled = sources.watch(name, nodes, nodes.pullBase(name));
+  if (found !== undefined || nodes === undefined || !needsNodePull || platform !== hostPlatform) return found;
+  const pulled = sources.showPullProgress(name, nodes, nodes.pullBase(name));
   // If this pull fails, the builder tries again and reports the error.
   return pulled.then(
     () => findInCluster(name, platform, sources),
@@ -87,14 +87,14 @@ export async function findBase(name: string, platform: string, sources: BaseSour
  * @param isForArchive whether the result needs the base's layers even if every node has them
  * @throws Unsupported if only another builder may be able to pull the image
  */
-export async function openBase(name: string, sources: BaseSources, isForArchive: boolean): Promise<Base> {
-  const [found, nodes] = [await findLocally(name, ownPlatform, sources), await sources.cluster()];
-  if (found !== undefined && found.holder !== "cluster") {
+export async function openBase(name: string, sources: BaseSources, isForArchive: boolean): Promise<BaseImage> {
+  const [found, nodes] = [await findLocally(name, hostPlatform, sources), await sources.cluster()];
+  if (found !== undefined && found.storedIn !== "cluster") {
     const { configBytes, layers } = await found.export();
     return { config: parseConfig(configBytes), layers, files: await filesOfTars(layers.map(({ file }) => file)) };
   }
   if (nodes === undefined) throw new Unsupported(`the built-in builder needs a running cluster to pull ${name}`);
-  const isOnAllNodes = await sources.watch(name, nodes, nodes.pullBase(name)).catch((error: Error) => {
+  const isOnAllNodes = await sources.showPullProgress(name, nodes, nodes.pullBase(name)).catch((error: Error) => {
     const mayHaveLogin = ACCESS_DENIED.test(error.message) && [...engines, "buildah"].some((program) => which(program));
     throw mayHaveLogin ? new Unsupported(error.message, { cause: error }) : error;
   });

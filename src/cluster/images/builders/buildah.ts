@@ -41,7 +41,7 @@ const runtimeFlags = (): string[] => (cgroups().version === 1 && which("runc") ?
 function forBuildah(flag: BuildFlag): BuildFlag[] {
   const [name, value = ""] = flag;
   switch (name) {
-    // Buildah has one way to show progress, and `provide` has pulled the images.
+    // Buildah has one way to show progress, and `provideBaseImage` has pulled the images.
     case "progress":
     case "pull":
       return [];
@@ -85,7 +85,7 @@ export class Buildah implements Builder {
   async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
     const dir = dirname(writeDockerfile(dockerfile, scratch));
     // With --timestamp=0, a repeated test build adds nothing to the cache.
-    const { code, stderr } = await this.#program.result(
+    const { code, stderr } = await this.#program.run(
       "build",
       "--layers",
       "--force-rm",
@@ -97,7 +97,10 @@ export class Buildah implements Builder {
     return code === 0 ? undefined : stderr;
   }
 
-  async provide({ name, platform, local }: BaseImage, { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">): Promise<string> {
+  async provideBaseImage(
+    { name, platform, local }: BaseImage,
+    { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">,
+  ): Promise<string> {
     if (local !== undefined) return await this.#copy(local, scratch);
     // Buildah would search different registries than Docker does for a short name, so pass the fully qualified name.
     const full = normalizeReference(name);
@@ -124,10 +127,10 @@ export class Buildah implements Builder {
     const [idFile, ignoreFile, archive] = [join(scratch, "id"), join(scratch, "ignore"), join(scratch, "image.tar")];
     // Buildah does not apply .dockerignore to RUN --mount=type=bind, and treats "!" patterns differently from Docker. So it gets
     // a filtered copy of the context and an empty ignore file.
-    const dir = context.leftOut.size === 0 ? context.dir : stageContext(context, join(inputsDir(scratch), "context"));
+    const dir = context.excludedPaths.size === 0 ? context.dir : stageContext(context, join(inputsDir(scratch), "context"));
     writeFileSync(ignoreFile, "");
     const buildahFlags = flags.flatMap(forBuildah);
-    const built = await this.#program.show(
+    const built = await this.#program.runVisibly(
       ...["build", "--layers", "--force-rm", "--format=docker", "--iidfile", idFile, "--file", writeDockerfile(dockerfile, scratch)],
       // A separate build network would add a bridge and firewall rules to the machine.
       ...(buildahFlags.some(([name]) => name === "network") ? [] : ["--network=host"]),

@@ -9,7 +9,7 @@ import { isRoot } from "../../model/owner.ts";
 /** An image on this machine: in the cluster, or in the user's Docker or Podman. */
 export interface LocalImage {
   id: string;
-  holder: "cluster" | "docker" | "podman";
+  storedIn: "cluster" | "docker" | "podman";
   export(): Promise<ExportedImage>;
 }
 
@@ -44,7 +44,7 @@ export interface Builder {
   /** Runs a silent test build and discards the image. Returns the error output if it fails. */
   testBuild(dockerfile: string, scratch: string): Promise<string | undefined>;
   /** Makes an image available to the next build, and returns the name by which its Dockerfile finds it. */
-  provide(base: BaseImage, request: Pick<BuildRequest, "flags" | "scratch">): Promise<string>;
+  provideBaseImage(base: BaseImage, request: Pick<BuildRequest, "flags" | "scratch">): Promise<string>;
   /** Shows the build on stderr. Returns a Docker archive in `scratch` that holds the image. */
   build(request: BuildRequest): Promise<string>;
 }

@@ -7,8 +7,8 @@ import type { Index } from "../../../api/rules/image-manifest.ts";
 import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import type { BuildContext } from "../../../runtime/build/context.ts";
-import { hasOtherSyntax, parseDockerfile } from "../../../runtime/build/dockerfile.ts";
-import { literal } from "../../../runtime/build/patterns.ts";
+import { parseDockerfile, usesCustomFrontend } from "../../../runtime/build/dockerfile.ts";
+import { escapeIgnorePattern } from "../../../runtime/build/patterns.ts";
 import { rewriteArchive } from "../../../runtime/build/rewrite-archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
@@ -40,9 +40,9 @@ const buildxFlags = ["build-context", "cache-to", "shm-size", "ulimit"];
 const layoutsDir = (): string => join(buildCacheDir(), "layouts");
 
 /** Returns an ignore file that lists each excluded path, which all Docker versions read alike. Undefined if that is not possible. */
-function ignoreFileOf({ leftOut }: BuildContext): string | undefined {
-  if (leftOut.size > MAX_IGNORE_LINES) return undefined;
-  const lines = [...leftOut].map((path) => literal(bytesOf(path.slice(1)).toString()));
+function ignoreFileOf({ excludedPaths }: BuildContext): string | undefined {
+  if (excludedPaths.size > MAX_IGNORE_LINES) return undefined;
+  const lines = [...excludedPaths].map((path) => escapeIgnorePattern(bytesOf(path.slice(1)).toString()));
   return lines.includes(undefined) ? undefined : lines.join("\n");
 }
 
@@ -97,16 +97,16 @@ export class Docker implements Builder {
   async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
     const dir = dirname(writeDockerfile(dockerfile, scratch));
     await this.#shareInputs(scratch);
-    const { code, stderr } = await this.#program.result(...this.#buildCommand, "--network=none", "--output=type=tar,dest=/dev/null", dir);
+    const { code, stderr } = await this.#program.run(...this.#buildCommand, "--network=none", "--output=type=tar,dest=/dev/null", dir);
     return code === 0 ? undefined : stderr;
   }
 
-  async provide({ name, local }: BaseImage, { scratch }: Pick<BuildRequest, "scratch">): Promise<string> {
+  async provideBaseImage({ name, local }: BaseImage, { scratch }: Pick<BuildRequest, "scratch">): Promise<string> {
     if (local === undefined) return name;
     const copy = `${BASE_REPOSITORY}:${digestHex(local.id)}`;
     // A builder in a container does not see the daemon's images, and the daemon's own builder may not read layouts.
     if ((this.#driver ?? "docker") !== "docker") this.#layouts.push(["build-context", `${copy}=${await this.#layout(local, scratch)}`]);
-    else if (local.holder === "docker") return name;
+    else if (local.storedIn === "docker") return name;
     else if (!(await this.#program.succeeds("image", "inspect", copy))) await this.#load(local, copy, scratch);
     return copy;
   }
@@ -140,7 +140,7 @@ export class Docker implements Builder {
   async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
     const file = writeDockerfile(dockerfile, scratch);
     // Docker has no flag for an ignore file, but prefers one next to the Dockerfile. Other frontends may not know that.
-    const ignore = hasOtherSyntax(parseDockerfile(dockerfile)) ? undefined : ignoreFileOf(context);
+    const ignore = usesCustomFrontend(parseDockerfile(dockerfile)) ? undefined : ignoreFileOf(context);
     writeFileSync(`${file}.dockerignore`, `${ignore ?? ""}\n`);
     // Docker identifies a context by the name of its directory, to transfer only what has changed.
     const dir = ignore === undefined ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir))) : context.dir;
@@ -148,7 +148,7 @@ export class Docker implements Builder {
     // The default driver cannot write an archive, so the image passes through the daemon, under a temporary tag.
     const tag = `kubun-build:${randomUUID()}`;
     const args = [...(this.#driver === undefined ? [] : ["--load"]), "--tag", tag, "--file", file];
-    if (!(await this.#program.show(...this.#buildCommand, ...args, ...flagArguments([...this.#layouts, ...flags]), dir)))
+    if (!(await this.#program.runVisibly(...this.#buildCommand, ...args, ...flagArguments([...this.#layouts, ...flags]), dir)))
       throw buildFailed("Docker");
     const archive = join(scratch, "image.tar");
     try {

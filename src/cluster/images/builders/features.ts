@@ -8,19 +8,19 @@ export interface Feature {
   /** Lines that follow `FROM scratch`. The only file in their context is "Dockerfile". */
   sample: string;
   /** Matches the error of a builder that lacks the feature. If unset, any error counts, provided that a plain COPY builds. */
-  rejection?: RegExp;
+  unsupportedError?: RegExp;
   /** The first version of Buildah that supports the feature, if one is known. */
-  buildah?: string;
+  minBuildahVersion?: string;
   /** What the user can write instead. */
-  instead?: string;
+  workaround?: string;
 }
 
-const heredoc: Feature = { name: "here-documents", sample: "COPY <<END /file\ntext\nEND", buildah: "1.33" };
+const heredoc: Feature = { name: "here-documents", sample: "COPY <<END /file\ntext\nEND", minBuildahVersion: "1.33" };
 
 const symbolicMode: Feature = {
   name: "symbolic modes in --chmod",
   sample: "COPY --chmod=+x Dockerfile /",
-  instead: "write the mode in octal",
+  workaround: "write the mode in octal",
 };
 
 const patternInVariable: Feature = {
@@ -32,16 +32,16 @@ const patternInVariable: Feature = {
 const relativeMount: Feature = {
   name: "a relative target in RUN --mount",
   sample: 'WORKDIR /app\nRUN --mount=type=bind,target=relative ["/absent"]',
-  rejection: /must be an absolute path/,
-  buildah: "1.29",
-  instead: "write the target as an absolute path",
+  unsupportedError: /must be an absolute path/,
+  minBuildahVersion: "1.29",
+  workaround: "write the target as an absolute path",
 };
 
 const secretInVariable: Feature = {
   name: "env in RUN --mount=type=secret",
   sample: 'RUN --mount=type=secret,id=a,env=A ["/absent"]',
-  rejection: /unexpected key|secret should have syntax/,
-  buildah: "1.44",
+  unsupportedError: /unexpected key|secret should have syntax/,
+  minBuildahVersion: "1.44",
 };
 
 /** For each flag, a valid value and the first version of Buildah that has it. */
@@ -65,12 +65,19 @@ const sampleArguments: Readonly<Record<string, string>> = {
 
 function flagFeature(instruction: string, flag: string): Feature[] {
   if (!Object.hasOwn(newerFlags, flag) || !Object.hasOwn(sampleArguments, instruction)) return [];
-  const [value, buildah] = newerFlags[flag]!;
+  const [value, minBuildahVersion] = newerFlags[flag]!;
   const sample = `${instruction} --${flag}=${value} ${sampleArguments[instruction]}`;
-  return [{ name: `${instruction} --${flag}`, sample, rejection: /unknown flag|only supports|not defined|not supported/i, buildah }];
+  return [
+    {
+      name: `${instruction} --${flag}`,
+      sample,
+      unsupportedError: /unknown flag|only supports|not defined|not supported/i,
+      minBuildahVersion,
+    },
+  ];
 }
 
-export function featuresOf({ name, flags, rest, hasHeredoc }: Instruction): Feature[] {
+export function featuresOf({ name, flags, rawArgs, hasHeredoc }: Instruction): Feature[] {
   const hasFlag = (flag: string, value: RegExp): boolean => flags.some((f) => f.name === flag && value.test(f.value ?? ""));
   const isExpanded = /^(ADD|ARG|COPY|ENV|EXPOSE|FROM|LABEL|STOPSIGNAL|USER|VOLUME|WORKDIR)$/.test(name);
   const used: readonly [Feature, boolean][] = [
@@ -78,7 +85,7 @@ export function featuresOf({ name, flags, rest, hasHeredoc }: Instruction): Feat
     [symbolicMode, hasFlag("chmod", /^[ugoa]*[-+=]/)],
     [
       patternInVariable,
-      isExpanded && /(?<!\\)\$\{\w+[#%/]/.test(rest.replace(/"[^"]*"|'[^']*'/g, (quoted) => (quoted[0] === "'" ? "" : quoted))),
+      isExpanded && /(?<!\\)\$\{\w+[#%/]/.test(rawArgs.replace(/"[^"]*"|'[^']*'/g, (quoted) => (quoted[0] === "'" ? "" : quoted))),
     ],
     [relativeMount, hasFlag("mount", /^(?!(.*,)?type=(secret|ssh))(.*,)?(target|dst|destination)=[^/$]/)],
     [secretInVariable, hasFlag("mount", /(^|,)env=/)],

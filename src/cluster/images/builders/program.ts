@@ -30,7 +30,7 @@ export class Program {
   }
 
   /** Runs a command without a timeout, and captures its output. */
-  result(...args: string[]): Promise<RunResult> {
+  run(...args: string[]): Promise<RunResult> {
     return run([...this.#prefix, ...args], { env: this.#env });
   }
 
@@ -40,13 +40,13 @@ export class Program {
 
   /** Returns what a command prints. Throws with its error message. */
   async output(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await this.result(...args);
+    const { code, stdout, stderr } = await this.run(...args);
     if (code !== 0) throw new Error(`${this.name} ${args[0]} failed: ${stderr.trim() || `exit code ${code}`}`);
     return stdout.trim();
   }
 
   /** Runs a command with visible output, and resolves to whether it succeeded. Its output goes to stderr, because stdout has the result. */
-  async show(...args: string[]): Promise<boolean> {
+  async runVisibly(...args: string[]): Promise<boolean> {
     const [program, ...rest] = [...this.#prefix, ...args];
     const [code] = await once(spawn(program!, rest, { env: this.#env, stdio: ["inherit", 2, 2] }), "exit");
     return code === 0;

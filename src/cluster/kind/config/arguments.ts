@@ -1,13 +1,13 @@
-// Translates the components' flags and configuration fields one at a time, so that an error names its place in kind's file.
+// Translates the components' flags and configuration fields one at a time, so that an error names its field path in kind's file.
 import { isIP, isIPv6 } from "node:net";
 import { controlPlaneGatesOption } from "../../../api/features/option.ts";
 import { metricsPorts } from "../../../api/rules/metrics-ports.ts";
 import { type ComponentFlags, expandConfig, resolveArguments, splitArgument } from "../../components/model/arguments.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
-import type { Draft } from "./draft.ts";
+import type { SpecDraft } from "./draft.ts";
 import { checkApis, checkGates } from "./features.ts";
 import { setProxyMode } from "./networking.ts";
-import type { Change } from "./patched-document.ts";
+import type { FieldChange } from "./patched-document.ts";
 
 /** Arguments that are dropped silently, because kubun already behaves that way. Matched against "COMPONENT FLAG=VALUE". */
 const implied: readonly RegExp[] = [
@@ -29,10 +29,10 @@ const defaultPorts: Readonly<Record<string, number>> = {
 };
 
 /** Converts a patched `extraArgs` entry to "flag=value" arguments. */
-export const argumentsOf = ({ path, value }: Change): string[] => [value].flat().map((item) => `${path.at(-1)}=${item}`);
+export const argumentsOf = ({ path, value }: FieldChange): string[] => [value].flat().map((item) => `${path.at(-1)}=${item}`);
 
 /** Converts a patched KubeletConfiguration or KubeProxyConfiguration field to "flag=value" arguments. */
-export const argumentsOfField = (component: ComponentFlags, { path, value }: Change): Promise<string[]> =>
+export const argumentsOfField = (component: ComponentFlags, { path, value }: FieldChange): Promise<string[]> =>
   expandConfig(component, [], { [path[0]!]: value }, () => {
     throw new Error("kubun has no such setting");
   });
@@ -40,25 +40,25 @@ export const argumentsOfField = (component: ComponentFlags, { path, value }: Cha
 /** Returns the argument for kubun's component, or undefined if it needs none. Throws for one that is invalid or not supported. */
 export async function translateArgument(
   component: ComponentFlags,
-  written: string,
-  place: string,
-  draft: Draft,
+  rawArgument: string,
+  fieldPath: string,
+  draft: SpecDraft,
 ): Promise<string | undefined> {
-  const [flag, value = ""] = splitArgument(written);
-  if (implied.some((pattern) => pattern.test(`${component.name} ${written}`))) return undefined;
-  if (flag === "proxy-mode") return void setProxyMode(draft, value, place);
-  if (flag === "cluster-domain") return void draft.set("clusterDomain", value, place);
+  const [flag, value = ""] = splitArgument(rawArgument);
+  if (implied.some((pattern) => pattern.test(`${component.name} ${rawArgument}`))) return undefined;
+  if (flag === "proxy-mode") return void setProxyMode(draft, value, fieldPath);
+  if (flag === "cluster-domain") return void draft.set("clusterDomain", value, fieldPath);
   const [, why] = ignored.find(([pattern]) => pattern.test(flag)) ?? [];
-  if (why) return void draft.warn(place, `ignored: ${why}`);
+  if (why) return void draft.warn(fieldPath, `ignored: ${why}`);
 
   if (flag === "feature-gates") checkGates(controlPlaneGatesOption.parse(value), draft);
   if (flag === "runtime-config") await checkApis(value, draft);
   const port = component.name === "proxy" && isIP(value) !== 0 && defaultPorts[flag];
-  const argument = port ? `${flag}=${isIPv6(value) ? `[${value}]` : value}:${port}` : written;
+  const argument = port ? `${flag}=${isIPv6(value) ? `[${value}]` : value}:${port}` : rawArgument;
   const isUnused = flag in component.unused;
   await resolveArguments(component, [argument], draft.values, (warning) => {
     if (isNotEnforced(warning)) throw new Error(warning);
-    if (isUnused) draft.warn(place, warning);
+    if (isUnused) draft.warn(fieldPath, warning);
   });
   return isUnused ? undefined : argument;
 }

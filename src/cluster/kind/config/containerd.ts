@@ -4,9 +4,9 @@ import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { parseToml } from "../../../platform/runtime/toml.ts";
 import { defaultConfigDirs, isLoopback } from "../../../runtime/images/registry-hosts.ts";
-import type { Draft } from "./draft.ts";
+import type { SpecDraft } from "./draft.ts";
 import { FieldError, withFieldPath } from "./field-error.ts";
-import { type Change, type Json, PatchedDocument } from "./patched-document.ts";
+import { type FieldChange, type Json, PatchedDocument } from "./patched-document.ts";
 import type { KindConfig } from "./types.ts";
 
 /** The version of the configuration in kind's node images. */
@@ -16,34 +16,34 @@ const TUNING =
   /^(sandbox_image|max_concurrent_downloads|image_pull_progress_timeout|containerd\.(snapshotter|discard_unpacked_layers|disable_snapshot_annotations|runtimes\.runc\.options\.SystemdCgroup))$/;
 
 interface Registry {
-  place: string;
+  fieldPath: string;
   endpoints: string[];
   tls: { insecure_skip_verify?: unknown; ca_file?: unknown; cert_file?: unknown; key_file?: unknown };
 }
 
-function changesOf(config: KindConfig, draft: Draft): Change[] {
+function changesOf(config: KindConfig, draft: SpecDraft): FieldChange[] {
   const document = new PatchedDocument({ version: CONFIG_VERSION, plugins: { "io.containerd.grpc.v1.cri": { containerd: {} } } });
   for (const [index, text] of (config.containerdConfigPatches ?? []).entries()) {
-    const place = `containerdConfigPatches[${index}]`;
-    const patch = withFieldPath(place, () => parseToml(text));
-    if ((patch.version ?? CONFIG_VERSION) === CONFIG_VERSION) document.update(applyMergePatch(document.value, patch) as Json, place);
-    else draft.warn(place, `ignored, as in kind: it is not for version ${CONFIG_VERSION}`);
+    const fieldPath = `containerdConfigPatches[${index}]`;
+    const patch = withFieldPath(fieldPath, () => parseToml(text));
+    if ((patch.version ?? CONFIG_VERSION) === CONFIG_VERSION) document.update(applyMergePatch(document.value, patch) as Json, fieldPath);
+    else draft.warn(fieldPath, `ignored, as in kind: it is not for version ${CONFIG_VERSION}`);
   }
   for (const [index, text] of (config.containerdConfigPatchesJSON6902 ?? []).entries()) {
-    const place = `containerdConfigPatchesJSON6902[${index}]`;
-    withFieldPath(place, () => document.update(applyJsonPatch(document.value, JSON.parse(text)) as Json, place));
+    const fieldPath = `containerdConfigPatchesJSON6902[${index}]`;
+    withFieldPath(fieldPath, () => document.update(applyJsonPatch(document.value, JSON.parse(text)) as Json, fieldPath));
   }
   return document.changes.filter(({ value }) => value !== undefined);
 }
 
 const urlOf = (endpoint: string): URL => new URL(endpoint.includes("://") ? endpoint : `https://${endpoint}`);
 
-function reachableEndpoints(domain: string, { value, place }: Change, draft: Draft): string[] {
+function reachableEndpoints(domain: string, { value, fieldPath }: FieldChange, draft: SpecDraft): string[] {
   return validateShape<string[]>(value, ["string"], "reject").filter((endpoint) => {
     const { hostname } = urlOf(endpoint);
     if (/[.:]|^localhost$/.test(hostname)) return true;
     const outcome = isLoopback(domain) ? `nodes pull from this machine's ${domain}` : "it must resolve by DNS";
-    draft.warn(place, `there is no Docker network with ${hostname}; ${outcome}`);
+    draft.warn(fieldPath, `there is no Docker network with ${hostname}; ${outcome}`);
     return !isLoopback(domain);
   });
 }
@@ -63,14 +63,14 @@ function hostsToml({ endpoints, tls }: Registry, registries: ReadonlyMap<string,
   return [...tlsLines(tls), ...mirrors].join("");
 }
 
-export function translateContainerd(config: KindConfig, draft: Draft): void {
+export function translateContainerd(config: KindConfig, draft: SpecDraft): void {
   const registries = new Map<string, Registry>();
   for (const change of changesOf(config, draft)) {
-    const { value, place } = change;
+    const { value, fieldPath } = change;
     const [section, plugin = "", ...path] = change.path;
     const field = section === "plugins" && CRI_PLUGINS.test(plugin) ? path.join(".") : "";
     const domain = path[2] ?? "";
-    const registry = registries.get(domain) ?? { place, endpoints: [], tls: {} };
+    const registry = registries.get(domain) ?? { fieldPath, endpoints: [], tls: {} };
     if (field === "enable_cdi" && value === true) continue;
     if (field === "registry.config_path") {
       if (
@@ -78,18 +78,18 @@ export function translateContainerd(config: KindConfig, draft: Draft): void {
           .split(":")
           .every((dir) => defaultConfigDirs.includes(dir.replace(/\/$/, "")))
       )
-        throw new FieldError(place, `must be ${defaultConfigDirs.join(" or ")}`);
+        throw new FieldError(fieldPath, `must be ${defaultConfigDirs.join(" or ")}`);
     } else if (/^registry\.mirrors\.[^/]+\.endpoint$/.test(field))
-      registries.set(domain, { ...registry, endpoints: withFieldPath(place, () => reachableEndpoints(domain, change, draft)) });
+      registries.set(domain, { ...registry, endpoints: withFieldPath(fieldPath, () => reachableEndpoints(domain, change, draft)) });
     else if (/^registry\.configs\.[^/]+\.tls\.(insecure_skip_verify|(ca|cert|key)_file)$/.test(field))
       registries.set(domain, { ...registry, tls: { ...registry.tls, [path.at(-1)!]: value } });
-    else if (section === "debug" || TUNING.test(field)) draft.warn(place, "ignored: nodes do not run containerd");
-    else if (path[3] === "auth") throw new FieldError(place, "nodes have no registry credentials: use imagePullSecrets");
-    else throw new FieldError(place, "nodes do not run containerd, and take only its registry mirrors and TLS settings");
+    else if (section === "debug" || TUNING.test(field)) draft.warn(fieldPath, "ignored: nodes do not run containerd");
+    else if (path[3] === "auth") throw new FieldError(fieldPath, "nodes have no registry credentials: use imagePullSecrets");
+    else throw new FieldError(fieldPath, "nodes do not run containerd, and take only its registry mirrors and TLS settings");
   }
   for (const [domain, registry] of registries) {
     const nodePath = `${defaultConfigDirs[0]}/${domain === "*" ? "_default" : domain}/hosts.toml`;
     const content = hostsToml(registry, registries);
-    if (content) draft.add("nodeFiles", { nodePath, content }, registry.place);
+    if (content) draft.add("nodeFiles", { nodePath, content }, registry.fieldPath);
   }
 }

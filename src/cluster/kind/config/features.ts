@@ -4,7 +4,7 @@ import { gatesOf } from "../../../api/features/gates.ts";
 import type { GateOverrides } from "../../../api/features/option.ts";
 import { unimplementedGates } from "../../../api/features/table.ts";
 import { missingApis, runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
-import type { Draft } from "./draft.ts";
+import type { SpecDraft } from "./draft.ts";
 import { withFieldPath } from "./field-error.ts";
 import type { KindConfig } from "./types.ts";
 
@@ -13,19 +13,19 @@ const pairs = (map: object): string =>
     .map((pair) => pair.join("="))
     .join();
 
-export function checkGates(given: GateOverrides, { values }: Draft): void {
+export function checkGates(given: GateOverrides, { values }: SpecDraft): void {
   const { nonDefaultGates } = gatesOf({ ...values, featureGates: { ...values.featureGates, ...given } });
   const missing = nonDefaultGates.filter((gate) => given[gate] && unimplementedGates.has(gate));
   if (missing.length > 0) throw new Error(`kubun does not implement ${missing.join(", ")}`);
 }
 
-export async function checkApis(text: string, { values }: Draft): Promise<void> {
+export async function checkApis(text: string, { values }: SpecDraft): Promise<void> {
   const { resourceKinds } = await import("../../../api/kinds/mod.ts");
   const missing = missingApis(runtimeConfig.parse(text), resourceKinds, gatesOf(values));
   if (missing.length > 0) throw new Error(`kubun does not serve ${missing.join(", ")} in Kubernetes ${values.kubernetesVersion}`);
 }
 
-export async function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: Draft): Promise<void> {
+export async function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: SpecDraft): Promise<void> {
   if (pairs(featureGates)) {
     withFieldPath("featureGates", () => checkGates(featureGates, draft));
     draft.set("featureGates", pairs(featureGates), "featureGates");

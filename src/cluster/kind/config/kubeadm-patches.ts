@@ -8,7 +8,7 @@ import { argumentsByName, isArgumentList, type Json, type PatchedDocument } from
 import type { KubeadmPatches } from "./types.ts";
 
 export interface Patch {
-  place: string;
+  fieldPath: string;
   kind: unknown;
   /** A patch without an apiVersion applies to every version. */
   apiVersion: unknown;
@@ -39,10 +39,10 @@ function mergePatch(document: Json, patch: Json): Json {
 /** The patches of a cluster or a node, in the order in which they apply. @param prefix "" or "nodes[1]." */
 export function patchesOf({ kubeadmConfigPatches = [], kubeadmConfigPatchesJSON6902 = [] }: KubeadmPatches, prefix: string): Patch[] {
   const merges = kubeadmConfigPatches.flatMap((text, index) => {
-    const place = `${prefix}kubeadmConfigPatches[${index}]`;
-    return (withFieldPath(place, () => parseDocuments(text, { allowDuplicates: true })) as Json[]).map(
+    const fieldPath = `${prefix}kubeadmConfigPatches[${index}]`;
+    return (withFieldPath(fieldPath, () => parseDocuments(text, { allowDuplicates: true })) as Json[]).map(
       ({ metadata: _, ...patch }): Patch => ({
-        place,
+        fieldPath,
         kind: patch.kind,
         apiVersion: patch.apiVersion,
         apply: (document) => mergePatch(document, patch),
@@ -51,7 +51,7 @@ export function patchesOf({ kubeadmConfigPatches = [], kubeadmConfigPatchesJSON6
   });
   const operations = kubeadmConfigPatchesJSON6902.map(
     ({ group, version, kind, patch = "" }, index): Patch => ({
-      place: `${prefix}kubeadmConfigPatchesJSON6902[${index}]`,
+      fieldPath: `${prefix}kubeadmConfigPatchesJSON6902[${index}]`,
       kind,
       apiVersion: group ? `${group}/${version}` : version,
       apply: (document) => applyJsonPatch(document, parseDocument(patch) ?? []) as Json,
@@ -64,6 +64,6 @@ export function patchesOf({ kubeadmConfigPatches = [], kubeadmConfigPatchesJSON6
 export function applyPatches(document: PatchedDocument, patches: readonly Patch[]): Patch[] {
   const { kind, apiVersion } = document.value;
   const matching = patches.filter((patch) => patch.kind === kind && (!patch.apiVersion || patch.apiVersion === apiVersion));
-  for (const { place, apply } of matching) withFieldPath(place, () => document.update(apply(document.value), place));
+  for (const { fieldPath, apply } of matching) withFieldPath(fieldPath, () => document.update(apply(document.value), fieldPath));
   return matching;
 }

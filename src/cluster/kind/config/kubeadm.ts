@@ -1,7 +1,7 @@
 // Translates what patches change in kubeadm's configuration. Import it lazily: it loads every component's flags.
 import { validateShape } from "../../../api/config/shape.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
-import { managerFlags } from "../../components/controller-manager.ts";
+import { controllerManagerFlags } from "../../components/controller-manager.ts";
 import { kubeletFlags } from "../../components/kubelet.ts";
 import { mapPaths } from "../../components/model/paths.ts";
 import { proxyFlags } from "../../components/proxy.ts";
@@ -9,21 +9,21 @@ import { schedulerFlags } from "../../components/scheduler.ts";
 import { splitPair } from "../../model/setting-values.ts";
 import { argumentsOf, argumentsOfField, translateArgument } from "./arguments.ts";
 import { type ControlPlaneFiles, type ExtraVolume, machinePath } from "./control-plane-files.ts";
-import type { Draft } from "./draft.ts";
+import type { SpecDraft } from "./draft.ts";
 import { withFieldPath } from "./field-error.ts";
 import * as documents from "./kubeadm-documents.ts";
 import { applyPatches, type Patch, patchesOf } from "./kubeadm-patches.ts";
 import { setSubnet } from "./networking.ts";
-import type { Registration } from "./nodes.ts";
-import type { Change, Json, PatchedDocument } from "./patched-document.ts";
+import type { NodeRegistration } from "./nodes.ts";
+import type { FieldChange, Json, PatchedDocument } from "./patched-document.ts";
 import type { KindConfig, NamedNode } from "./types.ts";
 
 /** Translates the fields whose dotted path matches. The first match counts. */
-type Rule = readonly [field: RegExp, translate: (change: Change) => unknown];
+type Rule = readonly [field: RegExp, translate: (change: FieldChange) => unknown];
 
 const controlPlane = {
   apiServer: [apiServerFlags, "apiServerArgs"],
-  controllerManager: [managerFlags, "controllerManagerArgs"],
+  controllerManager: [controllerManagerFlags, "controllerManagerArgs"],
   scheduler: [schedulerFlags, "schedulerArgs"],
 } as const;
 
@@ -43,61 +43,61 @@ const splitList = (value: unknown): string[] =>
     .filter(Boolean);
 
 const ignore =
-  (draft: Draft, why: string) =>
-  ({ place }: Change) =>
-    draft.warn(place, `ignored: ${why}`);
+  (draft: SpecDraft, why: string) =>
+  ({ fieldPath }: FieldChange) =>
+    draft.warn(fieldPath, `ignored: ${why}`);
 
-function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, "volumes">, draft: Draft): Rule[] {
-  async function addArguments(change: Change): Promise<void> {
+function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, "volumes">, draft: SpecDraft): Rule[] {
+  async function addArguments(change: FieldChange): Promise<void> {
     const section = change.path[0] as keyof typeof controlPlane;
     const [flags, key] = controlPlane[section];
     const { extraVolumes } = document.value[section] as Json;
     const volumes = validateShape<ExtraVolume[]>(extraVolumes ?? [], [{ hostPath: "string", mountPath: "string" }], "ignore");
-    for (const written of argumentsOf(change)) {
-      const argument = await translateArgument(flags, written, change.place, draft);
+    for (const rawArgument of argumentsOf(change)) {
+      const argument = await translateArgument(flags, rawArgument, change.fieldPath, draft);
       for (const mapped of mapPaths(flags, argument ? [argument] : [], (path, use) => machinePath(path, use, { ...files, volumes })))
-        draft.add(key, mapped, change.place);
+        draft.add(key, mapped, change.fieldPath);
     }
   }
   return [
     [/^(apiServer|controllerManager|scheduler)\.extraArgs\./, addArguments],
     // extraVolumes need no translation: `addArguments` uses them to resolve file paths in flags.
     [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, () => {}],
-    [/^apiServer\.certSANs$/, ({ value, place }) => draft.add("tlsSans", strings(value).join(), place)],
-    [/^networking\.podSubnet$/, ({ value, place }) => setSubnet(draft, "podCidr", String(value), place)],
-    [/^networking\.serviceSubnet$/, ({ value, place }) => setSubnet(draft, "serviceCidr", String(value), place)],
-    [/^networking\.dnsDomain$/, ({ value, place }) => draft.set("clusterDomain", value, place)],
-    [/^dns\.disabled$/, ({ value, place }) => value === true && draft.add("disable", "dns", place)],
-    [/^proxy\.disabled$/, ({ value, place }) => value === true && draft.add("disable", "kube-proxy", place)],
+    [/^apiServer\.certSANs$/, ({ value, fieldPath }) => draft.add("tlsSans", strings(value).join(), fieldPath)],
+    [/^networking\.podSubnet$/, ({ value, fieldPath }) => setSubnet(draft, "podCidr", String(value), fieldPath)],
+    [/^networking\.serviceSubnet$/, ({ value, fieldPath }) => setSubnet(draft, "serviceCidr", String(value), fieldPath)],
+    [/^networking\.dnsDomain$/, ({ value, fieldPath }) => draft.set("clusterDomain", value, fieldPath)],
+    [/^dns\.disabled$/, ({ value, fieldPath }) => value === true && draft.add("disable", "dns", fieldPath)],
+    [/^proxy\.disabled$/, ({ value, fieldPath }) => value === true && draft.add("disable", "kube-proxy", fieldPath)],
     [/^(dns\.|etcd\.local\.)?image(Repository|Tag)$/, ignore(draft, "the components do not run from images")],
     [/^etcd\.local\./, ignore(draft, "etcd runs in the API server's process with its own settings, and has no metrics port")],
     [/^(clusterName|apiServer\.timeoutForControlPlane)$/, ignore(draft, "kubeadm does not run")],
   ];
 }
 
-function nodeRules(node: Registration, draft: Draft): Rule[] {
-  async function addArguments(change: Change): Promise<void> {
-    for (const written of argumentsOf(change)) {
-      const argument = await translateArgument(kubeletFlags, written, change.place, draft);
+function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
+  async function addArguments(change: FieldChange): Promise<void> {
+    for (const rawArgument of argumentsOf(change)) {
+      const argument = await translateArgument(kubeletFlags, rawArgument, change.fieldPath, draft);
       if (argument) node.kubeletArgs.push(argument);
     }
   }
-  function setLabels({ value, place }: Change): void {
-    if (Object.keys(node.labels).length > 0) draft.warn(place, "replaces the node's labels field, as in kind");
+  function setLabels({ value, fieldPath }: FieldChange): void {
+    if (Object.keys(node.labels).length > 0) draft.warn(fieldPath, "replaces the node's labels field, as in kind");
     node.labels = Object.fromEntries(
       splitList(value)
         .map(splitPair)
         .map(([key, text = ""]) => [key, text]),
     );
   }
-  function setTaints({ value }: Change): void {
+  function setTaints({ value }: FieldChange): void {
     const taints = validateShape<Json[]>(value, [{ key: "string", value: "string", effect: "string" }], "reject");
     node.taints = taints.map(({ key = "", value: text, effect }) => `${key}${text ? `=${text}` : ""}:${effect}`);
   }
-  function skipPhases({ value, place }: Change): void {
+  function skipPhases({ value, fieldPath }: FieldChange): void {
     for (const phase of strings(value)) {
       if (!Object.hasOwn(addonsByPhase, phase)) throw new Error(`${phase} cannot be skipped`);
-      draft.add("disable", addonsByPhase[phase]!.join(), place);
+      draft.add("disable", addonsByPhase[phase]!.join(), fieldPath);
     }
   }
   return [
@@ -111,12 +111,12 @@ function nodeRules(node: Registration, draft: Draft): Rule[] {
   ];
 }
 
-function componentRules(key: "kubeletArgs" | "proxyArgs", draft: Draft): Rule[] {
+function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraft): Rule[] {
   const flags = key === "kubeletArgs" ? kubeletFlags : proxyFlags;
-  async function addArguments(change: Change): Promise<void> {
-    for (const written of await argumentsOfField(flags, change)) {
-      const argument = await translateArgument(flags, written, change.place, draft);
-      if (argument) draft.add(key, argument, change.place);
+  async function addArguments(change: FieldChange): Promise<void> {
+    for (const rawArgument of await argumentsOfField(flags, change)) {
+      const argument = await translateArgument(flags, rawArgument, change.fieldPath, draft);
+      if (argument) draft.add(key, argument, change.fieldPath);
     }
   }
   return [[/^/, addArguments]];
@@ -124,7 +124,7 @@ function componentRules(key: "kubeletArgs" | "proxyArgs", draft: Draft): Rule[] 
 
 async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
   for (const change of changes.filter(({ value }) => value !== undefined))
-    await withFieldPath(change.place, () => {
+    await withFieldPath(change.fieldPath, () => {
       const [, translate] = rules.find(([field]) => field.test(change.path.join("."))) ?? [];
       if (!translate) throw new Error("kubun has no such setting");
       return translate(change);
@@ -133,21 +133,21 @@ async function translateChanges({ changes }: PatchedDocument, rules: readonly Ru
 
 export interface KubeadmContext extends Pick<ControlPlaneFiles, "cwd" | "logDir"> {
   /** The Kubernetes version of the node image, which selects kubeadm's API version. */
-  tagged: string;
+  imageVersion: string;
 }
 
 /** @param nodes in kind, the first node runs `kubeadm init`. The nodes' registrations are modified in place */
 export async function translateKubeadm(
   config: KindConfig,
-  nodes: ReadonlyMap<NamedNode, Registration>,
-  { tagged, ...directories }: KubeadmContext,
-  draft: Draft,
+  nodes: ReadonlyMap<NamedNode, NodeRegistration>,
+  { imageVersion, ...directories }: KubeadmContext,
+  draft: SpecDraft,
 ): Promise<void> {
-  const apiVersion = documents.kubeadmApiVersion(tagged);
+  const apiVersion = documents.kubeadmApiVersion(imageVersion);
   const clusterPatches = patchesOf(config, "");
   const unused = new Set<Patch>(clusterPatches);
   for (const [index, [node, registration]] of [...nodes].entries()) {
-    const nodePatches = patchesOf(node, `${node.place}.`);
+    const nodePatches = patchesOf(node, `${node.fieldPath}.`);
     for (const patch of nodePatches) unused.add(patch);
     const translate = (document: PatchedDocument, rules: readonly Rule[]): Promise<void> => {
       for (const patch of applyPatches(document, [...clusterPatches, ...nodePatches])) unused.delete(patch);
@@ -161,6 +161,6 @@ export async function translateKubeadm(
     await translate(documents.kubeletConfiguration(), componentRules("kubeletArgs", draft));
     await translate(documents.proxyConfiguration(), componentRules("proxyArgs", draft));
   }
-  for (const { place, kind = "document without a kind", apiVersion: version } of unused)
-    draft.warn(place, `ignored, as in kind: no ${kind}${version ? ` of ${version}` : ""} is used here`);
+  for (const { fieldPath, kind = "document without a kind", apiVersion: version } of unused)
+    draft.warn(fieldPath, `ignored, as in kind: no ${kind}${version ? ` of ${version}` : ""} is used here`);
 }

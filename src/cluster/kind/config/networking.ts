@@ -1,34 +1,34 @@
 // Translates `networking`.
 import { isIPv6 } from "node:net";
 import { choice } from "../../../api/options/option.ts";
-import { defaultNetworks, defaultNetworksV6 } from "../../model/network-settings.ts";
-import type { Draft } from "./draft.ts";
+import { defaultCidrs, defaultCidrsV6 } from "../../model/network-settings.ts";
+import type { SpecDraft } from "./draft.ts";
 import { FieldError, withFieldPath } from "./field-error.ts";
 import type { KindNetworking } from "./types.ts";
 
-const defaultNetworksV4 = { ...defaultNetworks, serviceCidr: "10.96.0.0/16" };
+const defaultNetworksV4 = { ...defaultCidrs, serviceCidr: "10.96.0.0/16" };
 
 const ipFamily = choice(["ipv4", "ipv6", "dual"], "ipv4", "");
 const proxyMode = choice(["iptables", "nftables", "ipvs", "none"], "iptables", "");
 
-export function setSubnet(draft: Draft, key: "podCidr" | "serviceCidr", subnet: string, place: string): void {
-  if (/:.*,/.test(subnet)) throw new FieldError(place, "IPv4 is the primary family of a dual-stack cluster: put its CIDR first");
-  draft.set(key, subnet, place);
+export function setSubnet(draft: SpecDraft, key: "podCidr" | "serviceCidr", subnet: string, fieldPath: string): void {
+  if (/:.*,/.test(subnet)) throw new FieldError(fieldPath, "IPv4 is the primary family of a dual-stack cluster: put its CIDR first");
+  draft.set(key, subnet, fieldPath);
 }
 
-export function setProxyMode(draft: Draft, text: string, place: string): void {
-  const mode = withFieldPath(place, () => proxyMode.parse(text));
-  if (mode === "none") draft.add("disable", "kube-proxy", place);
-  else if (mode !== "nftables") draft.warn(place, `kube-proxy uses nftables, not ${mode}`);
+export function setProxyMode(draft: SpecDraft, text: string, fieldPath: string): void {
+  const mode = withFieldPath(fieldPath, () => proxyMode.parse(text));
+  if (mode === "none") draft.add("disable", "kube-proxy", fieldPath);
+  else if (mode !== "nftables") draft.warn(fieldPath, `kube-proxy uses nftables, not ${mode}`);
 }
 
-function translateSubnets(networking: KindNetworking, draft: Draft): void {
+function translateSubnets(networking: KindNetworking, draft: SpecDraft): void {
   const family = withFieldPath("networking.ipFamily", () => ipFamily.parse(networking.ipFamily || ipFamily.fallback));
   for (const [key, field] of [
     ["podCidr", "podSubnet"],
     ["serviceCidr", "serviceSubnet"],
   ] as const) {
-    const [ipv4, ipv6] = [defaultNetworksV4[key], defaultNetworksV6[key]];
+    const [ipv4, ipv6] = [defaultNetworksV4[key], defaultCidrsV6[key]];
     const subnet = networking[field] || { ipv4, ipv6, dual: `${ipv4},${ipv6}` }[family];
     if (family !== "dual" && (subnet.includes(",") || isIPv6(subnet.split("/")[0]!) !== (family === "ipv6")))
       throw new FieldError(`networking.${field}`, `must be one CIDR of the ipFamily ${family}`);
@@ -36,7 +36,7 @@ function translateSubnets(networking: KindNetworking, draft: Draft): void {
   }
 }
 
-export function translateNetworking(networking: KindNetworking, draft: Draft): void {
+export function translateNetworking(networking: KindNetworking, draft: SpecDraft): void {
   const { apiServerAddress, apiServerPort, disableDefaultCNI, kubeProxyMode, dnsSearch } = networking;
   translateSubnets(networking, draft);
   if (apiServerPort && apiServerPort !== -1) draft.set("port", apiServerPort, "networking.apiServerPort");

@@ -2,12 +2,12 @@ import { deepEqual, isObject } from "../../../api/equal.ts";
 
 export type Json = Record<string, unknown>;
 
-export interface Change {
+export interface FieldChange {
   path: readonly string[];
   /** Undefined if a patch has removed it. */
   value: unknown;
   /** The patch and the field: "kubeadmConfigPatches[0]: apiServer.certSANs". */
-  place: string;
+  fieldPath: string;
 }
 
 export const isArgumentList = (field: string | undefined): boolean => field === "extraArgs" || field === "kubeletExtraArgs";
@@ -28,7 +28,7 @@ function* leaves(value: unknown, depth: number, path: readonly string[] = []): G
 
 /** A configuration that kind generates. It records which patch last changed each field, so that only patched fields are translated. */
 export class PatchedDocument {
-  readonly #changes = new Map<string, Change>();
+  readonly #changes = new Map<string, FieldChange>();
   readonly #depth: number;
   #value: Json;
 
@@ -42,15 +42,15 @@ export class PatchedDocument {
     return this.#value;
   }
 
-  get changes(): Change[] {
+  get changes(): FieldChange[] {
     return [...this.#changes.values()];
   }
 
-  update(patched: Json, patchPlace: string): void {
+  update(patched: Json, patchPath: string): void {
     const [before, after] = [new Map(leaves(this.#value, this.#depth)), new Map(leaves(patched, this.#depth))];
     for (const key of new Set([...before.keys(), ...after.keys()])) {
       const [path, value] = [JSON.parse(key) as string[], after.get(key)];
-      if (!deepEqual(before.get(key), value)) this.#changes.set(key, { path, value, place: `${patchPlace}: ${path.join(".")}` });
+      if (!deepEqual(before.get(key), value)) this.#changes.set(key, { path, value, fieldPath: `${patchPath}: ${path.join(".")}` });
     }
     this.#value = patched;
   }

@@ -53,7 +53,7 @@ describe("nodes", () => {
     ["kindest/node:v1.22.2", "1.35", 1],
     ["kindest/node@sha256:ab", "1.35", 1],
   ] as const)("with the substitute 1.35, %s runs as %s", async (image, version, count) => {
-    const { values, warnings } = await translated("", { image, substitute: "1.35" });
+    const { values, warnings } = await translated("", { image, fallbackVersion: "1.35" });
     expect([values.kubernetesVersion, warnings.length]).toEqual([version, count]);
   });
 });
@@ -80,7 +80,7 @@ describe("kubeadm patches", () => {
     ["1.35", 3],
     ["1.36", 4],
   ])("only those for the kubeadm of %s apply, in order", async (version, threshold) => {
-    const { values } = await translated(byVersion, { image: `kindest/node:v${version}.0`, substitute: "1.37" });
+    const { values } = await translated(byVersion, { image: `kindest/node:v${version}.0`, fallbackVersion: "1.37" });
     expect(values.controllerManagerArgs).toEqual([`terminated-pod-gc-threshold=${threshold}`, "node-monitor-grace-period=9s"]);
   });
 

@@ -1,11 +1,11 @@
 // Translates kind's configuration to the settings of a cluster. It does no I/O.
 import type { KubernetesVersion } from "../../../api/version.ts";
 import type { SettingKey, SpecValues } from "../../model/spec.ts";
-import { Draft } from "./draft.ts";
+import { SpecDraft } from "./draft.ts";
 import { translateFeatures } from "./features.ts";
 import { versionOfImages } from "./image.ts";
 import { translateNetworking } from "./networking.ts";
-import { namedNodes, type Registration, translateMount, translatePortMapping, withRole } from "./nodes.ts";
+import { type NodeRegistration, namedNodes, translateMount, translatePortMapping, withRole } from "./nodes.ts";
 import type { KindConfig, KubeadmPatches, NamedNode } from "./types.ts";
 
 export interface TranslateOptions {
@@ -14,7 +14,7 @@ export interface TranslateOptions {
   /** Replaces the image of every node. */
   image?: string | undefined;
   /** The Kubernetes version to run if no image is given, or if kubun does not support the image's version. */
-  substitute?: KubernetesVersion | undefined;
+  fallbackVersion?: KubernetesVersion | undefined;
   /** The base of relative paths. */
   cwd: string;
   /** The directory for audit logs that kind would write inside its node container. If unset, such a log path is an error. */
@@ -24,7 +24,7 @@ export interface TranslateOptions {
 export interface Translation {
   values: SpecValues;
   /** Maps each setting to the fields of kind's file that it comes from, so that startup errors can name those fields. */
-  places: ReadonlyMap<SettingKey, string>;
+  fieldPaths: ReadonlyMap<SettingKey, string>;
   warnings: readonly string[];
 }
 
@@ -40,35 +40,35 @@ const kindDefaults: SpecValues = {
 const hasKubeadmPatches = (owner: KubeadmPatches): boolean =>
   Boolean(owner.kubeadmConfigPatches?.length || owner.kubeadmConfigPatchesJSON6902?.length);
 
-function translateNodes(config: KindConfig, nodes: ReadonlyMap<NamedNode, Registration>, cwd: string, draft: Draft): void {
+function translateNodes(config: KindConfig, nodes: ReadonlyMap<NamedNode, NodeRegistration>, cwd: string, draft: SpecDraft): void {
   draft.set("nodes", nodes.size, "nodes");
   draft.set("controlPlanes", [...nodes.keys()].filter(({ role }) => role !== "worker").length, "nodes: the number of control planes");
   const anyAddress = config.networking?.ipFamily === "ipv6" ? "::" : "0.0.0.0";
-  for (const [{ place, role, extraMounts = [], extraPortMappings = [] }, node] of nodes) {
-    for (const [i, mount] of extraMounts.entries()) translateMount(mount, node, `${place}.extraMounts[${i}]`, cwd, draft);
+  for (const [{ fieldPath, role, extraMounts = [], extraPortMappings = [] }, node] of nodes) {
+    for (const [i, mount] of extraMounts.entries()) translateMount(mount, node, `${fieldPath}.extraMounts[${i}]`, cwd, draft);
     for (const [i, mapping] of extraPortMappings.entries())
-      translatePortMapping(mapping, node.name, `${place}.extraPortMappings[${i}]`, anyAddress, draft);
-    draft.add("perNode", withRole(node, role, nodes.size === 1), place);
+      translatePortMapping(mapping, node.name, `${fieldPath}.extraPortMappings[${i}]`, anyAddress, draft);
+    draft.add("perNode", withRole(node, role, nodes.size === 1), fieldPath);
   }
 }
 
 /** @throws FieldError for a setting that is invalid or has no equivalent */
-export async function translate(config: KindConfig, { name, image, substitute, cwd, logDir }: TranslateOptions): Promise<Translation> {
-  const draft = new Draft(kindDefaults);
+export async function translate(config: KindConfig, { name, image, fallbackVersion, cwd, logDir }: TranslateOptions): Promise<Translation> {
+  const draft = new SpecDraft(kindDefaults);
   const named = namedNodes(config, name);
-  const ownImages = named.flatMap((node) => (node.image ? { image: node.image, place: `${node.place}.image` } : []));
-  const { version, tagged } = versionOfImages(image ? [{ image, place: "--image" }] : ownImages, substitute, draft.warn);
+  const ownImages = named.flatMap((node) => (node.image ? { image: node.image, fieldPath: `${node.fieldPath}.image` } : []));
+  const { version, imageVersion } = versionOfImages(image ? [{ image, fieldPath: "--image" }] : ownImages, fallbackVersion, draft.warn);
   draft.values.kubernetesVersion = version;
   await translateFeatures(config, draft);
   translateNetworking(config.networking ?? {}, draft);
-  const nodes = new Map<NamedNode, Registration>(
+  const nodes = new Map<NamedNode, NodeRegistration>(
     named.map((node) => [node, { name: node.name, labels: { ...node.labels }, kubeletArgs: [] }]),
   );
   if ([config, ...named].some(hasKubeadmPatches))
-    await (await import("./kubeadm.ts")).translateKubeadm(config, nodes, { tagged, cwd, logDir }, draft);
+    await (await import("./kubeadm.ts")).translateKubeadm(config, nodes, { imageVersion, cwd, logDir }, draft);
   if (config.containerdConfigPatches || config.containerdConfigPatchesJSON6902)
     (await import("./containerd.ts")).translateContainerd(config, draft);
   translateNodes(config, nodes, cwd, draft);
-  const places = new Map(draft.sources.entries().map(([key, sources]) => [key, [...new Set(sources)].join(" or ")]));
-  return { values: draft.values, places, warnings: [...draft.warnings] };
+  const fieldPaths = new Map(draft.sources.entries().map(([key, sources]) => [key, [...new Set(sources)].join(" or ")]));
+  return { values: draft.values, fieldPaths, warnings: [...draft.warnings] };
 }

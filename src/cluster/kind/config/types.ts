@@ -55,5 +55,5 @@ export interface NamedNode extends KindNode {
   name: string;
   role: "control-plane" | "worker";
   /** The node's field path in kind's file, such as "nodes[2]". */
-  place: string;
+  fieldPath: string;
 }

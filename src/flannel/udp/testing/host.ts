@@ -12,8 +12,8 @@ const leases = [1, 2].map((i): Lease => {
 const { external, ip, netns } = new TestHost(network, Number(n), 0);
 const config = dualStack({ type: "udp" as const, port: 8285 });
 const backend = new Udp({ config, external, ip, namespace: netns, offload: offload as Offload });
-await backend.join(leases[Number(n) - 1]!);
-await backend.apply(leases.filter((_, i) => i !== Number(n) - 1));
+await backend.configure(leases[Number(n) - 1]!);
+await backend.syncPeers(leases.filter((_, i) => i !== Number(n) - 1));
 console.log("ready");
 for await (const _ of Bun.stdin.stream());
 await backend.stop();

@@ -28,10 +28,10 @@ export interface Packet {
   content: Uint8Array;
 }
 
-const transportCheck = (protocol: number) => (protocol === TCP ? 16 : protocol === UDP ? 6 : -1);
+const checksumOffsetOf = (protocol: number) => (protocol === TCP ? 16 : protocol === UDP ? 6 : -1);
 
 /** The packet's bytes. @param partial leave the transport's checksum to the device */
-export function build(p: Packet, partial = false): Buffer {
+export function buildPacket(p: Packet, partial = false): Buffer {
   const header = p.v6 ? 40 : 20 + p.options * 4;
   const bytes = Buffer.alloc(header + p.content.length, 1);
   bytes.set(p.content, header);
@@ -42,12 +42,12 @@ export function build(p: Packet, partial = false): Buffer {
     bytes.set([p.hops, p.protocol, 0, 0, ...p.source, ...p.destination], 8);
     bytes.writeUInt16BE(checksum(bytes.subarray(0, header)), 10);
   }
-  const check = transportCheck(p.protocol);
-  if (check >= 0 && p.content.length >= check + 2) {
-    bytes.writeUInt16BE(0, header + check);
+  const checksumOffset = checksumOffsetOf(p.protocol);
+  if (checksumOffset >= 0 && p.content.length >= checksumOffset + 2) {
+    bytes.writeUInt16BE(0, header + checksumOffset);
     const pseudo = Buffer.concat([p.source, p.destination, Buffer.of(0, p.protocol, p.content.length >> 8, p.content.length & 255)]);
-    const right = partial ? checksum(pseudo) ^ 0xffff : checksum(pseudo, bytes.subarray(header));
-    bytes.writeUInt16BE(right || (partial ? 0 : 0xffff), header + check);
+    const transportChecksum = partial ? checksum(pseudo) ^ 0xffff : checksum(pseudo, bytes.subarray(header));
+    bytes.writeUInt16BE(transportChecksum || (partial ? 0 : 0xffff), header + checksumOffset);
   }
   return bytes;
 }
@@ -110,11 +110,11 @@ const content = fc
     };
   });
 
-const ip = fc.boolean().chain((six) =>
+const ip = fc.boolean().chain((isV6) =>
   fc.record({
-    v6: fc.constant(six),
-    source: six ? v6 : v4,
-    destination: six ? v6 : v4,
+    v6: fc.constant(isV6),
+    source: isV6 ? v6 : v4,
+    destination: isV6 ? v6 : v4,
     hops: fc.constantFrom(0, 1, 2, 64, 64, 64, 255),
     fragment: fc.constantFrom(0x4000, 0x4000, 0x4000, 0, 0x2000, 0x0010, 0x8000),
     id: fc.constantFrom(0, 1, 0xffff),
@@ -137,16 +137,16 @@ function corrupted(bytes: Buffer, damage: { bytes: [number, number][]; length: n
   for (const [at, value] of damage?.bytes ?? []) if (at < bytes.length) bytes[at] = value;
   return damage?.length === undefined ? bytes : bytes.subarray(0, damage.length);
 }
-const occasionalCorruption = rarely(5).chain((yes) => (yes ? corruption : fc.constant(undefined)));
+const occasionalCorruption = rarely(5).chain((isCorrupted) => (isCorrupted ? corruption : fc.constant(undefined)));
 
-export interface ReadPacket {
+export interface TunRead {
   /** The virtio-net header; left out where the device has none. */
   virtio: Buffer;
   packet: Buffer;
 }
 
 /** A read from the TUN device. */
-export const readPacket: fc.Arbitrary<ReadPacket> = fc
+export const arbitraryTunRead: fc.Arbitrary<TunRead> = fc
   .record({
     packet: packets,
     corruption: occasionalCorruption,
@@ -156,12 +156,12 @@ export const readPacket: fc.Arbitrary<ReadPacket> = fc
   })
   .map(({ packet: p, corruption, virtioCorruption, segment, size }) => {
     const transport = p.v6 ? 40 : 20 + p.options * 4;
-    const check = transportCheck(p.protocol);
+    const checksumOffset = checksumOffsetOf(p.protocol);
     const virtio = Buffer.alloc(L.HEADER_BYTES);
-    if (check >= 0) {
+    if (checksumOffset >= 0) {
       virtio[0] = 1;
       virtio.writeUInt16LE(transport, 6);
-      virtio.writeUInt16LE(check, 8);
+      virtio.writeUInt16LE(checksumOffset, 8);
       if (segment) {
         virtio[1] = p.protocol === UDP ? 5 : p.v6 ? 4 : 1;
         virtio.writeUInt16LE(size, 4);
@@ -169,7 +169,7 @@ export const readPacket: fc.Arbitrary<ReadPacket> = fc
     }
     return {
       virtio: corrupted(virtio, virtioCorruption && { ...virtioCorruption, length: undefined }),
-      packet: corrupted(build(p, check >= 0), corruption),
+      packet: corrupted(buildPacket(p, checksumOffset >= 0), corruption),
     };
   });
 
@@ -183,7 +183,7 @@ const bytesAt = (memory: WebAssembly.Memory, iovecs: number, count: number) => {
   return Buffer.concat(parts);
 };
 
-export interface Sent {
+export interface SentMessage {
   /** The last byte of the host's address. */
   host: number;
   /** The GSO segment size, or 0 for a single datagram. */
@@ -191,7 +191,7 @@ export interface Sent {
   bytes: Buffer;
 }
 
-function sentMessages(memory: WebAssembly.Memory, count: number): Sent[] {
+function sentMessages(memory: WebAssembly.Memory, count: number): SentMessage[] {
   const view = new DataView(memory.buffer);
   const origin = view.getBigUint64(L.ORIGIN, true);
   const pointer = (at: number) => Number(view.getBigUint64(at, true) - origin);
@@ -206,7 +206,7 @@ function sentMessages(memory: WebAssembly.Memory, count: number): Sent[] {
   });
 }
 
-const written = (memory: WebAssembly.Memory, area: number, count: number): Buffer[] => {
+const deviceWrites = (memory: WebAssembly.Memory, area: number, count: number): Buffer[] => {
   const view = new DataView(memory.buffer);
   return Array.from({ length: count }, (_, i) => {
     const record = area + L.WRITES + i * L.WRITE_BYTES;
@@ -215,34 +215,34 @@ const written = (memory: WebAssembly.Memory, area: number, count: number): Buffe
 };
 
 /** Feeds the reads to a kernel, and returns its messages and ICMP errors. */
-export function sentBy(
+export function runSendPath(
   memory: WebAssembly.Memory,
   kernel: KernelTwin,
   offload: number,
-  reads: readonly ReadPacket[],
-): { sent: Sent[]; icmpErrors: Buffer[] } {
-  const [sent, icmpErrors]: [Sent[], Buffer[]] = [[], []];
-  const left = [...reads];
-  for (let again = true; again || left.length > 0; ) {
+  reads: readonly TunRead[],
+): { sent: SentMessage[]; icmpErrors: Buffer[] } {
+  const [sent, icmpErrors]: [SentMessage[], Buffer[]] = [[], []];
+  const remaining = [...reads];
+  for (let willReadMore = true; willReadMore || remaining.length > 0; ) {
     let at = L.FIRST_OUT;
-    while (at !== 0 && left.length > 0) {
-      const { virtio, packet } = left.shift()!;
+    while (at !== 0 && remaining.length > 0) {
+      const { virtio, packet } = remaining.shift()!;
       const bytes = (offload & L.OFFLOAD_HEADER) !== 0 ? Buffer.concat([virtio, packet]) : packet;
       new Uint8Array(memory.buffer).set(bytes, at);
       at = kernel.takeOut(at, bytes.length);
     }
-    again = at === 0;
+    willReadMore = at === 0;
     let more: number;
     do {
-      sent.push(...sentMessages(memory, kernel.messagesOut(again ? 1 : 0)));
+      sent.push(...sentMessages(memory, kernel.messagesOut(willReadMore ? 1 : 0)));
       more = kernel.moreOut();
     } while (more === L.MORE_MESSAGES);
-    if (more === L.ONLY_ICMP_ERRORS) icmpErrors.push(...written(memory, L.AREA_OUT, kernel.icmpErrorsOut()));
+    if (more === L.ONLY_ICMP_ERRORS) icmpErrors.push(...deviceWrites(memory, L.AREA_OUT, kernel.icmpErrorsOut()));
   }
   return { sent, icmpErrors };
 }
 
-export interface Received {
+export interface ReceivedMessage {
   /** The last byte of the datagram's source IP address. */
   host: number;
   /** The GRO segment size, if Linux coalesced several datagrams. */
@@ -265,14 +265,14 @@ const flows = fc
           { weight: 1, arbitrary: fc.constantFrom(0x11, 0x12, 0x50, 0x90) },
         ),
         jump: rarely(20),
-        corruption: rarely(20).chain((yes) => (yes ? corruption : fc.constant(undefined))),
+        corruption: rarely(20).chain((isCorrupted) => (isCorrupted ? corruption : fc.constant(undefined))),
         fragment: fc.oneof({ weight: 15, arbitrary: fc.constant(0x4000) }, { weight: 1, arbitrary: fc.constantFrom(0, 0x2000) }),
       }),
       { minLength: 1, maxLength: 24 },
     ),
   })
-  .map(({ protocol, v6: six, steps }) => {
-    const address = (n: number) => Uint8Array.from(six ? [0xfd, 9, 0, 0, 0, 0, 0, n, 0, 0, 0, 0, 0, 0, 0, 2] : [10, 9, n, 2]);
+  .map(({ protocol, v6: isV6, steps }) => {
+    const address = (n: number) => Uint8Array.from(isV6 ? [0xfd, 9, 0, 0, 0, 0, 0, n, 0, 0, 0, 0, 0, 0, 0, 2] : [10, 9, n, 2]);
     const sequences = new Map<number, number>();
     return steps.map((s, i) => {
       const sequence = (sequences.get(s.port) ?? 2 ** 32 - 150) + (s.jump ? 1 : 0);
@@ -280,7 +280,7 @@ const flows = fc
       const data = payload(s.length, i);
       const content = protocol === TCP ? tcp(s.port, sequence, s.flags, data, 3) : udp(s.port, data);
       const p = {
-        v6: six,
+        v6: isV6,
         source: address(2),
         destination: address(1),
         protocol,
@@ -290,16 +290,16 @@ const flows = fc
         options: 0,
         content,
       };
-      return corrupted(build(p), s.corruption);
+      return corrupted(buildPacket(p), s.corruption);
     });
   });
 
 /** The result of one recvmmsg. */
-export const received: fc.Arbitrary<Received[]> = fc.array(
+export const arbitraryReceiveBatch: fc.Arbitrary<ReceivedMessage[]> = fc.array(
   fc.oneof(
     fc.record({
       host: fc.constantFrom(2, 2, 2, 3, 9),
-      bytes: fc.tuple(packets, occasionalCorruption).map(([p, damage]) => corrupted(build(p), damage)),
+      bytes: fc.tuple(packets, occasionalCorruption).map(([p, damage]) => corrupted(buildPacket(p), damage)),
       truncated: rarely(20),
     }),
     // As with UDP GRO, all datagrams have the same size, except that the last may be shorter.
@@ -315,7 +315,7 @@ export const received: fc.Arbitrary<Received[]> = fc.array(
 );
 
 /** Returns what a kernel writes to the device when these datagrams arrive in one call. */
-export function writtenBy(memory: WebAssembly.Memory, kernel: KernelTwin, datagrams: readonly Received[]): Buffer[] {
+export function runReceivePath(memory: WebAssembly.Memory, kernel: KernelTwin, datagrams: readonly ReceivedMessage[]): Buffer[] {
   const view = new DataView(memory.buffer);
   for (const [i, { host, size, truncated, bytes }] of datagrams.entries()) {
     const message = L.AREA_IN + L.MESSAGES + i * L.MESSAGE_BYTES;
@@ -330,5 +330,5 @@ export function writtenBy(memory: WebAssembly.Memory, kernel: KernelTwin, datagr
     view.setUint32(control + 12, 104, true);
     view.setInt32(control + 16, size ?? 0, true);
   }
-  return written(memory, L.AREA_IN, kernel.takeIn(datagrams.length));
+  return deviceWrites(memory, L.AREA_IN, kernel.takeIn(datagrams.length));
 }

@@ -3,11 +3,11 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { pods, resource, resourceClaims } from "../../../client/resources.ts";
 import { DRIVER, testDriver } from "../device-driver.ts";
 import { container, eventually } from "../node.ts";
-import type { Subject } from "./subject.ts";
+import type { KubeletFixture } from "./subject.ts";
 
 const CDI_FILE = `/var/run/cdi/${DRIVER}.json`;
 
-export function claimTests(subject: () => Subject): void {
+export function claimTests(subject: () => KubeletFixture): void {
   test("a container starts with its claim's devices, which are unprepared after it terminates", async () => {
     const { node } = subject();
     mkdirSync("/var/run/cdi", { recursive: true });
@@ -33,7 +33,7 @@ export function claimTests(subject: () => Subject): void {
       }
       expect(driver.calls).toEqual(["prepare card"]);
       await node.delete("claims");
-      await node.gone("claims");
+      await node.waitForDeletion("claims");
       await eventually("its end", () => driver.calls.includes("unprepare card") || undefined);
     } finally {
       await driver.stop();
@@ -62,7 +62,7 @@ export function claimTests(subject: () => Subject): void {
     // No CDI spec describes the device, so the container must not start.
     await node.until(name, "asks for its device", (p) => container(p)?.state?.waiting?.message?.includes("CDI"));
     await node.delete(name);
-    await node.gone(name);
+    await node.waitForDeletion(name);
     expect(driver.calls).toEqual([`prepare ${name}`, `unprepare ${name}`]);
   });
 }

@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { container, eventually } from "../node.ts";
-import type { Subject } from "./subject.ts";
+import type { KubeletFixture } from "./subject.ts";
 
-export function containerTests(subject: () => Subject): void {
+export function containerTests(subject: () => KubeletFixture): void {
   test("gives a container its environment, volumes, names and address", async () => {
     const { node, runtime } = subject();
     await node.configMap("config", { key: "from map", "file.txt": "map file" });
@@ -63,7 +63,7 @@ export function containerTests(subject: () => Subject): void {
       },
       { labels: { app: "full" } },
     );
-    const pod = await node.ended("full");
+    const pod = await node.waitForCompletion("full");
     const ip = pod.status!.podIP!;
     expect((await node.logs("full")).split("\n")).toEqual([
       `env from map from secret full ${ip} 250 <full> from map`,
@@ -85,14 +85,14 @@ export function containerTests(subject: () => Subject): void {
     expect(pod.status).toMatchObject({ phase: "Succeeded", qosClass: "Guaranteed" });
     expect(container(pod).state?.terminated).toMatchObject({ exitCode: 0, reason: "Completed", message: "last words\n" });
     await node.delete("full");
-    await node.gone("full");
+    await node.waitForDeletion("full");
   });
 
   test("keeps a container within the limit of its pod", async () => {
     const { node } = subject();
     const limit = "cat /sys/fs/cgroup/memory/memory.limit_in_bytes /sys/fs/cgroup/memory.max 2>/dev/null; true";
     await node.run("whole", limit, {}, { restartPolicy: "Never", resources: { limits: { memory: "64Mi" } } });
-    expect((await node.ended("whole")).status).toMatchObject({ phase: "Succeeded", qosClass: "Burstable" });
+    expect((await node.waitForCompletion("whole")).status).toMatchObject({ phase: "Succeeded", qosClass: "Burstable" });
     expect(await node.logs("whole")).toBe(`${64 * 2 ** 20}\n`);
     await node.delete("whole");
   });
@@ -114,7 +114,7 @@ export function containerTests(subject: () => Subject): void {
         })),
       },
     );
-    const pod = await node.ended("inits");
+    const pod = await node.waitForCompletion("inits");
     expect(await node.logs("inits")).toBe("one\ntwo\n");
     expect(pod.status?.initContainerStatuses?.map((s) => s.state?.terminated?.reason)).toEqual(["Completed", "Completed"]);
     await node.delete("inits");
@@ -138,11 +138,11 @@ export function containerTests(subject: () => Subject): void {
         terminationGracePeriodSeconds: 5,
       },
     );
-    const pod = await node.ready("beside");
+    const pod = await node.waitForReady("beside");
     expect(container(pod, "side")).toMatchObject({ ready: true, started: true });
     await eventually("main is up", () => readFileSync(join(runtime.dir, "sidecar/log"), "utf8").includes("main up") || undefined);
     await node.delete("beside");
-    await node.gone("beside");
+    await node.waitForDeletion("beside");
     expect(readFileSync(join(runtime.dir, "sidecar/log"), "utf8").split("\n")).toEqual([
       "side up",
       "init",
@@ -156,7 +156,7 @@ export function containerTests(subject: () => Subject): void {
   test("runs a pod on the host's network, with the node's addresses", async () => {
     const { node } = subject();
     await node.run("host", "hostname; cat /etc/resolv.conf", {}, { hostNetwork: true, restartPolicy: "Never" });
-    const pod = await node.ended("host");
+    const pod = await node.waitForCompletion("host");
     expect([pod.status?.podIP, pod.status?.hostIP]).toEqual(["127.0.0.1", "127.0.0.1"]);
     expect((await node.logs("host")).split("\n")[0]).toBe(hostname());
     await node.delete("host");

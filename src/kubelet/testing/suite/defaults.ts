@@ -7,9 +7,9 @@ import { cgroupDir, cgroups } from "../../../platform/linux/cgroup.ts";
 import { limitFiles } from "../../../platform/linux/cgroup-limits.ts";
 import { qosCgroup } from "../../model/cgroup-names.ts";
 import { container, eventually } from "../node.ts";
-import type { Subject } from "./subject.ts";
+import type { KubeletFixture } from "./subject.ts";
 
-export function defaultsTests(subject: () => Subject): void {
+export function defaultsTests(subject: () => KubeletFixture): void {
   test("gives a pod low ports, ping, sysctls of eth0, and resolv.conf inside a volume at /etc", async () => {
     const { node } = subject();
     const script = [
@@ -31,7 +31,7 @@ export function defaultsTests(subject: () => Subject): void {
         securityContext: { sysctls: [{ name: "net.ipv4.conf.eth0.arp_ignore", value: "1" }] },
       },
     );
-    await node.ended("defaults");
+    await node.waitForCompletion("defaults");
     expect(await node.logs("defaults")).toBe("listens\n0\t2147483647\n1\n1\nsame network\n");
     await eventually("an event about SELinux", async () =>
       (await node.events("defaults")).some((e) => e.startsWith("SELinuxOptionsIgnored")),
@@ -49,7 +49,7 @@ export function defaultsTests(subject: () => Subject): void {
       );
     const resources = (cpu: string) => ({ requests: { cpu }, limits: { cpu } });
     await node.run("weighed", "sleep 600", { resources: resources("250m") });
-    await node.ready("weighed");
+    await node.waitForReady("weighed");
     await waitForCpuShares("BestEffort", 2);
     await waitForCpuShares("Burstable", 256);
 

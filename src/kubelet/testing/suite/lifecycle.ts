@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { pods } from "../../../client/resources.ts";
 import { dialPortForward } from "../../../rpc/remotecommand/mod.ts";
 import { container, eventually } from "../node.ts";
-import { FOREVER, type Subject } from "./subject.ts";
+import { FOREVER, type KubeletFixture } from "./subject.ts";
 
-export function lifecycleTests(subject: () => Subject): void {
+export function lifecycleTests(subject: () => KubeletFixture): void {
   test("restarts an exited container with backoff, and keeps the previous log", async () => {
     const { node } = subject();
     await node.run("crash", "echo run; echo oh no > /dev/termination-log; exit 3");
@@ -19,7 +19,7 @@ export function lifecycleTests(subject: () => Subject): void {
     expect(pod.status?.phase).toBe("Running");
     expect(await node.logs("crash", "?previous=true")).toBe("run\n");
     await node.delete("crash");
-    await node.gone("crash");
+    await node.waitForDeletion("crash");
   });
 
   test("runs the preStop hook, sends the stop signal, then deletes the pod", async () => {
@@ -36,12 +36,12 @@ export function lifecycleTests(subject: () => Subject): void {
       },
       { terminationGracePeriodSeconds: 30 },
     );
-    await node.ready("hooked");
+    await node.waitForReady("hooked");
     // Wait for the postStart hook's output first, because deleting the pod would interrupt the hook.
     await eventually("the hook has written", async () => (await node.logs("hooked")) === "post\n" || undefined);
     const log = (await node.get("/containerLogs/default/hooked/c?follow=true")).text();
     await node.delete("hooked");
-    await node.gone("hooked");
+    await node.waitForDeletion("hooked");
     expect(await log).toBe("post\npre\nterm\n");
     expect(await node.events("hooked")).toContain("Killing: Stopping container c");
     expect(existsSync(join(node.rootDir, "pods", "hooked"))).toBe(false);
@@ -50,10 +50,10 @@ export function lifecycleTests(subject: () => Subject): void {
   test("lets a program save its work, though its deletion gives it only a second", async () => {
     const { node } = subject();
     await node.run("saver", "trap 'sleep 1.3; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done");
-    await node.ready("saver");
+    await node.waitForReady("saver");
     const log = (await node.get("/containerLogs/default/saver/c?follow=true")).text();
     await node.api.delete({ ...pods, namespace: "default", name: "saver" }, { gracePeriodSeconds: 1 });
-    await node.gone("saver");
+    await node.waitForDeletion("saver");
     expect(await log).toBe("up\nsaved\n");
   });
 
@@ -76,7 +76,7 @@ export function lifecycleTests(subject: () => Subject): void {
       ports: [{ name: "http", containerPort: 8080 }],
       readinessProbe: { httpGet: { path: "/", port: "http" }, periodSeconds: 300, timeoutSeconds: 20 },
     });
-    await node.ready("web");
+    await node.waitForReady("web");
     const forward = await dialPortForward({ url: node.url("/portForward/default/web"), tls: await node.clientTls(), method: "POST" });
     const connection = await forward.connect(8080);
     connection.write(Buffer.from("GET / HTTP/1.0\r\n\r\n"));
@@ -98,7 +98,7 @@ export function lifecycleTests(subject: () => Subject): void {
     await eventually("the kill", async () => (await node.events("stubborn")).some((e) => e.startsWith("Killing")) || undefined);
     const began = Date.now();
     await node.api.delete({ ...pods, namespace: "default", name: "stubborn" }, { gracePeriodSeconds: 1 });
-    await node.gone("stubborn");
+    await node.waitForDeletion("stubborn");
     expect(Date.now() - began).toBeLessThan(25_000);
   });
 
@@ -106,7 +106,7 @@ export function lifecycleTests(subject: () => Subject): void {
     const { node } = subject();
     const slow = "trap 'sleep 1; exit 0' TERM; while :; do sleep 0.1; done";
     await node.run("late", slow, {}, { activeDeadlineSeconds: 1, terminationGracePeriodSeconds: 10 });
-    const pod = await node.ended("late");
+    const pod = await node.waitForCompletion("late");
     expect(pod.status).toMatchObject({ phase: "Failed", reason: "DeadlineExceeded" });
     expect(container(pod).state?.terminated).toBeDefined();
     await node.delete("late");

@@ -11,18 +11,18 @@ import { podCgroup, podsCgroup } from "../../model/cgroup-names.ts";
 import { removeAllPods } from "../../remove-all.ts";
 import { terminatePods } from "../../terminate-pods.ts";
 import { container, eventually, IMAGE } from "../node.ts";
-import { FOREVER, type Subject } from "./subject.ts";
+import { FOREVER, type KubeletFixture } from "./subject.ts";
 
-export function recoveryTests(subject: () => Subject): void {
+export function recoveryTests(subject: () => KubeletFixture): void {
   test("adopts running containers after a restart", async () => {
     const { node } = subject();
     await node.run("adopted", FOREVER, { readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 20 } });
-    const before = container(await node.ready("adopted"));
+    const before = container(await node.waitForReady("adopted"));
     const unready: string[] = [];
     const writesBefore = node.api.writes.length;
     await node.restart();
     await eventually("the pod is known again", async () => (await (await node.get("/pods")).json()).items.length > 0 || undefined);
-    const after = container(await node.ready("adopted"));
+    const after = container(await node.waitForReady("adopted"));
     for (const w of node.api.writes.slice(writesBefore)) {
       const status = (w.object as { status?: { conditions?: { type: string; status: string }[] } }).status;
       if (
@@ -36,13 +36,13 @@ export function recoveryTests(subject: () => Subject): void {
     expect(unready).toEqual([]);
     expect((await node.events("adopted")).filter((e) => e.startsWith("Started")).length).toBe(1);
     await node.delete("adopted");
-    await node.gone("adopted");
+    await node.waitForDeletion("adopted");
   });
 
   test("replaces a sandbox that died, and starts its containers again", async () => {
     const { node, runtime } = subject();
     await node.run("phoenix", FOREVER);
-    const before = await node.ready("phoenix");
+    const before = await node.waitForReady("phoenix");
     const cri = await dial(runtime.socket);
     const { items } = await cri.runtime.listPodSandbox({ filter: { labelSelector: { "io.kubernetes.pod.name": "phoenix" } } });
     await cri.runtime.stopPodSandbox({ podSandboxId: items[0]!.id });
@@ -72,7 +72,7 @@ export function recoveryTests(subject: () => Subject): void {
       },
       { volumes: [{ name: "saved", hostPath: { path: saved } }], terminationGracePeriodSeconds: 30 },
     );
-    await node.ready("orphan");
+    await node.waitForReady("orphan");
     await node.kubelet.stop();
     await node.api.delete({ ...pods, namespace: "default", name: "orphan" }, { gracePeriodSeconds: 0 });
     await node.restart();
@@ -107,7 +107,7 @@ export function recoveryTests(subject: () => Subject): void {
     const sidecar = { name: "side", image: IMAGE, command: ["sh", "-c", saves("side")], restartPolicy: "Always" as const, ...mount };
     await node.run("heeds", saves("main"), { ...mount, lifecycle: { preStop } }, { ...volume, initContainers: [sidecar] });
     await node.run("deaf", "", { command: ["sleep", "1000"] }, volume);
-    await Promise.all(["heeds", "deaf"].map((n) => node.ready(n)));
+    await Promise.all(["heeds", "deaf"].map((n) => node.waitForReady(n)));
     await node.kubelet.stop();
     const began = performance.now();
     await terminatePods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });
@@ -117,7 +117,7 @@ export function recoveryTests(subject: () => Subject): void {
     await node.restart();
     await node.until("heeds", "runs again", (p) => container(p)?.restartCount === 1 && container(p).ready);
     await Promise.all(["heeds", "deaf"].map((n) => node.api.delete({ ...pods, namespace: "default", name: n }, { gracePeriodSeconds: 1 })));
-    await Promise.all(["heeds", "deaf"].map((n) => node.gone(n)));
+    await Promise.all(["heeds", "deaf"].map((n) => node.waitForDeletion(n)));
   });
 
   test("runs a pod from a file, and shows it as a mirror that it replaces when someone deletes it", async () => {
@@ -129,7 +129,7 @@ export function recoveryTests(subject: () => Subject): void {
       containers: [{ name: "c", image: "kubun.test/busybox:1", command: ["sh", "-c", FOREVER] }],
     };
     writeFileSync(join(manifests, "static.yaml"), JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "static" }, spec }));
-    const ready = () => eventually("the mirror is ready", () => node.ready("static-n1", 100).catch(() => undefined));
+    const ready = () => eventually("the mirror is ready", () => node.waitForReady("static-n1", 100).catch(() => undefined));
     const mirror = await ready();
     expect(mirror.metadata.annotations).toHaveProperty(["kubernetes.io/config.mirror"]);
     await node.api.delete({ ...pods, namespace: "default", name: "static-n1" }, { gracePeriodSeconds: 0 });
@@ -137,7 +137,7 @@ export function recoveryTests(subject: () => Subject): void {
     expect(again.metadata.uid).not.toBe(mirror.metadata.uid);
     expect(container(again).containerID).toBe(container(mirror).containerID);
     rmSync(join(manifests, "static.yaml"));
-    await node.gone("static-n1");
+    await node.waitForDeletion("static-n1");
   });
 
   test("leaves no sandbox, mount or directory behind", async () => {
@@ -148,7 +148,7 @@ export function recoveryTests(subject: () => Subject): void {
       { volumeMounts: [{ name: "m", mountPath: "/m" }] },
       { volumes: [{ name: "m", emptyDir: { medium: "Memory" } }] },
     );
-    await node.ready("left");
+    await node.waitForReady("left");
     await node.kubelet.stop();
     expect(mountsUnder(node.rootDir).length).toBeGreaterThan(0);
     await removeAllPods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });

@@ -4,9 +4,9 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { nodes, pods } from "../../../client/resources.ts";
 import { container, eventually } from "../node.ts";
-import { FOREVER, type Subject } from "./subject.ts";
+import { FOREVER, type KubeletFixture } from "./subject.ts";
 
-export function refusalTests(subject: () => Subject): void {
+export function rejectionTests(subject: () => KubeletFixture): void {
   test("offers an extended resource that a user has added to the capacity, and rejects a pod that wants more", async () => {
     const { node } = subject();
     const dongle = "example.com/dongle";
@@ -14,7 +14,7 @@ export function refusalTests(subject: () => Subject): void {
     await node.restart();
     await eventually("the resource is allocatable", async () => (await node.node()).status?.allocatable?.[dongle] === "1");
     await node.run("dongles", "true", { resources: { requests: { [dongle]: "2" }, limits: { [dongle]: "2" } } });
-    expect((await node.ended("dongles")).status?.reason).toBe(`OutOf${dongle}`);
+    expect((await node.waitForCompletion("dongles")).status?.reason).toBe(`OutOf${dongle}`);
     await node.delete("dongles");
   });
 
@@ -31,7 +31,7 @@ export function refusalTests(subject: () => Subject): void {
       'container "c" in pod "noimage" is waiting to start: trying and failing to pull image',
     );
     await node.delete("noimage");
-    await node.gone("noimage");
+    await node.waitForDeletion("noimage");
   });
 
   test("reports container config errors with upstream's messages", async () => {
@@ -49,20 +49,20 @@ export function refusalTests(subject: () => Subject): void {
   test("rejects a pod that does not fit, without starting it", async () => {
     const { node } = subject();
     await node.run("huge", FOREVER, { resources: { requests: { cpu: "1000" } } });
-    const pod = await node.ended("huge");
+    const pod = await node.waitForCompletion("huge");
     expect(pod.status).toMatchObject({ phase: "Failed", reason: "OutOfcpu" });
     expect(pod.status?.message).toStartWith("Pod was rejected: Node didn't have enough resource: cpu, requested: 1000000, used: ");
     expect(pod.status?.containerStatuses).toBeUndefined();
     expect((await node.events("huge")).filter((e) => e.startsWith("OutOfcpu: Node didn't have enough resource: cpu"))).toHaveLength(1);
     await node.delete("huge");
-    await node.gone("huge");
+    await node.waitForDeletion("huge");
   });
 
   test("resizes a pod only if the new resources fit", async () => {
     const { node } = subject();
     const resources = (cpu: string): coreV1.ResourceRequirements => ({ requests: { cpu }, limits: { cpu } });
     await node.run("grows", FOREVER, { resources: resources("50m") });
-    await node.ready("grows");
+    await node.waitForReady("grows");
     const resize = async (cpu: string) => {
       const pod = structuredClone(await node.pod("grows"));
       pod.spec.containers[0]!.resources = resources(cpu);
@@ -84,12 +84,12 @@ export function refusalTests(subject: () => Subject): void {
     const { node } = subject();
     const sysctls = (name: string, value: string) => ({ securityContext: { sysctls: [{ name, value }] }, restartPolicy: "Never" as const });
     await node.run("tuned", "cat /proc/sys/net/ipv4/ip_local_port_range", {}, sysctls("net/ipv4/ip_local_port_range", "40000 40100"));
-    expect((await node.ended("tuned")).status?.phase).toBe("Succeeded");
+    expect((await node.waitForCompletion("tuned")).status?.phase).toBe("Succeeded");
     expect((await node.logs("tuned")).trim().split(/\s+/)).toEqual(["40000", "40100"]);
     // Use a nonexistent sysctl, so that the host is unchanged even if the kubelet wrongly admits the pod.
     await node.run("tuner", FOREVER, {}, sysctls("vm.kubun_test", "1"));
     const message = 'Pod was rejected: forbidden sysctl: "vm.kubun_test" not allowlisted';
-    expect((await node.ended("tuner")).status).toMatchObject({ phase: "Failed", reason: "SysctlForbidden", message });
+    expect((await node.waitForCompletion("tuner")).status).toMatchObject({ phase: "Failed", reason: "SysctlForbidden", message });
     await Promise.all(["tuned", "tuner"].map((n) => node.delete(n)));
   });
 
@@ -109,7 +109,7 @@ export function refusalTests(subject: () => Subject): void {
     const { status } = await node.node();
     await node.run("mapped", script, { volumeMounts }, { hostUsers: false, restartPolicy: "Never", volumes });
     if (status?.runtimeHandlers?.some((h) => h.features?.userNamespaces)) {
-      expect(container(await node.ended("mapped")).state?.terminated).toMatchObject({ exitCode: 0, message: "done\n" });
+      expect(container(await node.waitForCompletion("mapped")).state?.terminated).toMatchObject({ exitCode: 0, message: "done\n" });
       expect((await node.logs("mapped")).trim().split(/\s+/)).toEqual(["0", "0", "0", "content", "0", expect.any(String), "65536"]);
     } else
       await eventually(
@@ -125,13 +125,13 @@ export function refusalTests(subject: () => Subject): void {
     const change = (patch: object) => node.api.patch({ ...nodes, name: "n1" }, "merge", patch);
     await change({ spec: { taints: [{ key: "repair", effect: "NoExecute" }] } });
     await node.run("elsewhere", FOREVER, {}, selects);
-    expect((await node.ended("elsewhere")).status).toMatchObject({ phase: "Failed", reason: "NodeAffinity" });
+    expect((await node.waitForCompletion("elsewhere")).status).toMatchObject({ phase: "Failed", reason: "NodeAffinity" });
     await change({ spec: { taints: null } });
     await node.run("after-repair", FOREVER);
-    await node.ready("after-repair");
+    await node.waitForReady("after-repair");
     await change({ metadata: { labels: { disk: "ssd" } } });
     await node.run("here", FOREVER, {}, selects);
-    await node.ready("here");
+    await node.waitForReady("here");
     await Promise.all(["elsewhere", "after-repair", "here"].map((n) => node.delete(n)));
   });
 }

@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import { dialExec, exitCode, type UpgradeRefused } from "../../../rpc/remotecommand/mod.ts";
 import { eventually } from "../node.ts";
-import { FOREVER, type Subject } from "./subject.ts";
+import { FOREVER, type KubeletFixture } from "./subject.ts";
 
-export function serverTests(subject: () => Subject): void {
+export function serverTests(subject: () => KubeletFixture): void {
   test("passes exec through to the runtime, with its exit code", async () => {
     const { node } = subject();
     await node.run("shell", FOREVER);
-    await node.ready("shell");
+    await node.waitForReady("shell");
     const query = new URLSearchParams([
       ["command", "sh"],
       ["command", "-c"],
@@ -37,7 +37,7 @@ export function serverTests(subject: () => Subject): void {
   test("fails an exec in an exited container with an error that client-go can parse", async () => {
     const { node } = subject();
     await node.run("over", "exit 3", {}, { restartPolicy: "Never" });
-    await node.ended("over");
+    await node.waitForCompletion("over");
     const tls = await node.clientTls();
     const streams = { stdin: false, stdout: true, stderr: true, tty: false };
     const refused = await dialExec(
@@ -105,7 +105,7 @@ export function serverTests(subject: () => Subject): void {
     await eventually("its probe fails", async () => (await failed()) > 0 || undefined);
     expect(await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"')).toBeGreaterThan(0);
     await node.delete("busy");
-    await node.gone("busy");
+    await node.waitForDeletion("busy");
     expect(await failed()).toBeNaN();
   });
 
@@ -124,14 +124,14 @@ export function serverTests(subject: () => Subject): void {
     };
     const once = { stdin: true, stdinOnce: true };
     await node.run("once", "echo early; echo err >&2; cat; printf late", once, { restartPolicy: "Never" });
-    await node.ready("once");
+    await node.waitForReady("once");
     await eventually("the first line", async () => (await node.logs("once")).includes("early") || undefined);
     const live = await attach("once");
     live.stdin!.write(Buffer.from("typed\n"));
     live.stdin!.end();
     expect(await Promise.all([read(live.stdout!), read(live.stderr!)])).toEqual(["early\ntyped\nlate", "err\n"]);
     expect(exitCode(await live.status)).toBe(0);
-    await node.ended("once");
+    await node.waitForCompletion("once");
     const after = await attach("once");
     // Some runtimes' logs do not record whether the last line had a newline.
     const [out, err] = await Promise.all([read(after.stdout!), read(after.stderr!)]);

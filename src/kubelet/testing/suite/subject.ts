@@ -1,7 +1,7 @@
 import type { TestNode, TestRuntime } from "../node.ts";
 
 /** The node and runtime under test. */
-export interface Subject {
+export interface KubeletFixture {
   node: TestNode;
   runtime: TestRuntime;
 }

@@ -4,9 +4,9 @@ import { readdirSync, statSync } from "node:fs";
 import { configMaps, persistentVolumeClaims, persistentVolumes } from "../../../client/resources.ts";
 import { lacks } from "../../../testing/needs.ts";
 import { container, eventually } from "../node.ts";
-import { FOREVER, type Subject } from "./subject.ts";
+import { FOREVER, type KubeletFixture } from "./subject.ts";
 
-export function volumeTests(subject: () => Subject): void {
+export function volumeTests(subject: () => KubeletFixture): void {
   test("shows a running container the new content of a ConfigMap", async () => {
     const { node } = subject();
     await node.configMap("live", { a: "old" });
@@ -24,7 +24,7 @@ export function volumeTests(subject: () => Subject): void {
       { ...configMaps, namespace: "default", name: "live" },
       { metadata: { name: "live", namespace: "default" }, data: { a: "new", b: "more" } },
     );
-    await node.ended("live");
+    await node.waitForCompletion("live");
     expect(await node.logs("live")).toBe("newa\nb\n");
     await node.delete("live");
   });
@@ -52,7 +52,7 @@ export function volumeTests(subject: () => Subject): void {
     const { conditions, podIP } = (await node.pod("waits")).status!;
     expect([conditions?.find(({ type }) => type === "PodReadyToStartContainers")?.status, podIP]).toEqual(["False", undefined]);
     await node.configMap("later", { a: "1" });
-    await node.ready("waits");
+    await node.waitForReady("waits");
     await node.delete("waits");
   });
 
@@ -73,7 +73,7 @@ export function volumeTests(subject: () => Subject): void {
     expect(stored["ephemeral-storage"].usedBytes).toBeGreaterThan(2_000_000);
     expect(stored.network.interfaces.length).toBeGreaterThan(0);
     const message = 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ';
-    expect((await node.ended("greedy")).status).toMatchObject({ phase: "Failed", reason: "Evicted", message });
+    expect((await node.waitForCompletion("greedy")).status).toMatchObject({ phase: "Failed", reason: "Evicted", message });
     expect(await node.events("greedy")).toContain(`Evicted: ${message}`);
     expect(await (await node.get("/metrics")).text()).toContain('kubelet_evictions{eviction_signal="emptydirfs.limit"} 1');
     await node.delete("greedy");
@@ -96,7 +96,7 @@ export function volumeTests(subject: () => Subject): void {
       { volumeDevices: [{ name: "v", devicePath: "/dev/disk" }] },
       { restartPolicy: "Never", volumes: [{ name: "v", persistentVolumeClaim: { claimName: "block", readOnly: true } }] },
     );
-    await node.ended("block");
+    await node.waitForCompletion("block");
     expect(await node.logs("block")).toBe("block special file\n");
     await node.delete("block");
   });
@@ -122,7 +122,7 @@ export function volumeTests(subject: () => Subject): void {
         ],
       },
     );
-    await node.ended("group");
+    await node.waitForCompletion("group");
     expect(await node.logs("group")).toMatch(/^3000 2777\n3000 440\n3000\nuid=1000 gid=2000 groups=.*3000.*4000\n$/);
     await node.delete("group");
   });

@@ -2,7 +2,7 @@ import "reflect-metadata";
 import { expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from "@peculiar/x509";
-import { damaged } from "../../../testing/damaged.ts";
+import { corruptBytes } from "../../../testing/damaged.ts";
 import { rounds, seed, seeded } from "../../../testing/seed.ts";
 import { generateEcKeys, issueCertificate } from "../certificate.ts";
 import { type CsrIdentity, parseCsr, type SigningOptions, signCsr } from "../certificate-request.ts";
@@ -120,7 +120,7 @@ test(`random and damaged CSRs are refused, or read as @peculiar/x509 reads them 
     expect(parseCsr(pem)).toMatchObject(byLibrary(good));
     expect(parseCsr(pem)).toMatchObject(subjectOf(bytesOf(signCsr(pem, granted, ca))));
     for (let k = 0; k < 5; k++) {
-      const bytes = damaged(good, random);
+      const bytes = corruptBytes(good, random);
       const text = `-----BEGIN CERTIFICATE REQUEST-----\n${Buffer.from(bytes).toString("base64")}\n-----END CERTIFICATE REQUEST-----\n`;
       const ours = attempt(() => parseCsr(text));
       const theirs = ours && attempt(() => byLibrary(bytes));

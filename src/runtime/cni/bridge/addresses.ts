@@ -15,7 +15,7 @@ const ownerOf = (container: string, ifName: string) => `${container}\r\n${ifName
 /** The gateway is the subnet's first host address, such as 10.244.0.1 in 10.244.0.0/24. */
 export const gatewayOf = (subnet: Network): Address => nthAddress(subnet, 1);
 
-export class LocalAddresses {
+export class HostLocalIpam {
   readonly #dir: string;
   /** @param dir the directory of a network's addresses */
   constructor(dir: string) {
@@ -30,7 +30,7 @@ export class LocalAddresses {
   }
 
   /** Allocates the next free IP in each subnet, round-robin. Throws if a subnet is exhausted. */
-  async take(subnets: readonly Network[], container: string, ifName: string): Promise<Address[]> {
+  async allocate(subnets: readonly Network[], container: string, ifName: string): Promise<Address[]> {
     return this.#locked(() => {
       const allocated: Address[] = [];
       try {

@@ -88,7 +88,7 @@ export const addBridge = (name: string, mac: Uint8Array, mtu?: number): Request 
   ]),
 });
 
-export interface Pair {
+export interface VethPair {
   host: string;
   ifName: string;
   mac: Uint8Array;
@@ -100,7 +100,7 @@ export interface Pair {
 }
 
 /** Creates a veth pair with both ends down. */
-export function addPair({ host, ifName, mac, namespace, bridge, mtu }: Pair): Request {
+export function addVethPair({ host, ifName, mac, namespace, bridge, mtu }: VethPair): Request {
   const peer = Buffer.concat([
     link({}),
     attribute(Ifla.name, text(ifName)),

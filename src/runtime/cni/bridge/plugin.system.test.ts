@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../../testing/needs.ts";
-import { ownBridge } from "./plugin.ts";
+import { inProcessBridgePlugin } from "./plugin.ts";
 
 const config = {
   type: "bridge",
@@ -21,7 +21,7 @@ const config = {
 };
 
 test("unsupported configurations fall back to the executables", () => {
-  expect(ownBridge(config)).toBeDefined();
+  expect(inProcessBridgePlugin(config)).toBeDefined();
   const { ipam } = config;
   for (const other of [
     { ...config, type: "macvlan" },
@@ -33,7 +33,7 @@ test("unsupported configurations fall back to the executables", () => {
     { ...config, ipam: { ...ipam, routes: [{ dst: "0.0.0.0/0", gw: "10.9.0.6" }] } },
     { ...config, ipam: { ...ipam, ranges: [[{ subnet: "10.9.0" }]] } },
   ])
-    expect(ownBridge(other)).toBeUndefined();
+    expect(inProcessBridgePlugin(other)).toBeUndefined();
 });
 
 const PLUGINS = "/usr/lib/cni";

@@ -3,12 +3,12 @@
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Address, bytesOf, formatAddress, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
-import type { CniCall, CniProgram, CniResult } from "../../../network/cni.ts";
+import type { CniCall, CniResult, InProcessCniPlugin } from "../../../network/cni.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import { Errno, SystemError } from "../../../platform/ffi.ts";
 import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
 import { inNamespace } from "../../../platform/linux/netns.ts";
-import { gatewayOf, LocalAddresses } from "./addresses.ts";
+import { gatewayOf, HostLocalIpam } from "./addresses.ts";
 import * as messages from "./messages.ts";
 
 interface Settings {
@@ -19,7 +19,7 @@ interface Settings {
   subnets: readonly Network[];
   routes: readonly Network[];
   /** The directory in which IPAM stores this network's allocations. */
-  addresses: string;
+  ipamDir: string;
 }
 
 const HOST_LOCAL = "/var/lib/cni/networks";
@@ -46,7 +46,7 @@ function settingsOf(config: CniCall["config"]): Settings | undefined {
       mtu: typeof mtu === "number" ? mtu : undefined,
       subnets: ranges.map(([range]) => parseNetwork(range!.subnet ?? "")),
       routes: routes.map(({ dst }) => parseNetwork(dst ?? "")),
-      addresses: join(ipam.dataDir ?? HOST_LOCAL, name),
+      ipamDir: join(ipam.dataDir ?? HOST_LOCAL, name),
     };
   } catch {
     // Let the executables report the error.
@@ -55,7 +55,7 @@ function settingsOf(config: CniCall["config"]): Settings | undefined {
 }
 
 /** Returns the in-process plugin if it supports the whole configuration. */
-export function ownBridge(config: CniCall["config"]): CniProgram | undefined {
+export function inProcessBridgePlugin(config: CniCall["config"]): InProcessCniPlugin | undefined {
   const settings = settingsOf(config);
   if (!settings) return undefined;
   return async (call) => {
@@ -105,8 +105,8 @@ const macOf = (address: Address): Uint8Array => Uint8Array.of(0x0a, 0x58, ...byt
 
 async function add(settings: Settings, { containerId, ifName, netns, config }: CniCall): Promise<CniResult> {
   const { subnets, routes, hairpinMode, mtu } = settings;
-  const store = new LocalAddresses(settings.addresses);
-  const addresses = await store.take(subnets, containerId, ifName);
+  const store = new HostLocalIpam(settings.ipamDir);
+  const addresses = await store.allocate(subnets, containerId, ifName);
   const host = `veth${randomBytes(4).toHex()}`;
   using netlink = new Netlink();
   try {
@@ -114,7 +114,7 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
     const namespace = openSync(netns, "r");
     try {
       const mac = macOf(addresses[0]!);
-      applyOrThrow(netlink, `creating link ${ifName}`, [messages.addPair({ host, ifName, mac, namespace, bridge: bridge.index, mtu })]);
+      applyOrThrow(netlink, `creating link ${ifName}`, [messages.addVethPair({ host, ifName, mac, namespace, bridge: bridge.index, mtu })]);
     } finally {
       closeSync(namespace);
     }
@@ -177,5 +177,5 @@ async function remove(settings: Settings, { containerId, ifName, netns, config }
   // Use a subprocess, because deleting a link would block the event loop.
   if (netns !== "" && existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", [`link del ${ifName}`]);
   // Release the address last, or a new pod could get it while this link still has it.
-  await new LocalAddresses(settings.addresses).release(containerId, ifName, known);
+  await new HostLocalIpam(settings.ipamDir).release(containerId, ifName, known);
 }

@@ -2,9 +2,9 @@
 // prints "done" at the end.
 import { once } from "node:events";
 import { createConnection, type Socket } from "node:net";
-import { Frames, keepalive, type Message, MessageType } from "../../wire/frame.ts";
+import { keepalive, type Message, MessageFramer, MessageType } from "../../wire/frame.ts";
 import { encodeOpen } from "../../wire/open.ts";
-import { announce, endOfRib, withdraw } from "../../wire/writer.ts";
+import { encodeAnnouncements, encodeWithdrawals, endOfRib } from "../../wire/writer.ts";
 
 const HOLD = 90;
 const MILLION = 1_000_000;
@@ -51,7 +51,7 @@ function startHandshake(socket: Socket, from: string, established: () => void): 
     extendedNextHop: false,
     addPath: new Map(),
   };
-  const frames = new Frames();
+  const frames = new MessageFramer();
   socket.on("data", (data) =>
     frames.push(data, ({ type }: Message) => {
       if (type === MessageType.open) socket.write(keepalive);
@@ -67,18 +67,18 @@ async function sendAll(socket: Socket, messages: Iterable<Uint8Array>): Promise<
   for (const message of messages) if (!socket.write(message)) await once(socket, "drain");
 }
 
-const options = { fourOctetAs: true, sendsPaths: new Set<0 | 1>() };
+const options = { fourOctetAs: true, addPathSend: new Set<0 | 1>() };
 
 function* million(): Iterable<Uint8Array> {
   for (let from = 0; from < MILLION; from += PREFIXES_PER_BATCH)
-    yield* announce(0, attributes, prefixes(from, PREFIXES_PER_BATCH), options)!;
+    yield* encodeAnnouncements(0, attributes, prefixes(from, PREFIXES_PER_BATCH), options)!;
 }
 
 /** Announces and withdraws the same routes repeatedly, with changing attributes. */
 function* churn(): Iterable<Uint8Array> {
   for (let med = 0; med < 3000; med++) {
-    yield* announce(0, { ...attributes, med }, prefixes(0, PREFIXES_PER_BATCH), options)!;
-    if (med % 3 === 0) yield* withdraw(0, prefixes(0, PREFIXES_PER_BATCH));
+    yield* encodeAnnouncements(0, { ...attributes, med }, prefixes(0, PREFIXES_PER_BATCH), options)!;
+    if (med % 3 === 0) yield* encodeWithdrawals(0, prefixes(0, PREFIXES_PER_BATCH));
   }
 }
 
@@ -89,7 +89,7 @@ function encodeTable(from: string, count: number): Uint8Array[] {
     into.set([24, 20 + (n >> 16), (n >> 8) & 255, n & 255], at);
     return at + 4;
   };
-  return [...announce(0, { ...attributes, nextHop }, { count, write }, options)!, endOfRib(0)];
+  return [...encodeAnnouncements(0, { ...attributes, nextHop }, { count, write }, options)!, endOfRib(0)];
 }
 
 const modes: Record<string, (target: string, from: string, count: number) => Promise<unknown>> = {

@@ -1,7 +1,7 @@
 // Sends malformed messages to a speaker, each from its own address, and prints the reactions. Run it in a namespace as
 // `talker.ts TARGET CASES`.
 import { createConnection } from "node:net";
-import { Frames, keepalive, type Message, MessageType } from "../../wire/frame.ts";
+import { keepalive, type Message, MessageFramer, MessageType } from "../../wire/frame.ts";
 import { encodeOpen } from "../../wire/open.ts";
 
 export interface Case {
@@ -31,7 +31,7 @@ function runCase(target: string, testCase: Case): Promise<string> {
   const { from, open: malformedOpen, update } = testCase;
   return new Promise((resolve) => {
     const socket = createConnection({ host: target, port: 179, localAddress: from });
-    const frames = new Frames();
+    const frames = new MessageFramer();
     let keepalives = 0;
     const done = (outcome: string) => {
       resolve(outcome);
