@@ -61,12 +61,14 @@ export class Codec {
    * @param similar a frozen object, such as the previous version. The result reuses its equal subtrees to save memory.
    */
   decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, similar?: KubeObject): KubeObject {
-    const problem = decryptionErrorOf(kv);
+    // An in-process store may copy the value on each access.
+    const { value, decryptionError } = kv;
+    const problem = decryptionErrorOf({ value, decryptionError });
     if (problem) throw new Error(problem);
     const resourceVersion = String(kv.modRevision);
-    const known = this.#written.get(kv.value);
-    this.#written.delete(kv.value);
-    const object = known ? { ...known } : this.#parse(kv.value);
+    const known = this.#written.get(value);
+    this.#written.delete(value);
+    const object = known ? { ...known } : this.#parse(value);
     object.metadata = { ...object.metadata, resourceVersion };
     return deepFreezeSharing(object, similar);
   }

@@ -2,6 +2,18 @@
 
 export type RuntimeApis = Pick<
   typeof Bun,
-  "connect" | "gc" | "listen" | "password" | "serve" | "shrink" | "spawn" | "spawnSync" | "udpSocket" | "version" | "which"
+  | "connect"
+  | "gc"
+  | "listen"
+  | "password"
+  | "serve"
+  | "shrink"
+  | "spawn"
+  | "spawnSync"
+  | "udpSocket"
+  | "version"
+  | "which"
+  | "zstdCompressSync"
+  | "zstdDecompressSync"
 >;
 export type Ffi = typeof import("bun:ffi");

@@ -38,9 +38,17 @@ function serve({ unix, hostname, port, tls, fetch: handler }: ServeOptions) {
   return { port: server.addr.port, stop: () => server.shutdown() };
 }
 
+/** Loads node:zlib on first use, because Bun imports this file too and does not need it. */
+const zlib = () => process.getBuiltinModule("node:zlib");
+
+const zstdCompressSync = (bytes: Uint8Array, { level = 3 }: { level?: number } = {}): Uint8Array =>
+  zlib().zstdCompressSync(bytes, { params: { [zlib().constants.ZSTD_c_compressionLevel]: level } });
+
+const zstdDecompressSync = (bytes: Uint8Array): Uint8Array => zlib().zstdDecompressSync(bytes);
+
 export function denoApis(): RuntimeApis {
   const version = process.versions.deno ?? process.versions.node;
   const password = { hash: unsupported("passwords are hashed"), verify: unsupported("passwords are checked") };
-  const apis = { connect, listen, password, serve, spawn, spawnSync, version, which };
+  const apis = { connect, listen, password, serve, spawn, spawnSync, version, which, zstdCompressSync, zstdDecompressSync };
   return { ...apis, gc: () => undefined, shrink: () => undefined, udpSocket: unsupported("UDP sockets open") } as unknown as RuntimeApis;
 }

@@ -33,17 +33,7 @@ function* makeRevisionsUnique(sorted: Version[]): Generator<void, void> {
   for (let i = 1; i < sorted.length; i++) {
     const [previous, v] = [sorted[i - 1]!, sorted[i]!];
     if (byRevision(previous, v) >= 0)
-      sorted[i] = new Version(
-        v.keyString,
-        v.bytes,
-        v.createRevision,
-        v.modRevision,
-        v.version,
-        v.lease,
-        previous.subRevision + 1,
-        v.valueStart,
-        v.valueEnd,
-      );
+      sorted[i] = new Version(v.keyString, v.value, v.createRevision, v.modRevision, v.version, v.lease, previous.subRevision + 1);
     if (i % ITEMS_PER_YIELD === 0) yield;
   }
 }

@@ -3,10 +3,6 @@ import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { noBytes, Version } from "../mvcc/types.ts";
 import { viewOf } from "../wal/format.ts";
 
-type Copy = { copy(this: Uint8Array, into: Uint8Array, at: number, start: number, end: number): number };
-// Unlike Uint8Array.set, Buffer.copy can copy a range without allocating a subarray.
-const { copy } = Buffer.prototype as unknown as Copy;
-
 const SEPARATOR = 0x5f;
 const TOMBSTONE = 0x74;
 const REVISION_BYTES = 17;
@@ -123,7 +119,7 @@ export function putKeyValue(v: Version, into: Uint8Array, at: number): number {
   i = putNumber(0x20, v.version, into, i);
   if (v.valueLength > 0) {
     i = putLength(0x2a, v.valueLength, into, i);
-    copy.call(v.bytes, into, i, v.valueStart, v.valueEnd);
+    v.copyValue(into, i);
     i += v.valueLength;
   }
   if (v.lease === 0n) return i;

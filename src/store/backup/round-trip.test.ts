@@ -160,7 +160,7 @@ test("revisions that a restore had bumped leave a gap, which is taken as compact
   );
   const content = contentOf(state);
   const last = content.versions.at(-1)!;
-  const later = new Version(bytes("k9"), last.bytes, 1_000_006, 1_000_006, last.version, last.lease, last.subRevision);
+  const later = new Version(bytes("k9"), last.value, 1_000_006, 1_000_006, last.version, last.lease, last.subRevision);
   const bumped = { ...content, versions: [...content.versions, later] };
   const restored = new StateMachine();
   loadBackend(reader(bumped), restored, 0);

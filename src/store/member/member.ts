@@ -25,6 +25,7 @@ import { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import type { Wal, WalError } from "../wal/wal.ts";
 import { MembershipChanger } from "./changer.ts";
+import { newZstdCompressor } from "./compression.ts";
 import { DiskFault } from "./disk-fault.ts";
 import { IdleGc } from "./idle-gc.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
@@ -78,6 +79,7 @@ export class Member implements ConsensusHost {
   constructor(partialOptions: MemberOptions) {
     const options = { ...partialOptions, ...withDefaults(storeOptions, partialOptions) };
     this.#options = options;
+    this.state.mvcc.compressor = options.compressor ?? newZstdCompressor();
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
     // As in etcd, the minimum lease TTL is 1.5 election timeouts, rounded down to whole ticks and then up to whole seconds.

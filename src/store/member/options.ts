@@ -1,3 +1,4 @@
+import type { ValueCompressor } from "../mvcc/compressor.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
 import type { StoreSettings } from "./settings.ts";
 
@@ -8,6 +9,8 @@ export interface MemberOptions extends ClusterOptions {
   walDir?: string;
   /** Bytes of a WAL segment. Default 16 MiB. */
   segmentBytes?: number;
+  /** Compresses the values in memory. The default uses zstd. */
+  compressor?: ValueCompressor;
 }
 
 /** The options with every default filled in. */

@@ -1,4 +1,5 @@
 // The multi-version store: keys, their versions, and the event log. It is deterministic and does no I/O.
+import type { ValueCompressor } from "./compressor.ts";
 import { Refused } from "./errors.ts";
 import { inSpan, keyText, type Span, spanOf } from "./key.ts";
 import { type KeyRecord, Keyspace } from "./keyspace.ts";
@@ -16,6 +17,8 @@ const sizeOf = (v: Version) => v.keyString.length + v.valueLength + OVERHEAD;
 export class Mvcc {
   keys = new Keyspace();
   log = new EventLog(2);
+  /** Compresses the values that are added after it is set. Without one, values stay uncompressed. */
+  compressor: ValueCompressor | undefined;
   /** Counters for metrics. `pruned` counts freed versions. */
   readonly counts = { puts: 0, putBytes: 0, deletes: 0, ranges: 0, txns: 0, pruned: 0, prunedBytes: 0 };
   #revision = 1;
@@ -48,7 +51,7 @@ export class Mvcc {
     return this.#compacted;
   }
 
-  /** The size of all versions in bytes, including the estimated overhead. */
+  /** The uncompressed size of all versions in bytes, including the estimated overhead. */
   get size(): number {
     return this.#size;
   }
@@ -207,6 +210,7 @@ export class Mvcc {
   restorePair(v: Version): void {
     this.keys.append(v.keyString, v);
     this.#size += sizeOf(v);
+    this.compressor?.add(v, this.#size);
     if (v.lease !== NO_LEASE) this.#leaseChanged(v.keyString, NO_LEASE, v.lease);
   }
 
@@ -243,6 +247,7 @@ export class Mvcc {
     if (record && (before === undefined) === (version.version === 0)) record.push(version);
     else this.keys.set(keyString, version);
     this.#size += sizeOf(version);
+    this.compressor?.add(version, this.#size);
     const lease = before?.lease ?? NO_LEASE;
     if (lease !== version.lease) this.#leaseChanged(keyString, lease, version.lease);
     this.#pendingEvents!.push({ type: version.version === 0 ? "delete" : "put", kv: version, prevKv: before });
@@ -274,6 +279,7 @@ export class Mvcc {
   #free(v: Version): void {
     const bytes = sizeOf(v);
     this.#size -= bytes;
+    this.compressor?.release(v);
     this.counts.pruned++;
     this.counts.prunedBytes += bytes;
   }

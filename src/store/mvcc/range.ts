@@ -1,17 +1,24 @@
 // Range requests over the keyspace.
-import { spanOf } from "./key.ts";
+import { compareBytes, spanOf } from "./key.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { type MvccRangeResult, noBytes, type RangeRequest, Version } from "./types.ts";
+import { byKey, type MvccRangeResult, noBytes, type RangeRequest, Version } from "./types.ts";
 
 type Target = NonNullable<RangeRequest["sort"]>["target"];
 
-const order: Record<Target, (a: Version, b: Version) => number> = {
-  key: (a, b) => (a.keyString < b.keyString ? -1 : a.keyString > b.keyString ? 1 : 0),
+type Comparator = (a: Version, b: Version) => number;
+
+const order: Record<Exclude<Target, "value">, Comparator> = {
+  key: byKey,
   version: (a, b) => a.version - b.version,
   create: (a, b) => a.createRevision - b.createRevision,
   mod: (a, b) => a.modRevision - b.modRevision,
-  value: (a, b) => a.compareValue(b.bytes, b.valueStart, b.valueEnd),
 };
+
+/** Reads each value in advance, because every comparison could otherwise decompress two blocks. */
+function byValue(versions: readonly Version[]): Comparator {
+  const values = new Map(versions.map((v) => [v, v.value]));
+  return (a, b) => compareBytes(values.get(a)!, values.get(b)!);
+}
 
 type Filter = (v: Version) => boolean;
 
@@ -48,7 +55,10 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, currentRevision
   });
   if (readsLatest && found.length >= scanLimit) count = keys.count(span);
   const matching = filter ? found.filter(filter) : found;
-  if (sort) matching.sort(sort.descending ? (a, b) => order[sort.target](b, a) : order[sort.target]);
+  if (sort) {
+    const ascending = sort.target === "value" ? byValue(matching) : order[sort.target];
+    matching.sort(sort.descending ? (a, b) => ascending(b, a) : ascending);
+  }
   return buildResult(request, matching, count, currentRevision);
 }
 

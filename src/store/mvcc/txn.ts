@@ -127,7 +127,7 @@ function runPut(mvcc: Mvcc, put: PutRequest): Version | undefined {
   const key = put instanceof PutInPlace ? put.keyString : put.key;
   const before = put.ignoreValue || put.ignoreLease ? mvcc.get(keyOfPut(put)) : undefined;
   const lease = (put.ignoreLease ? before?.lease : put.lease) ?? NO_LEASE;
-  if (put.ignoreValue && before) return mvcc.put(key, before.bytes, lease, before.valueStart, before.valueEnd);
+  if (put.ignoreValue && before) return mvcc.put(key, before.value, lease);
   return put instanceof PutInPlace ? mvcc.put(key, put.bytes, lease, put.valueStart, put.valueEnd) : mvcc.put(key, put.value, lease);
 }
 

@@ -2,6 +2,7 @@
 // those of client/etcd.ts, so that a client's own objects pass through unchanged.
 import type { Compare as ClientCompare, Op as ClientOp, KeyValue, RangeOptions } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { Block } from "./block.ts";
 import { keyBytes, keyText } from "./key.ts";
 
 export interface RangeRequest extends RangeOptions {
@@ -114,19 +115,20 @@ export type MvccOpResult =
 export const noBytes = new Uint8Array(0);
 export const NO_LEASE = 0n;
 
-type CompareParts = {
+type BufferMethods = {
+  copy(this: Uint8Array, target: Uint8Array, offset: number, start: number, end: number): number;
   compare(this: Uint8Array, other: Uint8Array, otherStart: number, otherEnd: number, start: number, end: number): number;
 };
-const { compare } = Buffer.prototype as unknown as CompareParts;
+const { compare, copy } = Buffer.prototype as unknown as BufferMethods;
 
-/** One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer, such as the request. */
+/** One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer, such as the request or a block. */
 export class Version implements KeyValue {
   /** The key as a Latin-1 string. */
   readonly keyString: string;
-  /** The value is `bytes` from `valueStart` to `valueEnd`. */
-  readonly bytes: Uint8Array;
-  readonly valueStart: number;
-  readonly valueEnd: number;
+  /** Holds the value. Only moveValue() changes it. */
+  source: Uint8Array | Block<Version>;
+  #valueStart: number;
+  readonly valueLength: number;
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
@@ -151,9 +153,9 @@ export class Version implements KeyValue {
       this.keyString = keyText(key);
       this.#key = key;
     }
-    this.bytes = bytes;
-    this.valueStart = valueStart;
-    this.valueEnd = valueEnd;
+    this.source = bytes;
+    this.#valueStart = valueStart;
+    this.valueLength = valueEnd - valueStart;
     this.createRevision = createRevision;
     this.modRevision = modRevision;
     this.version = version;
@@ -162,6 +164,7 @@ export class Version implements KeyValue {
   }
 
   get key(): Uint8Array {
+    if (this.source instanceof Block) return keyBytes(this.keyString);
     this.#key ??= keyBytes(this.keyString);
     return this.#key;
   }
@@ -174,26 +177,45 @@ export class Version implements KeyValue {
 
   /**
    * May create a subarray, which makes the engine allocate a lasting ArrayBuffer that slows every GC. Code that visits
-   * all versions should use valueBytes() or `bytes`.
+   * all versions should use valueBytes() or copyValue().
    */
   get value(): Uint8Array {
-    return this.valueLength === this.bytes.length ? this.bytes : this.bytes.subarray(this.valueStart, this.valueEnd);
+    const { source, valueLength } = this;
+    // A subarray of a block would keep the whole decompressed block in memory.
+    if (source instanceof Block) return this.valueBytes();
+    return valueLength === source.length ? source : source.subarray(this.#valueStart, this.#valueStart + valueLength);
   }
 
-  get valueLength(): number {
-    return this.valueEnd - this.valueStart;
-  }
-
-  /** Returns the value without creating a subarray view. Copies the value if it is only part of `bytes`. */
+  /** Returns the value without creating a subarray view. Copies the value if it is only part of its source. */
   valueBytes(): Uint8Array {
-    return this.valueLength === this.bytes.length ? this.bytes : this.bytes.slice(this.valueStart, this.valueEnd);
+    const { source, valueLength } = this;
+    if (!(source instanceof Block) && valueLength === source.length) return source;
+    const value = new Uint8Array(valueLength);
+    this.copyValue(value, 0);
+    return value;
+  }
+
+  /** Copies the value into `target` at `offset`, and returns its length. */
+  copyValue(target: Uint8Array, offset: number): number {
+    return copy.call(bytesOf(this.source), target, offset, this.#valueStart, this.#valueStart + this.valueLength);
   }
 
   /** Compares the value with bytes as memcmp does: negative, zero or positive. */
-  compareValue(bytes: Uint8Array, start = 0, end = bytes.length): number {
-    return compare.call(this.bytes, bytes, start, end, this.valueStart, this.valueEnd);
+  compareValue(bytes: Uint8Array): number {
+    return compare.call(bytesOf(this.source), bytes, 0, bytes.length, this.#valueStart, this.#valueStart + this.valueLength);
+  }
+
+  /** Switches to a source that has the same value at `offset`, and frees the cached key bytes. */
+  moveValue(source: Uint8Array | Block<Version>, offset: number): void {
+    this.source = source;
+    this.#valueStart = offset;
+    this.#key = undefined;
   }
 }
+
+const bytesOf = (source: Uint8Array | Block<Version>): Uint8Array => (source instanceof Block ? source.read() : source);
+
+export const byKey = (a: Version, b: Version): number => (a.keyString < b.keyString ? -1 : a.keyString > b.keyString ? 1 : 0);
 
 export const tombstone = (previous: Version, revision: number, subRevision: number) =>
   new Version(previous.keyString, noBytes, 0, revision, 0, NO_LEASE, subRevision).withKeyOf(previous);

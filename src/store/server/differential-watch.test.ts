@@ -4,6 +4,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
+import { FakeCodec, newEagerCompressor } from "../testing/compression.ts";
 import { bytes, TestServer } from "../testing/served.ts";
 import { normalizeResponse, StorePair, seedsOf } from "../testing/store-pair.ts";
 import { type WatchRequestInit, WatchStream } from "../testing/watch-stream.ts";
@@ -94,7 +95,8 @@ function next(random: Random, now: Progress, open: Set<bigint>): { what: unknown
 describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
   for (const seed of seedsOf(1, 2)) {
     test(`seed ${seed}`, async () => {
-      await using sides = await StorePair.start();
+      const codec = new FakeCodec();
+      await using sides = await StorePair.start([], { compressor: newEagerCompressor(codec) });
       const streams = await sides.runOnBoth((channel) => WatchStream.open(channel));
       using _theirs = streams[0];
       using _ours = streams[1];
@@ -113,6 +115,7 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
         const range = await streams[1].kv.range({ key: bytes("a"), countOnly: true });
         now.revision = Number(range.header!.revision);
       }
+      expect(codec.decompressions).toBeGreaterThan(0);
     }, 60_000);
   }
 });

@@ -16,6 +16,7 @@ import {
 import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
+import { FakeCodec, newEagerCompressor } from "../testing/compression.ts";
 import { type KnownRevisions, Requests, type StoreRequest, someKeys } from "../testing/requests.ts";
 import { failure, TestServer } from "../testing/served.ts";
 import { normalizeResponse } from "../testing/store-pair.ts";
@@ -139,9 +140,10 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
   let etcd: RealEtcd;
   let served: TestServer;
   let theirs: Channel;
+  const codec = new FakeCodec();
   const known: KnownRevisions = { revision: 2, compacted: 2 };
   beforeAll(async () => {
-    [etcd, served] = await Promise.all([startEtcd(), TestServer.start()]);
+    [etcd, served] = await Promise.all([startEtcd(), TestServer.start({ compressor: newEagerCompressor(codec) })]);
     theirs = connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) });
     // etcd accepts one compaction at revision 0, if nothing was compacted before.
     for (const channel of [theirs, served.channel]) {
@@ -197,6 +199,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
       expect(canceled[1]).toEqual(canceled[0]!);
       for (const [id, events] of seen[0]!.events) expect([id, seen[1]!.events.get(id)]).toEqual([id, events]);
       expect([...seen[1]!.events.keys()].sort()).toEqual([...seen[0]!.events.keys()].sort());
+      expect(codec.decompressions).toBeGreaterThan(0);
       known.revision += 2 * someKeys.length;
     }, 60_000);
   }

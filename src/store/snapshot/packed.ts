@@ -17,9 +17,6 @@ export interface PackedVersions {
   bytes: Uint8Array;
 }
 
-type CopyParts = { copy(this: Uint8Array, target: Uint8Array, at: number, start: number, end: number): number };
-const { copy } = Buffer.prototype as unknown as CopyParts;
-
 export class Packer {
   #rows = new Uint8Array(CHUNK_VERSIONS * ROW_SIZE);
   #view = new DataView(this.#rows.buffer);
@@ -37,9 +34,9 @@ export class Packer {
 
   add(v: Version): void {
     const row = this.#count++ * ROW_SIZE;
-    const { keyString, valueStart, valueEnd } = v;
+    const { keyString, valueLength } = v;
     const targetOffset = this.#end + keyString.length;
-    const end = targetOffset + valueEnd - valueStart;
+    const end = targetOffset + valueLength;
     if (row === this.#rows.length) {
       this.#rows = grown(this.#rows, row + ROW_SIZE);
       this.#view = new DataView(this.#rows.buffer);
@@ -47,14 +44,14 @@ export class Packer {
     if (end > this.#bytes.length) this.#bytes = grown(this.#bytes, end);
     const view = this.#view;
     view.setUint32(row, keyString.length, true);
-    view.setUint32(row + 4, valueEnd - valueStart, true);
+    view.setUint32(row + 4, valueLength, true);
     view.setFloat64(row + 8, v.createRevision, true);
     view.setFloat64(row + 16, v.modRevision, true);
     view.setFloat64(row + 24, v.version, true);
     view.setBigInt64(row + 32, v.lease, true);
     view.setUint32(row + 40, v.subRevision, true);
     writeKey(keyString, this.#bytes, this.#end);
-    copy.call(v.bytes, this.#bytes, targetOffset, valueStart, valueEnd);
+    v.copyValue(this.#bytes, targetOffset);
     this.#end = end;
   }
 

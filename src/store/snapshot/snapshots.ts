@@ -83,6 +83,7 @@ export class Snapshots {
       syncDirectory(this.dir);
     }
     const next = new StateMachine();
+    next.mvcc.compressor = this.#state.mvcc.compressor;
     await this.#read(path, meta, next, nextTurn);
     this.#state.replaceWith(next);
     await removeOlderSnapshots(this.dir, meta);

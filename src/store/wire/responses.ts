@@ -2,9 +2,6 @@
 import { writeKey } from "../mvcc/key.ts";
 import type { Event, MvccOpResult, MvccRangeResult, MvccTxnResult, Version } from "../mvcc/types.ts";
 
-type Copy = { copy(this: Uint8Array, to: Uint8Array, at: number, start: number, end: number): number };
-const { copy } = Buffer.prototype as unknown as Copy;
-
 /** Returns the varint size of a non-negative safe integer. */
 function varintSize(n: number): number {
   let size = 1;
@@ -104,7 +101,7 @@ function keyValueSize(v: Version): number {
 
 function writeKeyValue(tag: number, v: Version): void {
   writeFieldHeader(tag, keyValueSize(v));
-  const { keyString, valueStart, valueEnd } = v;
+  const { keyString, valueLength } = v;
   if (keyString.length > 0) {
     writeFieldHeader(0x0a, keyString.length);
     writeKey(keyString, out, at);
@@ -113,10 +110,10 @@ function writeKeyValue(tag: number, v: Version): void {
   writeUintField(0x10, v.createRevision);
   writeUintField(0x18, v.modRevision);
   writeUintField(0x20, v.version);
-  if (valueEnd > valueStart) {
-    writeFieldHeader(0x2a, valueEnd - valueStart);
-    copy.call(v.bytes, out, at, valueStart, valueEnd);
-    at += valueEnd - valueStart;
+  if (valueLength > 0) {
+    writeFieldHeader(0x2a, valueLength);
+    v.copyValue(out, at);
+    at += valueLength;
   }
   writeInt64Field(0x30, v.lease);
 }

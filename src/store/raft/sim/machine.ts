@@ -4,6 +4,7 @@ import type { Command } from "../../model/command.ts";
 import { Refused } from "../../mvcc/errors.ts";
 import type { TxnRequest } from "../../mvcc/types.ts";
 import { StateMachine } from "../../state/machine.ts";
+import { FakeCodec, ManualTasks, newEagerCompressor } from "../../testing/compression.ts";
 import { emptyConfiguration, membersOf } from "../configuration.ts";
 import { type Configuration, type Entry, EntryType, type ReadMode } from "../entry.ts";
 import { Raft } from "../raft.ts";
@@ -27,6 +28,8 @@ export class Machine {
   readonly #offset: number;
   #raft: Raft | undefined;
   #state = new StateMachine();
+  /** The background work of the value compressor. One task runs before each entry is applied. */
+  readonly #compressionTasks = new ManualTasks();
   #epoch = 0;
   #pausedUntil = 0;
   /** Inputs that arrived while the process was paused. */
@@ -340,6 +343,7 @@ export class Machine {
 
   #apply(raft: Raft, entry: Entry): void {
     const { observer } = this.#world;
+    this.#compressionTasks.runNext();
     observer.onApply(this.id, entry);
     const expected = this.#state.index + 1;
     if (entry.index !== Math.max(expected, this.#base + 1) && entry.index !== expected) {
@@ -371,7 +375,7 @@ export class Machine {
   }
 
   #load(saved: SavedState | undefined): void {
-    this.#state = loadSnapshot(saved, this.#clock());
+    this.#state = loadSnapshot(saved, this.#clock(), newEagerCompressor(new FakeCodec(), this.#compressionTasks.schedule));
   }
 
   /** Whether the member has applied its own removal. */

@@ -1,4 +1,5 @@
 // Saves and loads a simulated member's state machine in the store's snapshot format.
+import type { ValueCompressor } from "../../mvcc/compressor.ts";
 import { SnapshotLoader, snapshotOf } from "../../snapshot/content.ts";
 import { StateMachine } from "../../state/machine.ts";
 import type { Raft } from "../raft.ts";
@@ -11,8 +12,9 @@ export function saveSnapshot(state: StateMachine, raft: Raft): SavedState | unde
 }
 
 /** Creates a state machine from a snapshot. Lease TTLs start at `now`, in milliseconds. */
-export function loadSnapshot(saved: SavedState | undefined, now: number): StateMachine {
+export function loadSnapshot(saved: SavedState | undefined, now: number, compressor: ValueCompressor): StateMachine {
   const state = new StateMachine();
+  state.mvcc.compressor = compressor;
   if (!saved) return state;
   const loader = new SnapshotLoader(state, saved.meta);
   for (const chunk of saved.chunks) loader.add(chunk, now);

@@ -1,0 +1,13 @@
+// Connects the value compressor to the runtime's zstd and timers.
+import { runtime } from "../../platform/runtime/runtime.ts";
+import type { BlockCodec } from "../mvcc/block.ts";
+import { ValueCompressor } from "../mvcc/compressor.ts";
+
+export const zstdCodec: BlockCodec = {
+  // The result is copied, because it may be part of a larger allocation that the block would keep in memory.
+  compress: (bytes) => new Uint8Array(runtime.zstdCompressSync(bytes, { level: 1 })),
+  decompress: (bytes) => runtime.zstdDecompressSync(bytes),
+};
+
+/** Returns a compressor for one store. Its background work does not keep the process alive. */
+export const newZstdCompressor = (): ValueCompressor => new ValueCompressor(zstdCodec, (task, delay) => setTimeout(task, delay).unref());
