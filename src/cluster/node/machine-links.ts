@@ -34,7 +34,8 @@ const log = logger("machine-network");
 const PERIOD = 15_000;
 /**
  * How long a pod network outage must last, in milliseconds, before NetworkUnavailable becomes Unknown (`reported`) and then True
- * (`confirmed`), which keeps new pods off the node. If the probed machine is down instead, its node is NotReady by then.
+ * (`confirmed`), which keeps new pods off the node. `confirmed` is long enough for a peer that is down to become NotReady first, so that
+ * its failure is not blamed on this node's network.
  */
 const outageDelays = { reported: 5000, confirmed: 45_000 } as const;
 /** Milliseconds that the first machine has to publish its address, and between checks for it. */
@@ -60,7 +61,7 @@ export class MachineLinks implements Component {
   readonly name = "machine-network";
   readonly #options: MachineLinksOptions;
   readonly #informer: Informer<core.Node>;
-  /** Watched on a joined machine, because the first machine may be restarted with nodes in network namespaces. */
+  /** The cluster's settings, on a joined machine. If the first machine restarts with more local nodes, the peers must be recomputed. */
   readonly #settings: Informer<core.ConfigMap> | undefined;
   readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;

@@ -18,7 +18,7 @@ export interface ContainerAssignment {
   deviceNodes: readonly number[];
   /**
    * The memory and devices reserved for this container. Excludes what an init container reuses from the pod's other containers.
-   * The name is a key of the checkpoint file.
+   * Do not rename this field: the checkpoint file stores it as `holds`.
    */
   holds: NumaAmounts;
 }
