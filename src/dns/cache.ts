@@ -110,6 +110,7 @@ function negativeTtl(message: Uint8Array, records: readonly ScannedRecord[], max
 /** The remaining TTLs, or the stale TTL if the entry has expired. */
 export function ttlsAt(entry: CacheEntry, now: number): [at: number, ttl: number][] {
   const elapsed = Math.floor((now - entry.storedAt) / 1000);
-  const stale = now >= entry.expiresAt;
+  // An entry without a lifetime was never cached: it is a fresh response, such as one with a TTL of 0.
+  const stale = now >= entry.expiresAt && entry.expiresAt > entry.storedAt;
   return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - elapsed)]);
 }

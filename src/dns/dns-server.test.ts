@@ -220,6 +220,11 @@ describe("DnsServer", () => {
     expect(upstream.queries).toContain("tcp long.test A");
   });
 
+  test("keeps an upstream TTL of 0", async () => {
+    upstream.answers.set("uncached.test A", { answers: [a("uncached.test", "192.0.2.8", 0)] });
+    expect((await sendQuery(port, "uncached.test", "A")).answers).toMatchObject([{ data: "192.0.2.8", ttl: 0 }]);
+  });
+
   test("serves stale responses while the upstream is down, and SERVFAIL for uncached names", async () => {
     upstream.answers.set("kept.test A", { answers: [a("kept.test", "192.0.2.9", 1)] });
     expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
