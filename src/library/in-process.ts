@@ -1,14 +1,20 @@
 // A cluster that runs in this process on Bun or Deno, where it can also open a port and read a data directory.
 
 import { OffsetClock } from "../client/offset-clock.ts";
+import { newZstdCompressor } from "../store/member/compression.ts";
 import { MemoryStore } from "../store/memory.ts";
 import type { ExternalAccess } from "./access.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
-import { checkNodeOptions, type InitialState, PortableBackend } from "./portable-backend.ts";
+import { checkNodeOptions, type InitialState, PortableBackend, type StartOptions } from "./portable-backend.ts";
 import { type SpecOptions, specOf } from "./spec.ts";
 
 class InProcessBackend extends PortableBackend implements Backend {
   #access: Promise<ExternalAccess> | undefined;
+
+  constructor(options: StartOptions) {
+    super(options);
+    options.store.enableCompression(newZstdCompressor());
+  }
 
   async kubeconfig(): Promise<string> {
     this.#access ??= import("./access.ts").then(({ openExternalAccess }) => openExternalAccess(this.controlPlane));

@@ -5,6 +5,7 @@ import { LeaseExpirer, type LeaseTimeSource, unrefClock } from "./lease/clock.ts
 import { generateLeaseId } from "./lease/id.ts";
 import { Watches } from "./member/watches.ts";
 import type { Alarm, Command, ResultOf } from "./model/command.ts";
+import type { ValueCompressor } from "./mvcc/compressor.ts";
 import { Refused } from "./mvcc/errors.ts";
 import { StateMachine } from "./state/machine.ts";
 
@@ -91,6 +92,11 @@ export class MemoryStore extends DirectClient {
     const host = new MemoryHost(time, state, commit);
     super(host);
     this.#host = host;
+  }
+
+  /** Compresses the values that are written from now on. The caller supplies the compressor, because browsers have no synchronous codec. */
+  enableCompression(compressor: ValueCompressor): void {
+    this.#host.state.mvcc.compressor = compressor;
   }
 
   /** Returns a client that can be closed independently. */
