@@ -52,6 +52,14 @@ test("deepFreezeSharing shares the equal parts of the other value", () => {
   expect(deepFreezeSharing(copy(like), like)).toBe(like);
 });
 
+test("deepFreezeSharing uses the fallback only for parts that the previous value lacks", () => {
+  const previous = deepFreeze({ spec: { image: "a" }, status: {} });
+  const fallback = deepFreeze({ spec: { image: "a" }, status: { conditions: [{ type: "Ready" }] } });
+  const value = deepFreezeSharing(copy(fallback), previous, fallback);
+  expect(value.spec).toBe(previous.spec);
+  expect(value.status.conditions).toBe(fallback.status.conditions);
+});
+
 test("deepFreezeSharing freezes the whole value and preserves its JSON", () => {
   // Few names and values, so that parts are often equal, or differ only in their order.
   const { tree } = fc.letrec((tie) => ({
@@ -66,8 +74,8 @@ test("deepFreezeSharing freezes the whole value and preserves its JSON", () => {
   }));
   const isFrozen = (v: unknown): boolean => typeof v !== "object" || v === null || (Object.isFrozen(v) && Object.values(v).every(isFrozen));
   fc.assert(
-    fc.property(tree, tree, (text, other) => {
-      const value = deepFreezeSharing(JSON.parse(text), deepFreeze(JSON.parse(other)));
+    fc.property(tree, tree, tree, (text, other, fallback) => {
+      const value = deepFreezeSharing(JSON.parse(text), deepFreeze(JSON.parse(other)), deepFreeze(JSON.parse(fallback)));
       expect(JSON.stringify(value)).toBe(JSON.stringify(JSON.parse(text)));
       expect(isFrozen(value)).toBe(true);
     }),

@@ -47,15 +47,17 @@ export function deepFreeze<T>(value: T): T {
 /**
  * Like `deepFreeze`, but reuses the equal parts of the frozen value `previous`. Parts are equal if their JSON is, including
  * the order of keys.
+ *
+ * @param fallback a frozen value whose parts are reused where `previous` has none
  */
-export function deepFreezeSharing<T>(value: T, previous: unknown): T {
+export function deepFreezeSharing<T>(value: T, previous: unknown, fallback?: unknown): T {
   if (typeof value !== "object" || value === null || value === previous || Object.isFrozen(value)) return value;
   if (typeof previous !== "object" || previous === null || Array.isArray(value) !== Array.isArray(previous)) return deepFreeze(value);
   const [current, other] = [value as Record<string | number, unknown>, previous as Record<string | number, unknown>];
   let isSame: boolean;
   if (Array.isArray(value)) {
     isSame = value.length === other.length;
-    for (let i = 0; i < value.length; i++) isSame = shareMember(current, i, other[i]) && isSame;
+    for (let i = 0; i < value.length; i++) isSame = shareMember(current, i, other[i], fallback) && isSame;
     if (!isSame && !freezesArrays) return value;
   } else {
     const [keys, others] = [Object.keys(current), Object.keys(other)];
@@ -63,19 +65,27 @@ export function deepFreezeSharing<T>(value: T, previous: unknown): T {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
       const isInPlace = key === others[i];
-      isSame = shareMember(current, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
+      isSame = shareMember(current, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined, fallback) && isInPlace && isSame;
     }
   }
   return isSame ? (previous as T) : Object.freeze(value);
 }
 
-/** Freezes a member, and replaces it with `previous` if they are equal. Returns whether it did. */
-function shareMember(holder: Record<string | number, unknown>, key: string | number, previous: unknown): boolean {
-  if (deepFreezeSharing(holder[key], previous) !== previous) return false;
+/** Freezes a member, and replaces it with an equal one if there is any. Returns whether it equals `previous`. */
+function shareMember(holder: Record<string | number, unknown>, key: string | number, previous: unknown, fallbackHolder: unknown): boolean {
+  const member = holder[key];
+  const fallback = member === previous ? undefined : ownMember(fallbackHolder, key);
+  const candidate = previous === undefined ? fallback : previous;
+  if (deepFreezeSharing(member, candidate, fallback) !== candidate) return false;
   // Equal strings can still be separate copies in memory.
-  holder[key] = previous;
-  return true;
+  holder[key] = candidate;
+  return candidate === previous;
 }
+
+const ownMember = (holder: unknown, key: string | number): unknown =>
+  typeof holder === "object" && holder !== null && Object.hasOwn(holder, key)
+    ? (holder as Record<string | number, unknown>)[key]
+    : undefined;
 
 /** The type of a writable copy of a frozen object. */
 export type Mutable<T> = T extends object ? { -readonly [K in keyof T]: Mutable<T[K]> } : T;

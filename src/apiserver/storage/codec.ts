@@ -59,8 +59,9 @@ export class Codec {
   /**
    * Decodes a stored key-value pair to a frozen object with its resourceVersion set.
    * @param similar a frozen object, such as the previous version. The result reuses its equal subtrees to save memory.
+   * @param fallback a frozen object whose subtrees are reused where `similar` has none
    */
-  decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, similar?: KubeObject): KubeObject {
+  decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, similar?: KubeObject, fallback?: KubeObject): KubeObject {
     // An in-process store may copy the value on each access.
     const { value, decryptionError } = kv;
     const problem = decryptionErrorOf({ value, decryptionError });
@@ -70,7 +71,7 @@ export class Codec {
     this.#written.delete(value);
     const object = known ? { ...known } : this.#parse(value);
     object.metadata = { ...object.metadata, resourceVersion };
-    return deepFreezeSharing(object, similar);
+    return deepFreezeSharing(object, similar, fallback);
   }
 
   #parse(value: Uint8Array): KubeObject {

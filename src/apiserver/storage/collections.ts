@@ -160,8 +160,9 @@ export class Collections {
     try {
       // Share memory with the previous version, or with the previous object, which often has the same template.
       const before = watchCache.get(key)?.object;
-      const object = this.#codec.decode(kv, before ?? watchCache.lastAddedObject);
-      if (!before) watchCache.lastAddedObject = object;
+      const object = this.#codec.decode(kv, before ?? watchCache.lastAddedObject, watchCache.lastModifiedObject);
+      if (before) watchCache.lastModifiedObject = object;
+      else watchCache.lastAddedObject = object;
       return object;
     } catch (error) {
       watchCache.undecodableKeys.add(key);

@@ -38,6 +38,8 @@ export class WatchCache {
   readonly undecrypted = new Map<string, KeyValue>();
   /** The most recently added object. The next one shares equal subtrees with it. */
   lastAddedObject: Entry["object"] | undefined;
+  /** The most recently modified object. The next update often adds the same fields, such as a pod's conditions, and shares them. */
+  lastModifiedObject: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new SortedRows();
   /** The rows of deleted objects, which are kept to serve lists at earlier revisions. */
@@ -160,7 +162,8 @@ export class WatchCache {
     const before = row?.entry;
     let change: HistoryEvent;
     if (object) {
-      const entry = new Entry(key, revision, object);
+      // All revisions of an object share one key string.
+      const entry = new Entry(row?.key ?? key, revision, object);
       change = { revision, type: before ? "MODIFIED" : "ADDED", entry, before, recordTime, older: undefined, newer: undefined };
       this.#record(this.#put(entry), change);
     } else {
