@@ -9,7 +9,7 @@ const root = join(import.meta.dirname, "..");
 /** Below src/. Each is compiled to the same path below dist/lib, with the extension .js. */
 const onNode = ["library/mod.ts", "client/mod.ts", "client/services.ts", "rpc/gen/kubun/cluster/v1/cluster_pb.ts"];
 const onWeb = ["library/web.ts", "library/view.ts"];
-const exported = [...onNode, "library/view.ts", "scheduler/mod.ts"];
+const exported = [...onNode, "scheduler/mod.ts"];
 
 /** Node.js 20 lacks Promise.withResolvers, and a library must not add it to its user's globals. */
 const WITH_RESOLVERS =
@@ -105,7 +105,7 @@ async function compileTypes(outdir: string): Promise<void> {
   try {
     const compilerOptions = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, stripInternal: true };
     const places = { rootDir: root, outDir: all, incremental: false, tsBuildInfoFile: null };
-    const typed = [...new Set([...exported, ...onWeb])];
+    const typed = [...exported, ...onWeb];
     const files = typed.map((file) => join(root, "src", file));
     const config = { extends: join(root, "tsconfig.json"), compilerOptions: { ...compilerOptions, ...places }, include: [], files };
     writeFileSync(join(all, "tsconfig.json"), JSON.stringify(config));

@@ -87,12 +87,16 @@ const runtimeIndependent: readonly string[] = [
   "sudo",
   "surroundings",
   "version-upgrade",
+  "web",
 ];
 
 /** End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs the rest too. */
 const onContainerd: readonly string[] = ["hello"];
 const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
+
+/** Differential tests that `test:all` also runs against the web build. */
+const onWebBuild: readonly string[] = ["test/differential/api/api.test.ts", "test/differential/api/generated.test.ts"];
 
 /** These run several control planes, whose elections and health checks time out after a second, or a full node. */
 const needingCpu: readonly string[] = [
@@ -167,11 +171,13 @@ export function plan(files: readonly string[], selection: Selection): Job[] {
     const tier = tierOf(file);
     return { title: file, tier, files: [file], env: {}, isOnline: tier === "machine", cpu: tier === "machine" ? "all" : "shared" };
   };
+  const webJob = (file: string): Job => ({ ...singleFileJob(file), title: `${file} (kubun/web)`, env: { KUBUN_WEB: "1" } });
   return [
     ...unitJobs(unit),
     ...e2e.toSorted((a, b) => rank(a) - rank(b)).flatMap((file) => e2eJobs(file, selection)),
     // Those of test/store are the long ones.
     ...system.toSorted((a, b) => Number(b.startsWith("test/")) - Number(a.startsWith("test/"))).map(singleFileJob),
+    ...system.filter((file) => selection.isExhaustive && onWebBuild.includes(file)).map(webJob),
     ...machine.map(singleFileJob),
   ];
 }

@@ -56,13 +56,14 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (differential.some(isProxyTest))
     await fetchProgram("traefik", "traefik").catch((error: Error) => console.log(`Failed to download traefik: ${error.message}`));
   if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
+  if (process.env.KUBUN_WEB || jobs.some(({ env }) => env.KUBUN_WEB)) onDeno();
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
   helm();
   onDeno();
   if (e2e.includes("test/e2e/clients.test.ts")) pythonClient();
   if (e2e.some((file) => /\/(services|first-run)\.test/.test(file))) openRcFiles();
-  if (e2e.includes("test/e2e/edge.test.ts")) workerd();
+  if (e2e.some((file) => /\/(edge|web)\.test/.test(file))) workerd();
   if (e2e.includes("test/e2e/grpc-clients.test.ts")) {
     grpcWeb();
     await fetchProgram("grpcurl", "grpcurl").catch((error: Error) => console.log(`Failed to download grpcurl: ${error.message}`));

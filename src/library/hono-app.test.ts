@@ -56,12 +56,16 @@ test.each([
   ["/k8s", "/k8s"],
   ["/k8s/", "/k8s"],
   ["/teams/:team/api", "/teams/a%20b/api"],
-  ["/teams/:team", "/teams/a%2Fb"],
+  ["/teams/:team{[^/]+}", "/teams/a%2Fb"],
 ])("mounted at %s, the app serves the API and redirects below that path", async (route, prefix) => {
   const app = new Hono().route(route, open);
   for (const path of ["", "/apis", CONFIG_MAPS]) expect(await statusOf(app, prefix + path)).toBe(200);
   const redirect = await app.request(`${prefix}/openapi/v3/apis/policy/v1?hash=old`);
   expect(redirect.headers.get("location")).toStartWith(`${prefix}/openapi/v3/apis/policy/v1?hash=`);
+});
+
+test("the app also works with Hono's mount", async () => {
+  expect(await statusOf(new Hono().mount("/k8s", open.fetch), `/k8s${CONFIG_MAPS}`)).toBe(200);
 });
 
 test("a middleware may read the request's body", async () => {

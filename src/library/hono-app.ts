@@ -1,6 +1,5 @@
 // The Hono app in front of an API server. It authenticates the admin, and removes the path at which it is mounted.
 import { type Context, Hono } from "hono";
-import { basePath } from "hono/route";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { badRequest, StatusError, unauthorized } from "../api/status.ts";
 import { bearerTokenOf } from "../apiserver/auth/authenticator.ts";
@@ -11,6 +10,8 @@ import type { UserInfo } from "../apiserver/model/request.ts";
 export interface AppUser {
   name: string;
   groups?: readonly string[];
+  /** Further attributes, which admission policies see as `request.userInfo.extra`. */
+  extra?: Record<string, string[]>;
 }
 
 /** The options of `createApp`. The cluster's service account tokens are always accepted. */
@@ -26,9 +27,18 @@ export interface AppOptions {
 
 type Server = Pick<ApiServer, "fetch">;
 
+const CLIENT_CLOSED_REQUEST = 499;
+
 const ADMIN: AppUser = { name: "kubernetes-admin", groups: ["system:masters"] };
 
-const userInfoOf = ({ name, groups = [] }: AppUser): UserInfo => ({ name, groups: [...groups, "system:authenticated"] });
+/** The regular expression of a route parameter, as in "/:team{[^/]+}". */
+const PARAMETER_REGEXP = /\{.*?\}(?=\/)/g;
+
+const userInfoOf = ({ name, groups = [], extra }: AppUser): UserInfo => ({
+  name,
+  groups: [...groups, "system:authenticated"],
+  ...(extra && { extra }),
+});
 
 /** Returns undefined for a token that the API server has to verify. Throws 401 if a required token is missing. */
 async function authenticate(context: Context, { token, user }: AppOptions): Promise<AppUser | undefined> {
@@ -43,7 +53,9 @@ async function authenticate(context: Context, { token, user }: AppOptions): Prom
 /** Splits the request's URL at the end of the mount path. It counts segments, because Hono's paths are decoded and the target must not be. */
 function splitUrl(context: Context): { prefix: string; target: string } {
   const { pathname, search } = new URL(context.req.url);
-  const depth = basePath(context).split("/").filter(Boolean).length;
+  // The helpers of hono/route would fail here if the parent app comes from another copy of Hono.
+  const mountPattern = context.req.routePath.replace(/\*$/, "").replaceAll(PARAMETER_REGEXP, "");
+  const depth = mountPattern.split("/").filter(Boolean).length;
   const prefix = pathname.split("/", depth + 1).join("/");
   return { prefix, target: (pathname.slice(prefix.length) || "/") + search };
 }
@@ -78,6 +90,8 @@ export function apiServerApp(start: () => Promise<Server>, options: AppOptions):
       if (location?.startsWith("/")) response.headers.set("location", prefix + location);
       return response;
     } catch (error) {
+      // Hono would log a client's disconnect as an error.
+      if (context.req.raw.signal.aborted) return new Response(null, { status: CLIENT_CLOSED_REQUEST });
       if (!(error instanceof StatusError)) throw error;
       return Response.json(error.status, { status: error.code });
     }

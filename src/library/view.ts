@@ -1,11 +1,11 @@
 import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
-import { ApiServer } from "../apiserver/mod.ts";
+import type { ApiServer } from "../apiserver/mod.ts";
 import { Buffer } from "../platform/buffer.ts";
-import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { apiServerApp } from "./hono-app.ts";
+import { startStandaloneApiServer } from "./standalone-api-server.ts";
 
 const viewer = { name: "viewer", groups: ["system:masters"] };
 
@@ -34,23 +34,8 @@ function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, crds: reado
 async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
   const store = new MemoryStore().client();
   for (const [key, value] of objects) await store.txn([], [{ type: "put", key: Buffer.from(key), value }]);
-  const keys = generateEcKeys();
-  const api = new ApiServer({
-    store,
-    listen: [],
-    tls: { cert: "", key: "", clientCa: "" },
-    serviceAccount: {
-      issuer: "https://kubernetes.default.svc",
-      // Use PKCS #8, because workerd (Cloudflare Workers) cannot parse SEC 1 private keys.
-      signingKeyPem: String(keys.privateKey.export({ type: "pkcs8", format: "pem" })),
-      publicKeysPem: [publicPem(keys.publicKey)],
-    },
-    serviceCidr: "10.96.0.0/16",
-    // The view must not add a Lease to the objects, and an edge function may not read its host name.
-    featureGates: { APIServerIdentity: false },
-  });
-  await api.start();
-  return api;
+  // The view must not add a Lease to the objects, and an edge function may not read its host name.
+  return startStandaloneApiServer(store, { featureGates: { APIServerIdentity: false } });
 }
 
 function encode(object: KubeObject): Buffer {

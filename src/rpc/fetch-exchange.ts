@@ -111,7 +111,12 @@ class FetchExchange implements Exchange {
     if (!this.#isFinished) this.#fail(new Http2Error(code, "the server aborted the response"));
   }
 
-  readonly #onAbort = (): void => this.#disconnect(this.#request.signal.reason);
+  readonly #onAbort = (): void => {
+    // Close the body without an error, which Deno would log for every watch that its client ends.
+    this.#responseBody?.close();
+    this.#responseBody = undefined;
+    this.#disconnect(this.#request.signal.reason);
+  };
 
   #disconnect(reason: unknown): void {
     if (this.#isFinished) return;
