@@ -1,8 +1,10 @@
 // examples/edge in workerd, the runtime of Cloudflare Workers.
+
 import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buildWeb } from "../../scripts/web-build.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { ok, until } from "./support/cluster.ts";
 import { kubectlOnPath, root, workerd } from "./support/tools.ts";
@@ -10,8 +12,14 @@ import { kubectlOnPath, root, workerd } from "./support/tools.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-edge-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test("kubectl lists, describes, explains and watches in a view that workerd serves, and cannot change it", async () => {
-  await ok([process.execPath, "build", join(root, "examples/edge/worker.ts"), "--target=node", `--outdir=${join(dir, "worker")}`]);
+const [entrypoint, outdir] = [join(root, "examples/edge/worker.ts"), join(dir, "worker")];
+const builds = Object.entries({
+  "the sources": () => ok([process.execPath, "build", entrypoint, "--target=node", `--outdir=${outdir}`]),
+  "the web build": () => buildWeb({ entrypoints: [entrypoint], outdir, target: "workerd" }),
+});
+
+test.each(builds)("kubectl can read but not change a view that workerd serves from %s", async (_name, build) => {
+  await build();
   copyFileSync(join(root, "examples/edge/config.capnp"), join(dir, "config.capnp"));
   const address = `127.0.0.1:${freePorts(1)[0]}`;
   await using server = Bun.spawn([workerd(), "serve", join(dir, "config.capnp"), `--socket-addr=http=${address}`]);

@@ -1,4 +1,5 @@
 // The package as a user gets it: installed into an empty directory, or as one executable without the repository, packages and Bun.
+
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,6 +12,7 @@ import { visitConsole } from "./support/console.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
+import { checkViteProject } from "./support/vite-project.ts";
 
 // Each test installs packages and compiles kubun, beside other tests that have priority.
 setDefaultTimeout(900_000);
@@ -178,6 +180,13 @@ test.skipIf(lacks(exhaustive)).each(["29.7.0", "30.2.0"])("a fresh project passe
   writeFileSync(join(dir, "commonjs/package.json"), "{}");
   for (const [name, NODE_OPTIONS] of Object.entries({ "jest.test.cjs": "", "jest.test.mjs": "--experimental-vm-modules" }))
     await ok(["npx", "jest", "--transform={}", `--testMatch=**/${name}`], { cwd: dir, env: { NODE_OPTIONS }, timeout: 600_000 });
+});
+
+test.skipIf(lacks(exhaustive, "chromium"))("a fresh project passes its test of kubun/web in a browser, with Vite", async () => {
+  const dir = join(scratch, "project-vite");
+  await Bun.write(join(dir, "package.json"), '{ "type": "module" }');
+  await ok(["npm", "install", file, "vite@8.4.6"], { cwd: dir, env, timeout: 600_000 });
+  await checkViteProject(dir);
 });
 
 describe("npm run build", () => {

@@ -1,4 +1,5 @@
 // Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to upstream's.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
@@ -10,6 +11,7 @@ import { mutatingPolicies, validatingPolicies } from "./policies.ts";
 import { type Servers, startServers } from "./servers.ts";
 import { Session } from "./session.ts";
 import { spellings } from "./spellings.ts";
+import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
 
 const generators = { customResources, convertedResources, celRules, validatingPolicies, mutatingPolicies, spellings };
 
@@ -31,7 +33,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   });
 
   for (const [name, generator] of Object.entries(generators))
-    test.concurrent(
+    test.concurrent.skipIf(lacks(["sockets", !(isWeb && generatorsNeedingSockets.includes(name))]))(
       name,
       async () => {
         const findings = new Findings();

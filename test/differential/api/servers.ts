@@ -11,6 +11,7 @@ import { until } from "../../../src/testing/until.ts";
 import { OLDER_UPSTREAM, upstream, type Versions, versionsOf } from "../setup.ts";
 import { Client } from "./client.ts";
 import { definition } from "./custom-resource.ts";
+import { isWeb, startWebServer } from "./web-server.ts";
 
 export interface Servers extends AsyncDisposable {
   both: readonly [ours: Client, upstream: Client];
@@ -44,14 +45,14 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
   const disabledAdmission = racingAdmission.filter((name) => !(hasPolicies && name.endsWith("Policy")));
   const needsBeta = hasPolicies && minorOf(versions.kubun) < 36;
   const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
-  const ours = resources.use(
-    await startApiServer({
-      disabledAdmission,
-      fairness: false,
-      kubernetesVersion: parseKubernetesVersion(versions.kubun),
-      ...(needsBeta && { featureGates: { MutatingAdmissionPolicy: true } }),
-    }),
-  );
+  const options = {
+    disabledAdmission,
+    fairness: false,
+    kubernetesVersion: parseKubernetesVersion(versions.kubun),
+    ...(needsBeta && { featureGates: { MutatingAdmissionPolicy: true } }),
+  };
+  const ours = resources.use(await startApiServer(options));
+  const { server: ourUrl } = isWeb ? resources.use(await startWebServer(ours, options)) : ours;
   const pki = (name: string): string => join(dirname(ours.kubeconfig), name);
   const [port] = freePorts(1);
   const flags = {
@@ -88,7 +89,10 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
     child.kill("SIGKILL");
     await child.exited;
   });
-  const servers = [ours, { ...ours, server: `https://127.0.0.1:${port}` }] as const;
+  const servers = [
+    { ...ours, server: ourUrl },
+    { ...ours, server: `https://127.0.0.1:${port}` },
+  ] as const;
   for (const server of servers) {
     const serves = (path: string) => async (): Promise<boolean> => {
       if (child.exitCode !== null) throw new Error(`kube-apiserver exited:\n${await Bun.file(pki("upstream.log")).text()}`);

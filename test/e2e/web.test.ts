@@ -1,0 +1,122 @@
+// kubun/web, as package.json exports it, in workerd and in Deno, with kubectl and Helm as clients.
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buildWeb } from "../../scripts/web-build.ts";
+import { testPki } from "../../src/testing/certificates.ts";
+import { freePorts } from "../../src/testing/ports.ts";
+import { ok, until } from "./support/cluster.ts";
+import { helm, kubectl135, root } from "./support/tools.ts";
+import { serveInDeno, serveInWorkerd } from "./support/web-runtimes.ts";
+
+const TOKEN = "admin-token";
+const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
+const dir = mkdtempSync(join(tmpdir(), "kubun-web-"));
+const pki = testPki();
+const serving = { dir, port: freePorts(1)[0]!, tls: pki.issue("server") };
+const server = `https://127.0.0.1:${serving.port}/k8s`;
+const env = { HOME: dir, KUBECONFIG: join(dir, "kubeconfig") };
+
+const kubectl = (...args: string[]) => ok([kubectl135(), ...args], { env });
+const installChart = (...args: string[]) => ok([helm(), ...args, "demo", "examples/chart", "--wait", "--timeout=100s"], { env });
+const request = (path: string, method = "GET", body?: object) =>
+  fetch(server + path, {
+    method,
+    headers: { authorization: `Bearer ${TOKEN}`, "content-type": "application/json" },
+    body: body && JSON.stringify(body),
+    tls: { ca: pki.ca },
+  });
+const expectReady = async () => expect(await (await until("the server", () => request("/readyz"))).text()).toBe("ok");
+
+beforeAll(async () => {
+  const installed = join(dir, "node_modules/kubun");
+  const entrypoints = [join(root, "src/library/web.ts")];
+  await buildWeb({ entrypoints, outdir: join(installed, "dist/web") });
+  await buildWeb({ entrypoints, outdir: join(installed, "dist/workerd"), target: "workerd" });
+  cpSync(join(root, "package.json"), join(installed, "package.json"));
+  cpSync(join(root, "node_modules/hono"), join(dir, "node_modules/hono"), { recursive: true });
+  writeFileSync(join(dir, "package.json"), JSON.stringify({ type: "module", dependencies: { hono: "*", kubun: "*" } }));
+  const kubeconfig = {
+    clusters: [{ name: "web", cluster: { server, "certificate-authority-data": btoa(pki.ca) } }],
+    users: [{ name: "web", user: { token: TOKEN } }],
+    contexts: [{ name: "web", context: { cluster: "web", user: "web" } }],
+    "current-context": "web",
+  };
+  writeFileSync(env.KUBECONFIG, JSON.stringify(kubeconfig), { mode: 0o600 });
+});
+
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+/** Uses a new cluster, and returns the token of a service account that may list pods. */
+async function useCluster(): Promise<string> {
+  await expectReady();
+  expect((await fetch(`${server}/version`, { tls: { ca: pki.ca } })).status).toBe(401);
+  expect(await installChart("install")).toContain("STATUS: deployed");
+  await kubectl("apply", "-f", "examples/hello", "-f", "examples/website-operator/chart/crds");
+  await kubectl("rollout", "status", "deployment/hello");
+  await kubectl("apply", "-f", "examples/website-operator/website.yaml");
+  expect(await kubectl("get", "pods", "-o", "wide")).toMatch(/demo.* Running .*simulated-\d/);
+  for (const output of ["plaintext", "plaintext-openapiv2"])
+    expect(await kubectl("explain", "pod.spec", "-o", output)).toContain("nodeName");
+  expect(await kubectl("top", "nodes")).toContain("simulated-0");
+  await kubectl("logs", "deployment/hello");
+  const nodes = await request("/kubun.cluster.v1.Objects/List", "POST", { apiVersion: "v1", kind: "Node" });
+  expect((await nodes.json()).items).toHaveLength(3);
+
+  await kubectl("create", "rolebinding", "view", "--clusterrole=view", "--serviceaccount=default:default");
+  const token = (await kubectl("create", "token", "default")).trim();
+  expect(await kubectl("--token", token, "get", "pods")).toContain("hello-");
+  await expect(kubectl("--token", token, "get", "secrets")).rejects.toThrow("Forbidden");
+  return token;
+}
+
+/** Creates ConfigMaps, and collects the acknowledged ones until the server is gone. */
+async function writeUntilKilled(acknowledged: object[]): Promise<void> {
+  for (;;) {
+    const created = await request(CONFIG_MAPS, "POST", { metadata: { generateName: "load-" } })
+      .then((response) => response.json())
+      .catch(() => undefined);
+    if (!created) return;
+    acknowledged.push(created.metadata);
+  }
+}
+
+test("in Deno with only the network permission, kubectl and Helm work below a path", async () => {
+  writeFileSync(
+    join(dir, "app.js"),
+    `import { Hono } from "hono";
+    import { Cluster, createApp } from "kubun/web";
+    export default new Hono().route("/k8s", createApp(await Cluster.start({ nodes: 3, simulated: true }), { token: "${TOKEN}" }));`,
+  );
+  await using _ = serveInDeno("app.js", serving);
+  await useCluster();
+});
+
+test("in a Durable Object, kubectl and Helm work, and every acknowledged write survives a kill", async () => {
+  cpSync(join(root, "examples/web/worker.ts"), join(dir, "worker.ts"));
+  await ok([process.execPath, "build", "worker.ts", "--conditions=workerd", "--external=*.wasm", "--outfile=worker.js"], { cwd: dir });
+  await using killed = serveInWorkerd(TOKEN, serving);
+  const token = await useCluster();
+  await expect(kubectl("exec", "deployment/hello", "--", "true")).rejects.toThrow("kubun/web");
+  const uids = () => kubectl("get", "pods,deployments,services,nodes,websites", "-o", "jsonpath={.items[*].metadata.uid}");
+  const uidsBefore = await uids();
+  // JSON doubles each quote, which takes the value above the Durable Object's limit of 2 MB.
+  const data = { quotes: '"'.repeat(1_048_000) };
+  for (const name of ["large", "shrunk"]) expect((await request(CONFIG_MAPS, "POST", { metadata: { name }, data })).status).toBe(201);
+  await request(`${CONFIG_MAPS}/shrunk`, "PUT", { metadata: { name: "shrunk" }, data: { quotes: "none" } });
+  const acknowledged: object[] = [];
+  const writers = Array.from({ length: 4 }, () => writeUntilKilled(acknowledged));
+  await until("some writes", () => acknowledged.length > 40);
+  await killed[Symbol.asyncDispose]();
+  await Promise.all(writers);
+
+  await using _ = serveInWorkerd(TOKEN, serving);
+  await expectReady();
+  expect(await uids()).toBe(uidsBefore);
+  const items: { metadata: object; data?: { quotes?: string } }[] = (await (await request(CONFIG_MAPS)).json()).items;
+  expect(items.map(({ metadata }) => metadata)).toEqual(expect.arrayContaining(acknowledged));
+  expect(items.flatMap((item) => item.data?.quotes ?? [])).toEqual([data.quotes, "none"]);
+  expect(await kubectl("--token", token, "get", "pods")).toContain("hello-");
+  expect(await installChart("upgrade", "--set=replicas=4")).toContain("REVISION: 2");
+});
