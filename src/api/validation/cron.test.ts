@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { parseSchedule } from "./cron.ts";
-import { loadZone } from "./zone.ts";
+import { isZoneinfoName, loadZone } from "./zone.ts";
 
 const iso = (at: number | undefined) => at && new Date(at).toISOString().replace(".000", "");
 
@@ -88,4 +88,10 @@ test("a time zone has one name", () => {
   for (const name of ["", "UTC", "Europe/Berlin", "US/Eastern", "Asia/Calcutta", "EST5EDT", "Etc/GMT+1"]) loadZone(name);
   for (const name of ["Europe/Atlantis", "europe/berlin", "+01:00", "+0100", "utc"])
     expect(() => loadZone(name)).toThrow(new RangeError(`unknown time zone ${name}`));
+});
+
+test("a time zone is known also where the JavaScript engine resolves it to another name", () => {
+  expect(isZoneinfoName("Asia/Kolkata", "Asia/Calcutta")).toBe(true);
+  expect(isZoneinfoName("Etc/UTC", "UTC")).toBe(true);
+  expect(isZoneinfoName("Asia/kolkata", "Asia/Calcutta")).toBe(false);
 });

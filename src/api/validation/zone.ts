@@ -20,9 +20,17 @@ export function loadZone(name: string): Zone {
   } catch {
     throw new RangeError(`unknown time zone ${name}`);
   }
-  // Unlike zoneinfo files, Intl also accepts offsets and ignores case.
-  if (/^[+-]/.test(name) || format.resolvedOptions().timeZone !== name) throw new RangeError(`unknown time zone ${name}`);
+  if (!isZoneinfoName(name, format.resolvedOptions().timeZone)) throw new RangeError(`unknown time zone ${name}`);
   return cachedZone((at) => offsetIn(format.format(at)));
+}
+
+/**
+ * Whether a name that Intl accepts is also that of a zoneinfo file. Intl accepts offsets too, and ignores case.
+ * @param resolved Intl's name for the zone. V8 resolves aliases, such as Asia/Kolkata to Asia/Calcutta, and JavaScriptCore does not.
+ */
+export function isZoneinfoName(name: string, resolved: string): boolean {
+  const isAlias = name.toLowerCase() !== resolved.toLowerCase();
+  return (isAlias || name === resolved) && name.split("/").every((part) => /^[A-Z]/.test(part));
 }
 
 /** The process's time zone, from TZ or /etc/localtime. */
