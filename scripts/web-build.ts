@@ -7,6 +7,10 @@ const root = join(import.meta.dirname, "..");
 
 const KERNEL_FILE = "scheduler.wasm";
 
+/** For browsers without `using`. Compilers that rewrite `using` fall back to the same registered symbols. */
+const DISPOSE_SYMBOLS =
+  'const disposeSymbol = Symbol.dispose ?? Symbol.for("Symbol.dispose"), asyncDisposeSymbol = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");';
+
 /** Returns a module with the functions and classes of `source`, each of which throws an error that names `action`. */
 function throwingModule(source: string, action: string): string {
   const { exports } = new Bun.Transpiler({ loader: "ts" }).scan(source);
@@ -65,9 +69,12 @@ export async function buildWeb({ entrypoints, outdir, target = "browser" }: WebB
     format: "esm",
     // workerd loads nothing on demand, and its configuration must list every file.
     splitting: !isWorkerd,
+    // A user's bundler renames the chunks, so hints that name them would request missing files.
+    modulePreload: false,
     minify: true,
     naming: { entry: "[name].js", chunk: "chunk-[hash].js" },
-    define: { "process.env.NODE_ENV": '"production"' },
+    define: { "process.env.NODE_ENV": '"production"', "Symbol.dispose": "disposeSymbol", "Symbol.asyncDispose": "asyncDisposeSymbol" },
+    banner: DISPOSE_SYMBOLS,
     plugins: [...(isWorkerd ? [importedKernel] : []), webVariants()],
   });
 }

@@ -21,6 +21,8 @@ const rules: readonly { pattern: RegExp; remedy: string; unless?: RegExp }[] = [
   { pattern: new RegExp(`\\bBuffer\\.(?:${missingMembers(Buffer, WebBuffer)})\\b`), remedy: "add it to platform/buffer.web.ts" },
   { pattern: new RegExp(`\\b(?:${missingMembers(Buffer.prototype, WebBuffer.prototype)})\\b`), remedy: "add it to platform/buffer.web.ts" },
   { pattern: /(?<![.\w#-])process\??\.\w+|= process;/, remedy: "use platform/process-info.ts" },
+  { pattern: /\bcrypto\.randomUUID\b/, remedy: "pages without HTTPS lack it, so use platform/uuid.ts" },
+  { pattern: /(?<![.\w#])require\((?!"|.*\{$)/m, remedy: "the bundler resolves only a literal path" },
   { pattern: /\b(?:set|clear)Immediate\b/, remedy: "use platform/time/timers.ts" },
   { pattern: /\.(?:un)?ref\(\)/, remedy: "a timer is a number on the Web, so call it with ?.()" },
   { pattern: /(?<!createRequire\()\bimport\.meta\b|\b__(?:dir|file)name\b/, remedy: "a bundle has no paths, so import the file" },

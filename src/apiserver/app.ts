@@ -9,6 +9,7 @@ import { internalError, StatusError, timeout, unauthorized } from "../api/status
 import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "../platform/metrics.ts";
+import { randomUUID } from "../platform/uuid.ts";
 import { scrape } from "../rpc/prometheus/scrape.ts";
 import { TUNNEL_PATH } from "../rpc/tunnel.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
@@ -207,7 +208,7 @@ export class App {
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
     if (audit) reply = auditResponse(audit, incoming.longRunning, code, reply);
-    else incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
+    else incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", incoming.header("audit-id") || randomUUID()];
     const labels = labelsOf(incoming, this.#infoIfServed(requestInfo));
     if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated)
       this.metrics.recordDeprecatedRequest(labels);
@@ -345,7 +346,7 @@ export class App {
 
   #beginAudit(audit: Audit, incoming: Incoming, requestInfo: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
     return audit.begin({
-      id: incoming.header("audit-id") || crypto.randomUUID(),
+      id: incoming.header("audit-id") || randomUUID(),
       attributes: attributesOf(requestInfo, incoming.method, user ?? noUser),
       uri: incoming.target,
       userAgent: incoming.header("user-agent") ?? "",

@@ -7,6 +7,7 @@ import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SYSTEM_CLUSTER_CRITICAL, SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
+import { randomUUID } from "../platform/uuid.ts";
 import { builtinServices } from "./aggregation/registration.ts";
 import { bootstrapRbac, revokedRules } from "./auth/bootstrap-roles.ts";
 import { migrateToAggregatedRoles, reconcileRbacObject } from "./auth/reconcile.ts";
@@ -73,7 +74,7 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
     if (resource.watchCache.get(key)) return [];
     const { kind, apiVersion, metadata, ...rest } = o;
-    const object = { kind, apiVersion, metadata: { ...metadata, uid: crypto.randomUUID(), creationTimestamp }, ...rest } as MutableObject;
+    const object = { kind, apiVersion, metadata: { ...metadata, uid: randomUUID(), creationTimestamp }, ...rest } as MutableObject;
     if (resource.info.generation && resource.info.setGenerationOnCreate) object.metadata.generation = 1;
     resource.strategy.prepareCreate?.(object, { user: loopbackUser }, gates);
     return [{ storage: resource.storage, watchCache: resource.watchCache, key, object: deepFreeze(object) }];

@@ -2,6 +2,7 @@
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { Settings } from "../api/options/settings.ts";
 import { hostname } from "../platform/process-info.ts";
+import { randomUUID } from "../platform/uuid.ts";
 import type { Client } from "./client.ts";
 import { EventRecorder, type EventType, referenceTo } from "./events.ts";
 import { InformerFactory } from "./informer.ts";
@@ -86,7 +87,7 @@ export async function operate<T extends KubeObject>(client: Client, operator: Op
   const elector = new LeaderElector(client.transport, {
     namespace: client.namespace,
     name: client.name,
-    identity: `${hostname()}_${crypto.randomUUID()}`,
+    identity: `${hostname()}_${randomUUID()}`,
     onStartedLeading: (leading) => {
       work = runAsLeader(client, operator, AbortSignal.any([signal, leading])).finally(() => election.abort());
     },

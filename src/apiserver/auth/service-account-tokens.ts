@@ -15,6 +15,7 @@ import { invalid } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
 import { createPrivateKey, createPublicKey, type KeyObject } from "../../platform/crypto/x509/keys.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
 import type { Signer } from "../model/signer.ts";
 
@@ -218,7 +219,7 @@ export class ServiceAccountTokens {
       iss: issuer,
       sub: serviceAccountUsername(account.namespace, account.name),
       aud: this.audiencesOf(spec),
-      jti: crypto.randomUUID(),
+      jti: randomUUID(),
       iat: now,
       nbf: now,
       exp: now + seconds,

@@ -5,6 +5,7 @@ import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { duplexPair } from "../../platform/node-streams.ts";
+import { streamChunks } from "../../platform/stream-chunks.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { dialExec, type ExecStreams, type RemoteCommand, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import type { ShutdownHooks } from "../http/dispatcher.ts";
@@ -87,7 +88,7 @@ export class RestBridge {
     const { response, done } = await this.#request(context, request);
     let bytesSent = 0;
     try {
-      for await (const chunk of response.body ?? []) {
+      for await (const chunk of streamChunks(response.body)) {
         bytesSent += chunk.length;
         yield chunk;
       }

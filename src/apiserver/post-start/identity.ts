@@ -3,6 +3,7 @@ import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import { isNotFound } from "../../api/status.ts";
 import { createHash } from "../../platform/hash.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject } from "../model/object.ts";
 import { loopbackUser } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
@@ -52,7 +53,7 @@ export class IdentityLease {
     this.#leases = registry.resources.mustFind("coordination.k8s.io", "v1", "leases");
     this.#hostname = hostnameLabel(hostname);
     this.#name = identityOf(hostname, address);
-    this.#holder = `${this.#name}_${crypto.randomUUID()}`;
+    this.#holder = `${this.#name}_${randomUUID()}`;
   }
 
   get tasks(): readonly BootstrapTask[] {

@@ -15,6 +15,7 @@ import { restoreNulledCollections, withEmptyFields } from "../../api/validation/
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
@@ -96,7 +97,7 @@ export function setSystemFields(write: Write): void {
 }
 
 function fillSystemFields({ object: { metadata }, registry }: Write): void {
-  metadata.uid = crypto.randomUUID();
+  metadata.uid = randomUUID();
   metadata.creationTimestamp = timestamp(registry.now());
   for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const) delete metadata[field];
 }

@@ -10,6 +10,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { type FieldError, internalError, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { logger } from "../../platform/log.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 import type { Resources } from "../registry/registry.ts";
 import type { Entry } from "../storage/entry.ts";
 import { TxnPartConflict } from "../storage/errors.ts";
@@ -214,7 +215,7 @@ export class ClusterIps {
       apiVersion: "networking.k8s.io/v1",
       metadata: {
         name: ip,
-        uid: crypto.randomUUID(),
+        uid: randomUUID(),
         creationTimestamp: timestamp(this.#options.now()),
         labels: { "ipaddress.kubernetes.io/ip-family": family, "ipaddress.kubernetes.io/managed-by": MANAGED_BY },
       },

@@ -3,6 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { withRuleTaints } from "../../api/rules/device-taints.ts";
 import type { Lister } from "../../client/store.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 import { AllocationCache } from "./allocation-cache.ts";
 import type { AllocatorContext } from "./allocator.ts";
 import { ClaimTracker } from "./claims.ts";
@@ -73,7 +74,7 @@ export class Inventory {
       selectors: this.#selectors,
       allocatedState: this.claims.allocatedState,
       getDeviceClass: (name) => this.#listers.classes.get(name),
-      newShareId: () => crypto.randomUUID(),
+      newShareId: () => randomUUID(),
     };
   }
 }

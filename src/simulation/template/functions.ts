@@ -2,6 +2,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { createHash } from "../../platform/hash.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 
 export type FuncMap = Readonly<Record<string, (...args: never[]) => unknown>>;
 
@@ -127,7 +128,7 @@ const sprig: FuncMap = {
   randAlphaNum: (count: number) => random(count, LETTERS),
   randAlpha: (count: number) => random(count, LETTERS.slice(0, 52)),
   randNumeric: (count: number) => random(count, LETTERS.slice(52)),
-  uuidv4: () => crypto.randomUUID(),
+  uuidv4: () => randomUUID(),
   toJson: (a: unknown) => JSON.stringify(a ?? null),
   b64enc: (a: string) => Buffer.from(text(a)).toString("base64"),
   b64dec: (a: string) => Buffer.from(text(a), "base64").toString(),

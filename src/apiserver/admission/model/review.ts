@@ -2,6 +2,7 @@
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../../api/object.ts";
+import { randomUUID } from "../../../platform/uuid.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 
@@ -51,7 +52,7 @@ export async function buildAdmissionRequest(
   const newObject = operation === "delete" ? null : await convert(operation === "connect" ? optionsOf(object) : object);
   const action = operation[0]!.toUpperCase() + operation.slice(1);
   return {
-    uid: crypto.randomUUID(),
+    uid: randomUUID(),
     kind: kindOf(bodyKind ?? matched.info),
     resource: resourceOf(matched.info),
     ...(subresource && { subResource: subresource }),

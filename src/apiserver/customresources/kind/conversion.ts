@@ -6,6 +6,7 @@ import { type KubeObject, parseApiVersion } from "../../../api/object.ts";
 import { unknownError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../../api/validation/meta.ts";
+import { randomUUID } from "../../../platform/uuid.ts";
 
 /** Sends a ConversionReview to the webhook, and resolves with the response. */
 export type SendReview = (webhook: WebhookConversion, review: ConversionReview) => Promise<unknown>;
@@ -32,7 +33,7 @@ export class Converter {
     const review = this.#webhook.conversionReviewVersions.find((v) => versions.includes(v));
     if (!review) throw unknownError("no supported conversion review versions");
     const version = `apiextensions.k8s.io/${review}`;
-    const uid = crypto.randomUUID();
+    const uid = randomUUID();
     const request = { kind: "ConversionReview", apiVersion: version, request: { uid, desiredAPIVersion, objects: [...objects] } };
     const answer = await this.#sendReview(this.#webhook, request).catch((error: Error) => fail(`failed: ${error.message}`));
     const converted = convertedIn(answer as ConversionReview, version, uid);
