@@ -2,7 +2,12 @@
 import { FaultInjector } from "../apiserver/faults/injector.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
-import { controlPlane, createApiServer, type Placement, type RunningPlane } from "../cluster/control-plane/control-plane.ts";
+import {
+  type ControlPlaneOptions,
+  controlPlane,
+  createApiServer,
+  type RunningControlPlane,
+} from "../cluster/control-plane/control-plane.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 // Import these modules here, so that they load with the library and not during a test's first start.
 import "../apiserver/mod.ts";
@@ -15,7 +20,7 @@ import type { MemoryStore } from "../store/memory.ts";
 
 const DAY = 86_400_000;
 
-export interface ControlPlane extends Pick<RunningPlane, "api" | "transport"> {
+export interface ControlPlane extends Pick<RunningControlPlane, "api" | "transport"> {
   readonly ca: KeyPair;
   readonly faults: FaultInjector;
   /** Starts a second API server on the same store, which listens at `address` for external clients. It stops with the control plane. */
@@ -43,16 +48,16 @@ export async function startControlPlane(
   const group = new ComponentGroup();
   group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
   const faults = new FaultInjector();
-  const placement: Placement = {
+  const options: ControlPlaneOptions = {
     group,
     dataDir,
     listen: [],
     clock,
-    testing: { faults, clock },
-    issuer: "https://kubernetes.default.svc",
+    testControls: { faults, clock },
+    serviceAccountIssuer: "https://kubernetes.default.svc",
     useServiceAccountCredentials: true,
   };
-  const { api, transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), placement));
+  const { api, transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), options));
   return {
     api,
     ca: pki.ca,
@@ -62,7 +67,7 @@ export async function startControlPlane(
     async serve(current) {
       const serving = { current, onRenewed() {} };
       const listening = await createApiServer(spec, { ...pki, serving }, store.client(), {
-        ...placement,
+        ...options,
         listen: [{ host: "127.0.0.1", port: 0 }],
       });
       return { address: (await group.start(listening)).address! };

@@ -27,23 +27,23 @@ import { LeaderElected } from "./leader-elected.ts";
 import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitoring.ts";
 
 /** Where and how one instance of the control plane runs. */
-export interface Placement extends Files {
+export interface ControlPlaneOptions extends Files {
   /** The group to which started components are added. The caller stops the group, even after a failed start. */
   group: ComponentGroup;
   /** The addresses to listen on. Empty for an in-process API server. */
   listen: ApiServerOptions["listen"];
   advertiseAddress?: string | undefined;
   /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
-  candidate?: string;
+  electionIdentity?: string;
   clock?: Clock | undefined;
   /** Only for a cluster that was started for testing. */
-  testing?: ApiServerOptions["testing"];
+  testControls?: ApiServerOptions["testing"];
   /** The directory for the object history. Without it, no history is recorded. */
   historyDir?: string;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
-  monitored?: boolean;
+  servesComponentMetrics?: boolean;
   /** The issuer of service account tokens. Defaults to https://kubernetes.default.svc.CLUSTER-DOMAIN. */
-  issuer?: string;
+  serviceAccountIssuer?: string;
   /** Whether each controller writes as its own service account, unless the spec says otherwise. */
   useServiceAccountCredentials?: boolean;
   /** An unstarted API server to use instead of creating one from the spec. envtest passes a server that it configured from flags. */
@@ -51,10 +51,10 @@ export interface Placement extends Files {
   /** Overrides the controller manager's options. If `controllers` is set, only those controllers run and the scheduler is not started. */
   controllerOptions?: Partial<ConstructorParameters<typeof ControllerManager>[0]>;
   /** Runs once the API server serves, before the controllers start. */
-  serving?(api: ApiServer): Promise<void>;
+  onApiServerStarted?(api: ApiServer): Promise<void>;
 }
 
-export interface RunningPlane {
+export interface RunningControlPlane {
   api: ApiServer;
   /** Returns an in-process transport that acts as this user. */
   transport(user: string, ...groups: string[]): ApiTransport;
@@ -63,35 +63,42 @@ export interface RunningPlane {
 }
 
 /** Lazily imports the flag parsing code, which is needed only if the spec has component arguments or configuration. */
-const configuration = () => import("../components/plane.ts");
+const loadFlagParsers = () => import("../components/plane.ts");
 
 const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
 
 /** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
-export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, placement: Placement): Promise<RunningPlane> {
-  const { group, candidate } = placement;
-  const hosts = describeHosts(placement.listen.map(({ host }) => host));
+export async function controlPlane(
+  spec: ClusterSpec,
+  pki: PlanePki,
+  store: StoreClient,
+  options: ControlPlaneOptions,
+): Promise<RunningControlPlane> {
+  const { group, electionIdentity } = options;
+  const hosts = describeHosts(options.listen.map(({ host }) => host));
   const api = await group.start(
-    placement.apiServer ?? (await createApiServer(spec, pki, store, placement)),
+    options.apiServer ?? (await createApiServer(spec, pki, store, options)),
     ({ address }) => `${address}  ${hosts}`,
   );
   // An API server with its own flags may use authorization modes that grant the controllers nothing.
-  const commonGroups = [...(placement.apiServer ? ["system:masters"] : []), "system:authenticated"];
+  const commonGroups = [...(options.apiServer ? ["system:masters"] : []), "system:authenticated"];
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...commonGroups] });
   const [controllers, scheduler] = await Promise.all([
-    controllersOf(spec, pki, transport, placement),
-    placement.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, placement),
-    placement.serving?.(api),
+    controllersOf(spec, pki, transport, options),
+    options.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, options),
+    options.onApiServerStarted?.(api),
   ]);
   const monitoring = new Monitoring();
   const elected = Object.entries({
     "kube-controller-manager": monitoring.track(controllers),
     ...(scheduler && { "kube-scheduler": monitoring.track(scheduler) }),
-    ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, placement) } : {}),
-  }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
+    ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, options) } : {}),
+  }).map(
+    ([name, make]) => new LeaderElected({ name, lease: name, identity: electionIdentity, transport: transport(`system:${name}`), make }),
+  );
   await group.startTogether(elected);
   api.colocatedComponents.push(...elected);
-  for (const port of await monitoring.ports(spec, pki, placement, elected, transport)) {
+  for (const port of await monitoring.ports(spec, pki, options, elected, transport)) {
     group.adopt(port);
     await port.start();
   }
@@ -100,17 +107,22 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
 }
 
 /** Describes the cluster for the web console. A library cluster has no ID and no data directory. */
-const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterInfo => ({
+const consoleClusterInfo = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterInfo => ({
   name: name ?? id,
   ...(path && { ingressPorts: readIngressPorts(path) }),
 });
 
 /** Creates an API server without starting it. The server picks up renewed certificates without a restart. */
-export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, placement: Placement): Promise<ApiServer> {
+export async function createApiServer(
+  spec: ClusterSpec,
+  pki: PlanePki,
+  store: StoreClient,
+  options: ControlPlaneOptions,
+): Promise<ApiServer> {
   // Imported lazily, so that a cluster's start can generate keys before the whole API server has loaded.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
   const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, caBundle = pki.ca.cert } = pki;
-  const { listen, advertiseAddress, clock } = placement;
+  const { listen, advertiseAddress, clock } = options;
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
@@ -123,7 +135,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     peers: frontProxy && { ca: caBundle },
     requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
     serviceAccount: {
-      issuer: placement.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
+      issuer: options.serviceAccountIssuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
       signingKeyPem: keys.privateKey,
       publicKeysPem: keys.publicKey.split(/(?=-----BEGIN)/),
     },
@@ -132,14 +144,14 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
     explainers,
-    history: historyOptions(spec, placement.historyDir),
-    console: isAddonEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleFacts(spec)) : undefined,
-    testing: placement.testing,
+    history: historyOptions(spec, options.historyDir),
+    console: isAddonEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleClusterInfo(spec)) : undefined,
+    testing: options.testControls,
     now: clock && (() => clock.now()),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
   const fromArguments = hasArguments
-    ? await (await configuration()).apiServerOptionsOf(spec, base, placement, warnAs("kube-apiserver"))
+    ? await (await loadFlagParsers()).apiServerOptionsOf(spec, base, options, warnAs("kube-apiserver"))
     : {};
   const api = new ApiServer({ ...base, ...fromArguments });
   serving?.onRenewed((pair) => api.useCertificate(pair));
@@ -148,16 +160,16 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
   return api;
 }
 
-type Transports = RunningPlane["transport"];
+type Transports = RunningControlPlane["transport"];
 
 async function controllersOf(
   spec: ClusterSpec,
   pki: PlanePki,
   transport: Transports,
-  placement: Placement,
+  options: ControlPlaneOptions,
 ): Promise<() => MetricsProvider> {
   const fromArguments = spec.controllerManagerArgs?.length
-    ? await (await configuration()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
+    ? await (await loadFlagParsers()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
   const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
   return () =>
@@ -171,25 +183,25 @@ async function controllersOf(
       loadBalancerCidr: isAddonEnabled(spec, "load-balancers") ? cidrsOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
       externalLoadBalancers:
-        spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), placement.clock) : undefined,
-      components: monitoredComponents(spec, placement),
+        spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), options.clock) : undefined,
+      components: monitoredComponents(spec, options),
       ...featuresOf(spec),
-      clock: placement.clock,
-      transportAs: (fromArguments?.useServiceAccountCredentials ?? placement.useServiceAccountCredentials) ? asAccount : undefined,
+      clock: options.clock,
+      transportAs: (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials) ? asAccount : undefined,
       ...fromArguments,
-      ...placement.controllerOptions,
+      ...options.controllerOptions,
     });
 }
 
-async function calicoControllersOf(transport: Transports, { clock }: Placement): Promise<() => Component> {
+async function calicoControllersOf(transport: Transports, { clock }: ControlPlaneOptions): Promise<() => Component> {
   const { KubeControllers } = await import("../../calico/kube-controllers/kube-controllers.ts");
   return () => new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
-async function schedulerOf(spec: ClusterSpec, transport: Transports, placement: Placement): Promise<() => MetricsProvider> {
+async function schedulerOf(spec: ClusterSpec, transport: Transports, options: ControlPlaneOptions): Promise<() => MetricsProvider> {
   const { Scheduler } = await import("../../scheduler/mod.ts");
   const hasArguments = spec.schedulerArgs?.length || spec.schedulerConfig;
-  const create = hasArguments ? await (await configuration()).schedulerFactoryOf(spec, placement, warnAs("kube-scheduler")) : undefined;
-  const options = { transport: transport("system:kube-scheduler"), ...featuresOf(spec), clock: placement.clock };
-  return () => create?.(options) ?? new Scheduler(options);
+  const create = hasArguments ? await (await loadFlagParsers()).schedulerFactoryOf(spec, options, warnAs("kube-scheduler")) : undefined;
+  const schedulerOptions = { transport: transport("system:kube-scheduler"), ...featuresOf(spec), clock: options.clock };
+  return () => create?.(schedulerOptions) ?? new Scheduler(schedulerOptions);
 }

@@ -17,15 +17,15 @@ export interface MetricsProvider extends Component {
 
 interface MonitoringOptions {
   /** False for the library, whose clusters must not take the machine's well-known ports. */
-  monitored?: boolean;
+  servesComponentMetrics?: boolean;
   dataDir?: string | undefined;
   listen: readonly { host: string }[];
   advertiseAddress?: string | undefined;
 }
 
 /** The address at which pods reach this control plane, if it listens there. */
-const podFacingAddress = ({ monitored, listen, advertiseAddress }: MonitoringOptions): string | undefined =>
-  monitored && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
+const podFacingAddress = ({ servesComponentMetrics, listen, advertiseAddress }: MonitoringOptions): string | undefined =>
+  servesComponentMetrics && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
 
 /** The components that pods can scrape. */
 export function monitoredComponents(spec: ClusterSpec, options: MonitoringOptions): MonitoredComponent[] {
@@ -57,7 +57,7 @@ export class Monitoring {
     members: readonly Component[],
     transport: (user: string) => ApiTransport,
   ): Promise<Component[]> {
-    if (!options.monitored || !serving || !isAddonEnabled(spec, "metrics-endpoints")) return [];
+    if (!options.servesComponentMetrics || !serving || !isAddonEnabled(spec, "metrics-endpoints")) return [];
     const { MetricsPort } = await import("./metrics-port.ts");
     const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;

@@ -154,8 +154,8 @@ export async function startReplica(
       logSuffix: `-${name}`,
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
-      monitored: true,
-      candidate: `${name}_${randomUUID()}`,
+      servesComponentMetrics: true,
+      electionIdentity: `${name}_${randomUUID()}`,
     });
     await Promise.race([membersAdded, stopRequested]);
     return running;

@@ -112,14 +112,14 @@ export async function startControlPlane(
     const { api, transport, enableLeaderElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
       group,
       clock: test?.clock,
-      testing: test?.testing,
+      testControls: test?.testing,
       dataDir: dir.path,
       historyDir: dir.file(HISTORY_DIR),
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
-      monitored: true,
-      candidate: membership && electionIdentity(memberOptions.name, membership),
-      serving: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.caBundle }, await admin),
+      servesComponentMetrics: true,
+      electionIdentity: membership && electionIdentity(memberOptions.name, membership),
+      onApiServerStarted: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.caBundle }, await admin),
     }).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
     });

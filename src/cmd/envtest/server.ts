@@ -1,7 +1,7 @@
 // kube-apiserver for envtest: with the clock, fault injection and, if asked, the rest of a control plane.
 import { featuresOf } from "../../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
-import type { Placement } from "../../cluster/control-plane/control-plane.ts";
+import type { ControlPlaneOptions } from "../../cluster/control-plane/control-plane.ts";
 import { controlPlane } from "../../cluster/control-plane/control-plane.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
 import { specFromValues } from "../../cluster/model/spec-values.ts";
@@ -13,7 +13,7 @@ async function startAll(
   apiServer: ApiServer,
   options: ApiServerOptions,
   { mode, nodes }: EnvtestSettings,
-  { group, clock }: Pick<Placement, "group" | "clock">,
+  { group, clock }: Pick<ControlPlaneOptions, "group" | "clock">,
 ): Promise<void> {
   if (mode === "api") return void (await group.start(apiServer));
   const { signingKeyPem } = options.serviceAccount;
