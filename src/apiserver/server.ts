@@ -237,6 +237,11 @@ export class ApiServer implements Component {
     );
   }
 
+  /** Closes the listeners and their connections without waiting for requests. `stop` must still be called. */
+  closeConnections(): Promise<void> {
+    return this.#serving.close(0);
+  }
+
   /** Shuts down in upstream's order: fail /readyz, wait for the delay, end watches, drain requests, then stop storage. */
   async stop(): Promise<void> {
     const { shutdownDelay, requestTimeout, encryption, authentication, authorization } = this.#options;

@@ -18,9 +18,10 @@ const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
 /** Returns the executables for KUBEBUILDER_ASSETS. They are wrapper scripts, not symlinks, so that they can set the version and mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {
   const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellQuote).join(" ")} "$@"\n`;
+  const serverHeader = `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n`;
   return {
-    "kube-apiserver": `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n${exec("kube-apiserver", `--kubernetes-version=${version}`)}`,
-    etcd: HEADER + exec("etcd"),
+    "kube-apiserver": serverHeader + exec("kube-apiserver", `--kubernetes-version=${version}`),
+    etcd: serverHeader + exec("etcd"),
     kubectl: HEADER + exec("kubectl"),
   };
 }

@@ -10,6 +10,7 @@ import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
 import { installCrashHandlers } from "./crash-handler.ts";
+import { describeFailure } from "./model/failure.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
 import { helpText, terminalWidth } from "./model/help.ts";
@@ -67,6 +68,10 @@ async function run(words: readonly string[]): Promise<number> {
   // Other tools have "node add" and "node list"; kubun's "node" takes no argument.
   if (row.name === "node" && /^[a-z]/.test(words[1] ?? "")) return overviewOf([], [words.slice(0, 2).join(" ")]);
   recordOriginalArgs(words, row.name);
+  if (row.name === "apiserver" && process.env.KUBUN_ENVTEST) {
+    const exitCode = await (await import("./envtest/relay.ts")).relayApiServer(words.slice(1));
+    if (exitCode !== undefined) return exitCode;
+  }
   const command = withConfigFlag(await row.load());
   let rest = words.slice(row.name.split(" ").length);
   // Accept "kubelet version" as an alias of "kubelet --version".
@@ -87,11 +92,10 @@ async function run(words: readonly string[]): Promise<number> {
 
 /** Prints why a command failed, and returns its exit code. */
 async function report(error: unknown): Promise<number> {
-  const message = error instanceof Error ? error.message : String(error);
-  process.stderr.write(`kubun: ${error instanceof SpecError ? (await import("./up/request.ts")).renderWithFlagNames(error) : message}\n`);
-  if (error instanceof UsageError) return 2;
-  if (process.env.KUBUN_DEBUG && error instanceof Error) process.stderr.write(`${error.stack}\n`);
-  return 1;
+  const message = error instanceof SpecError ? (await import("./up/request.ts")).renderWithFlagNames(error) : undefined;
+  const { text, code } = describeFailure(error, message);
+  process.stderr.write(text);
+  return code;
 }
 
 /** Runs the command, and exits the process with its exit code. */

@@ -6,6 +6,7 @@ import { VERSION as KUBUN } from "../platform/version.ts";
 import type { ListenError } from "../store/model/listen-error.ts";
 import { VERSION } from "../store/model/version.ts";
 import { serveHealth } from "../store/server/http.ts";
+import { envtestSharesProcess } from "./envtest/mode.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { etcdFlags } from "./store/flags.ts";
 import { setUpLog } from "./store/logging.ts";
@@ -32,6 +33,7 @@ export default command({
     const { values } = settings;
     const warnings = [...settings.warnings];
     const { store: options, clientListenUrls, httpListenUrls, tls } = await buildEtcdConfig(settings, warnings);
+    const hostsApiServer = envtestSharesProcess();
     setUpLog(values);
     const log = logger("etcd");
     for (const warning of warnings) log.warn(warning);
@@ -54,6 +56,7 @@ export default command({
       throw new UsageError(`--listen-metrics-urls ${httpListenUrls.map((u) => u.url).join(",")}: ${(error as Error).message}`);
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
+    const stopHosting = hostsApiServer ? (await import("./hosted-apiserver.ts")).hostApiServer(store) : undefined;
     const leaderWarningTimer = setTimeout(
       () => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }),
       LEADER_WARNING_DELAY,
@@ -65,6 +68,7 @@ export default command({
     }
     clearTimeout(leaderWarningTimer);
     const fatalError = await ended;
+    stopHosting?.();
     await Promise.all(servers.map((s) => s.stop()));
     await store.stop();
     if (fatalError) throw fatalError;

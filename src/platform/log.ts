@@ -13,20 +13,31 @@ export interface Logger {
   error(message: string, error?: unknown, fields?: Fields): void;
 }
 
-let verbosity = 0;
-let write: (line: string) => void = writeLogLine;
+interface LogSettings {
+  verbosity: number;
+  write(line: string): void;
+}
+
+const processSettings: LogSettings = { verbosity: 0, write: writeLogLine };
+const pinnedSettings = new Map<string, LogSettings>();
+const settingsOf = (name: string): LogSettings => pinnedSettings.get(name) ?? processSettings;
 
 export function setVerbosity(level: number): void {
-  verbosity = level;
+  processSettings.verbosity = level;
 }
 
 /** Redirects log lines, and returns a function that restores the previous writer. */
 export function setLogWriter(next: (line: string) => void): () => void {
-  const before = write;
-  write = next;
+  const before = processSettings.write;
+  processSettings.write = next;
   return () => {
-    write = before;
+    processSettings.write = before;
   };
+}
+
+/** Makes the loggers of this name keep the current writer and verbosity, so that a second program in the process can set its own. */
+export function pinLogger(name: string): void {
+  pinnedSettings.set(name, { ...processSettings });
 }
 
 const problemListeners = new Set<(text: string) => void>();
@@ -60,7 +71,7 @@ function format(fields?: Fields): string {
 }
 
 function writeProblem(severity: "W" | "E", name: string, text: string): void {
-  write(`${header(severity, name)}${text}\n`);
+  settingsOf(name).write(`${header(severity, name)}${text}\n`);
   for (const listener of problemListeners) listener(`${name}: ${text}`);
 }
 
@@ -68,6 +79,7 @@ function writeProblem(severity: "W" | "E", name: string, text: string): void {
 export function logger(name: string): Logger {
   return {
     info(message, fields, level = 0) {
+      const { verbosity, write } = settingsOf(name);
       if (level <= verbosity) write(`${header("I", name)}${message}${format(fields)}\n`);
     },
     warn(message, fields) {
@@ -76,6 +88,7 @@ export function logger(name: string): Logger {
     error(message, error, fields) {
       const cause = error === undefined ? "" : ` err=${value(error)}`;
       writeProblem("E", name, `${message}${cause}${format(fields)}`);
+      const { verbosity, write } = settingsOf(name);
       if (verbosity >= 4 && error instanceof Error && error.stack) write(`${error.stack}\n`);
     },
   };

@@ -21,6 +21,10 @@ function variable<T>(name: string, flag: Flag<T>): T {
   }
 }
 
+/** Whether this etcd belongs to envtest and may run the API server in its process. Throws UsageError for a value that is not valid. */
+export const envtestSharesProcess = (): boolean =>
+  Boolean(process.env.KUBUN_ENVTEST) && variable("KUBUN_ENVTEST_PROCESSES", choice(["shared", "separate"], "shared", "")) === "shared";
+
 /** Throws UsageError for a value that is not valid. */
 export const envtestSettings = (): EnvtestSettings => ({
   mode: variable("KUBUN_ENVTEST", envtestMode),

@@ -1,0 +1,142 @@
+// Runs envtest's API server in etcd's process, where it calls the store directly. This is the etcd side of envtest/relay-protocol.ts.
+import { mkdirSync, rmSync } from "node:fs";
+import { createServer, type Socket } from "node:net";
+import { dirname } from "node:path";
+import type { ApiServer } from "../apiserver/mod.ts";
+import type { StoreClient } from "../client/etcd.ts";
+import type { Component } from "../platform/component.ts";
+import { logger, pinLogger, setLogWriter } from "../platform/log.ts";
+import { startFetchThread } from "../platform/runtime/start-fetch.ts";
+import { nextTurn } from "../platform/time/timers.ts";
+import type { Store } from "../store/mod.ts";
+import type { ApiServerLifecycle } from "./apiserver/lifecycle.ts";
+import {
+  hostSocketPath,
+  isPrivateDirectory,
+  processContext,
+  type RelayMessage,
+  receiveMessages,
+  type StartMessage,
+  sendMessage,
+} from "./envtest/relay-protocol.ts";
+import { describeFailure } from "./model/failure.ts";
+import { parseFlags } from "./model/flags.ts";
+
+/** Matches arguments that use the relay's own file descriptors, such as --audit-log-path=-, or that read flags from a file. */
+const NEEDS_OWN_PROCESS = /(^|=)(-$|\/dev\/(std|fd)|\/proc\/)|^--(config|version)(=|$)/;
+
+/**
+ * Offers to run the first API server that is started for this store. Later ones run in their own processes, so that none inherits
+ * another's metrics or caches.
+ *
+ * @returns a function to call before the store stops, or undefined if the store cannot host an API server
+ */
+export function hostApiServer(store: Store): (() => void) | undefined {
+  const path = hostSocketPath(store.urls.join());
+  if (!path) return undefined;
+  const logFailure = (error: unknown) => logger("etcd").info("Cannot run the API server in this process", { err: error }, 2);
+  try {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    if (!isPrivateDirectory(dirname(path))) throw new Error(`other users can access ${dirname(path)}`);
+    // An etcd that was killed may have left its socket.
+    rmSync(path, { force: true });
+  } catch (error) {
+    logFailure(error);
+    return undefined;
+  }
+  let hosted: HostedApiServer | undefined;
+  const listener = createServer((socket) => {
+    if (hosted) return void socket.destroy();
+    hosted = new HostedApiServer(store, socket);
+    listener.close();
+  });
+  listener.on("error", logFailure).listen(path);
+  void preloadApiServer();
+  return () => {
+    if (hosted) hosted.kill();
+    else listener.close();
+  };
+}
+
+/** Loads the API server's code while the suite waits for etcd and generates keys. etcd answers requests between the steps. */
+async function preloadApiServer(): Promise<void> {
+  const steps = [
+    () => import("./apiserver.ts"),
+    () => import("../apiserver/mod.ts"),
+    () => import("../apiserver/sockets.ts"),
+    () => import("./envtest/server.ts"),
+    startFetchThread,
+  ];
+  for (const step of steps) {
+    await nextTurn();
+    await step();
+  }
+}
+
+/** The API server of one relay. It ends when the relay's connection closes. */
+class HostedApiServer implements ApiServerLifecycle {
+  readonly store: StoreClient;
+  readonly #etcd: Store;
+  readonly #relay: Socket;
+  readonly #stopRequested = Promise.withResolvers<void>();
+  #server: ApiServer | undefined;
+
+  constructor(etcd: Store, relay: Socket) {
+    this.store = etcd.client();
+    this.#etcd = etcd;
+    this.#relay = relay;
+    void receiveMessages<RelayMessage>(relay, (message) => {
+      if (message.type === "start") void this.#serve(message);
+      else this.#stopRequested.resolve();
+    }).then(() => this.kill());
+  }
+
+  waitForShutdown(): Promise<void> {
+    return this.#stopRequested.promise;
+  }
+
+  async run(component: Component, server: ApiServer): Promise<number> {
+    this.#server = server;
+    const started = component.start();
+    try {
+      await Promise.race([started, this.waitForShutdown()]);
+      await this.waitForShutdown();
+    } finally {
+      await component.stop();
+      // An interrupted start may still open the port, and this process does not exit to release it.
+      void Promise.allSettled([started]).then(() => server.closeConnections());
+    }
+    return 0;
+  }
+
+  /** Has the effect of SIGKILL on a separate process: the server's connections close at once, and it writes and logs nothing more. */
+  kill(): void {
+    this.#relay.destroy();
+    void this.store.close();
+    void this.#server?.closeConnections();
+    this.#stopRequested.resolve();
+  }
+
+  async #serve(request: StartMessage): Promise<void> {
+    const code = await this.#runCommand(request).catch((error: unknown) => {
+      const failure = describeFailure(error);
+      sendMessage(this.#relay, { type: "stderr", text: failure.text });
+      return failure.code;
+    });
+    if (code !== undefined) sendMessage(this.#relay, { type: "exit", code });
+    this.#relay.end();
+  }
+
+  /** Resolves with the exit code, or with undefined if the server would behave differently here than in the relay's process. */
+  async #runCommand({ args, context }: StartMessage): Promise<number | undefined> {
+    if (context !== processContext() || args.some((arg) => NEEDS_OWN_PROCESS.test(arg))) return undefined;
+    // The in-process client would bypass etcd's authentication.
+    if (this.#etcd.member.state.auth.enabled) return undefined;
+    const command = (await import("./apiserver.ts")).apiServerCommand(this);
+    const parsed = parseFlags(command, args);
+    if (parsed.help || String(parsed.values["etcd-servers"]) !== this.#etcd.address) return undefined;
+    pinLogger("etcd");
+    setLogWriter((text) => sendMessage(this.#relay, { type: "stderr", text }));
+    return (await command.run(parsed.values, parsed.args, parsed.given)) ?? 0;
+  }
+}
