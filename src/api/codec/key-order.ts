@@ -66,7 +66,9 @@ class Sorter {
   }
 
   #map(map: Json, schema: MessageSchema | undefined): Json {
-    let [result, last, isSorted] = [map, "", true];
+    let result = map;
+    let last = "";
+    let isSorted = true;
     for (const key in map) {
       if (key < last) isSorted = false;
       if (key >= "0" && key < ":") this.hasDigitKey = true;
@@ -81,7 +83,9 @@ class Sorter {
   }
 
   #struct(struct: Json, layout: Layout): Json {
-    let [result, last, isSorted] = [struct, -2, true];
+    let result = struct;
+    let last = -2;
+    let isSorted = true;
     for (const key in struct) {
       const given = struct[key];
       if (given === undefined) continue;

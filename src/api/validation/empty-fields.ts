@@ -1,6 +1,6 @@
 // Decoding drops empty lists and maps. A few of upstream's checks distinguish them from absent ones, and clients such as
 // client-java send them for every unset field. So validation sees these fields as they were sent.
-import type { MessageSchema } from "../schema.ts";
+import type { FieldSchema, MessageSchema } from "../schema.ts";
 
 type Json = Record<string, unknown>;
 
@@ -51,7 +51,31 @@ function mapMembers(value: Json, keys: readonly string[], restore: (key: string)
  * @param sent a whole object, or a patch of the same shape
  * @param selects the fields to restore
  */
-export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, selects = isSignificant, path = ""): T {
+export const withEmptyFields = <T>(schema: MessageSchema, object: T, sent: unknown, selects = isSignificant): T =>
+  hasEmptyCollection(schema, sent) ? restoreEmptyFields(schema, object, sent, selects, "") : object;
+
+/** The schema of a field's value or elements. A JSON schema's unions, such as `items`, hold another JSON schema. */
+const innerSchemaOf = (field: FieldSchema, parent: MessageSchema): MessageSchema | undefined =>
+  field.message?.json.startsWith("SCHEMA_OR") ? parent : field.message;
+
+/** Whether a request body has an empty list or map. Most have none, and this check is several times faster than restoring. */
+function hasEmptyCollection(schema: MessageSchema, sent: unknown): boolean {
+  if (!isComposite(sent)) return false;
+  for (const name in sent) {
+    const given = sent[name];
+    if (!isComposite(given)) continue;
+    const field = schema.byJsonName.get(name);
+    if (!field) continue;
+    const elements = Array.isArray(given) ? given : field.list || field.map ? Object.values(given) : [given];
+    if (elements.length === 0) return true;
+    const inner = innerSchemaOf(field, schema);
+    if (inner?.json !== "OBJECT") continue;
+    for (const element of elements) if (hasEmptyCollection(inner, element)) return true;
+  }
+  return false;
+}
+
+function restoreEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, selects: Selector, path: string): T {
   if (!isComposite(object) || !isComposite(sent)) return object;
   if (selects === isSignificant && (object.os as Json | undefined)?.name === "windows") selects = isSignificantOnWindows;
   return mapMembers(object, Object.keys(sent), (name) => {
@@ -61,14 +85,14 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
     const isCollection = field.list || field.map;
     if (isCollection && Object.keys(given).length === 0)
       return (!value || name === DEFAULTED_FIELD) && selects(at, value === null ? null : undefined) ? given : value;
-    const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
+    const inner = innerSchemaOf(field, schema);
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
-    if (!isCollection) return withEmptyFields(inner, value, given, selects, at);
+    if (!isCollection) return restoreEmptyFields(inner, value, given, selects, at);
     // Match list elements by name where possible, because patches and admission plugins can change their indexes.
     const idOf = (key: string, element: unknown): unknown => (field.list && (element as Json | null)?.name) || key;
     const byId = new Map(Object.entries(given).map(([key, element]) => [idOf(key, element), element]));
     const sentFor = (key: string): unknown => byId.get(idOf(key, value[key])) ?? byId.get(key);
-    return mapMembers(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], sentFor(key), selects, at));
+    return mapMembers(value, Object.keys(value), (key) => restoreEmptyFields(inner, value[key], sentFor(key), selects, at));
   }) as T;
 }
 
