@@ -7,9 +7,9 @@ import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/li
 import { badRequest } from "../../api/status.ts";
 import { Buffer, isUtf8 } from "../../platform/buffer.ts";
 import { taskThread } from "./thread.ts";
+import { isLargeBody } from "./weight.ts";
 
-/** Inputs up to these sizes take a few milliseconds, so they stay on the main thread. YAML is 100 times slower than other codecs. */
-const INLINE_BYTES = 128 * 1024;
+/** YAML up to this size takes a few milliseconds, so it stays on the main thread. YAML is 100 times slower than other codecs. */
 const INLINE_YAML_BYTES = 4 * 1024;
 /** The token limit for a YAML body. A typical manifest of the maximum size, 3 MiB, has about 500,000 tokens. */
 const MAX_YAML_TOKENS = 1_000_000;
@@ -91,8 +91,8 @@ function asPlainJson(bytes: Uint8Array, preserveBigInts: boolean): ParsedBody | 
  * @param user the requesting user's name; the worker thread has one task queue per user
  */
 export async function parseBody(bytes: Uint8Array, format: Format, preserveBigInts: boolean, user: string): Promise<ParsedBody> {
-  if (bytes.length <= (format === "yaml" ? INLINE_YAML_BYTES : INLINE_BYTES)) return parse(bytes, format, preserveBigInts);
-  const json = format === "yaml" && bytes.length <= INLINE_BYTES ? asPlainJson(bytes, preserveBigInts) : undefined;
+  if (format === "yaml" ? bytes.length <= INLINE_YAML_BYTES : !isLargeBody(bytes)) return parse(bytes, format, preserveBigInts);
+  const json = format === "yaml" && !isLargeBody(bytes) ? asPlainJson(bytes, preserveBigInts) : undefined;
   return json ?? inWorker(user, { codec: "parse", args: [bytes, format, preserveBigInts] });
 }
 

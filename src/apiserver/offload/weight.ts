@@ -3,6 +3,18 @@ import { isInterned } from "../../api/codec/raw-json.ts";
 
 /** The weight of a typical pod is about 200. Even quadratic work on this much takes only milliseconds. */
 const LARGE_WEIGHT = 5000;
+/** A JSON, protobuf or CBOR body up to this size takes a few milliseconds to parse. */
+const LARGE_BODY_BYTES = 128 * 1024;
+
+let thresholdFactor = 1;
+
+/** Multiplies the sizes above which work moves to the worker thread. Like that thread, the factor is shared by the whole process. */
+export function scaleOffloadThresholds(factor: number): void {
+  thresholdFactor = factor;
+}
+
+/** Whether a request body in a format other than YAML is too large to parse on the main thread. */
+export const isLargeBody = (bytes: Uint8Array): boolean => bytes.length > LARGE_BODY_BYTES * thresholdFactor;
 
 /** Subtracts a value's weight from `budget`, stopping early once the result is negative. Deep nesting and long strings weigh more. */
 function weigh(value: unknown, budget: number, depth: number): number {
@@ -23,4 +35,4 @@ function weigh(value: unknown, budget: number, depth: number): number {
 }
 
 /** Whether a JSON value is too large to process on the main thread. The check itself takes only microseconds. */
-export const isLarge = (value: unknown): boolean => weigh(value, LARGE_WEIGHT, 0) < 0;
+export const isLarge = (value: unknown): boolean => weigh(value, LARGE_WEIGHT * thresholdFactor, 0) < 0;

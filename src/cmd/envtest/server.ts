@@ -1,6 +1,7 @@
 // kube-apiserver for envtest: with the clock, fault injection and, if asked, the rest of a control plane.
 import { featuresOf } from "../../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
+import { scaleOffloadThresholds } from "../../apiserver/offload/weight.ts";
 import type { ControlPlaneOptions } from "../../cluster/control-plane/control-plane.ts";
 import { controlPlane } from "../../cluster/control-plane/control-plane.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
@@ -8,6 +9,9 @@ import { specFromValues } from "../../cluster/model/spec-values.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";
+
+/** Keeps large CRDs on the main thread. A suite only waits for them, and the worker thread would add its start time and its heap. */
+const OFFLOAD_THRESHOLD_FACTOR = 10;
 
 async function startAll(
   apiServer: ApiServer,
@@ -43,6 +47,7 @@ async function startAll(
 /** `component` starts and stops the API server and the mode's other components. Throws UsageError for invalid KUBUN_ENVTEST* values. */
 export function envtestServer(options: ApiServerOptions): { server: ApiServer; component: Component } {
   const settings = envtestSettings();
+  scaleOffloadThresholds(OFFLOAD_THRESHOLD_FACTOR);
   const { store, clock, testing } = testParts(options.store, { hasRealNodes: false });
   const server = new ApiServer({ ...options, store, testing, now: clock && (() => clock.now()) });
   const group = new ComponentGroup();
