@@ -6,6 +6,7 @@ import type { ApiServer } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { Component } from "../platform/component.ts";
 import { logger, pinLogger, setLogWriter } from "../platform/log.ts";
+import { restoreJitAfter } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import type { Store } from "../store/mod.ts";
@@ -97,7 +98,7 @@ class HostedApiServer implements ApiServerLifecycle {
 
   async run(component: Component, server: ApiServer): Promise<number> {
     this.#server = server;
-    const started = component.start();
+    const started = component.start().then(() => restoreJitAfter(0));
     try {
       await Promise.race([started, this.waitForShutdown()]);
       await this.waitForShutdown();

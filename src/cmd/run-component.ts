@@ -1,6 +1,7 @@
 // Runs a single component as a command, until a signal arrives.
 import type { Component } from "../platform/component.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
+import { restoreJitAfter } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 
 /** Resolves at SIGINT or SIGTERM. */
@@ -12,12 +13,18 @@ export function waitForShutdownSignal(): Promise<void> {
   });
 }
 
+function onStarted(): void {
+  sdNotify("READY=1");
+  // Clients such as a test suite send their requests as soon as the component is ready.
+  restoreJitAfter(0);
+}
+
 /** Runs the component until a signal ends it, or until `stopWhen` settles. */
 export async function runComponent(component: Component, stopWhen: Promise<unknown> = new Promise(() => {})): Promise<number> {
   const signal = waitForShutdownSignal();
   await startFetchThread();
   try {
-    await Promise.race([component.start().then(() => sdNotify("READY=1")), signal, stopWhen]);
+    await Promise.race([component.start().then(onStarted), signal, stopWhen]);
     await Promise.race([signal, stopWhen]);
   } finally {
     await component.stop();

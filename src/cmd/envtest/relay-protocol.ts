@@ -4,6 +4,7 @@ import { lstatSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { shortLivedEngineOptions } from "../../platform/runtime/engine-options.ts";
 
 export interface StartMessage {
   readonly type: "start";
@@ -39,12 +40,12 @@ export function isPrivateDirectory(path: string): boolean {
   }
 }
 
-/** Environment variables that shells set differently for each command. */
-const shellVariables = new Set(["_", "SHLVL", "OLDPWD"]);
+/** Environment variables that shells set differently for each command, or that etcd sets for itself. */
+const ignoredVariables = new Set(["_", "SHLVL", "OLDPWD", ...Object.keys(shortLivedEngineOptions)]);
 
 /** Describes what affects an API server besides its arguments. The host accepts only a relay whose context equals its own. */
 export function processContext(): string {
-  const variables = Object.entries(process.env).filter(([name]) => !shellVariables.has(name));
+  const variables = Object.entries(process.env).filter(([name]) => !ignoredVariables.has(name));
   const namespaces = ["net", "mnt"].map((name) => statSync(`/proc/self/ns/${name}`, { throwIfNoEntry: false })?.ino);
   return JSON.stringify([process.execPath, process.argv[1], process.cwd(), namespaces, variables.sort()]);
 }
