@@ -14,8 +14,11 @@ import { gatedPod, nodeOf, otherPod, pauseOf, pod, podOf, serviceOf } from "./ob
 import type { Workload } from "./workloads.ts";
 
 const CONCURRENCY = 64;
-/** Milliseconds for which a scheduler may work on a full queue. Its rate is known by then, even if pods remain. */
-const MAX_BINDING_TIME = 5000;
+/**
+ * A scheduler that binds fewer pods than this in this time is stopped, because its rate is known by then. A faster one
+ * must finish: it may be waiting for the API server, with nodes already chosen for many pods that are not bound yet.
+ */
+const SLOW_SCHEDULER = { pods: 1000, milliseconds: 5000 };
 const PROBE = "probe";
 /** There are no service accounts, PriorityClasses or kubelets here. */
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
@@ -145,8 +148,8 @@ export async function bind(command: readonly string[], workload: Workload, max: 
     disturb();
     timer = setInterval(disturb, pauseOf(workload));
     if (workload.arrival) await arrive(api, workload, measured, sent);
-    const deadline = workload.arrival ? Number.POSITIVE_INFINITY : at + MAX_BINDING_TIME;
-    await waitUntil("bound all pods", () => waiting.size === 0 || last > deadline || undefined);
+    const isSlow = () => !workload.arrival && last - at > SLOW_SCHEDULER.milliseconds && measured - waiting.size < SLOW_SCHEDULER.pods;
+    await waitUntil("bound all pods", () => waiting.size === 0 || isSlow() || undefined);
     const boundPods = measured - waiting.size;
     const rate = (1000 * boundPods) / (last - at);
     const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / boundPods;

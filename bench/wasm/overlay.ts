@@ -10,6 +10,7 @@ import { socketAddress } from "../../src/platform/linux/datagram-socket.ts";
 import * as L from "../../wasm/overlay/layout.ts";
 import { bestRate, type Comparison } from "./comparison.ts";
 
+const routeCounts: readonly number[] = [10, 1000, 100_000];
 const NET = 10 << 24;
 /** Routes for consecutive /24s from 10.0.0.0. The first subnet is local. */
 async function memoryWith(routes: number): Promise<OverlayMemory> {
@@ -43,12 +44,16 @@ function sendAll(kernel: KernelTwin): boolean {
 }
 
 /** Looks up random addresses in a tight loop on both sides. */
-async function compareLookups(memory: OverlayMemory, routes: number, milliseconds: number): Promise<Pick<Comparison, "wasm" | "twin">> {
+function compareLookups(
+  code: WebAssembly.Module,
+  memory: OverlayMemory,
+  routes: number,
+  milliseconds: number,
+): Pick<Comparison, "wasm" | "twin"> {
   const count = 4096;
   const table = new Int32Array(memory.memory.buffer)[L.TABLE / 4]!;
   const addresses = new Uint32Array(memory.memory.buffer, L.AREA_IN + L.ARENA, count);
   for (let i = 0; i < count; i++) addresses[i] = NET + Math.floor(Math.random() * (routes + 1) * 256);
-  const code = new WebAssembly.Module(new Uint8Array(await compileKernel("overlay", "lookups.ts")));
   const instance = new WebAssembly.Instance(code, { env: { memory: memory.memory } });
   const lookups = instance.exports.lookups as (table: number, addresses: number, count: number) => number;
   const { lookup4 } = createKernelTwin(memory.memory);
@@ -122,13 +127,20 @@ export async function compareOverlay(quick: boolean): Promise<Comparison[]> {
     );
     found.push({ workload, unit: "packets/s", wasm: wasm!, twin: other! });
   };
-  for (const routes of [10, 1000, 100_000]) {
+  for (const routes of routeCounts) {
     const memory = await memoryWith(routes);
-    found.push({ workload: `route lookups, ${routes} routes`, unit: "lookups/s", ...(await compareLookups(memory, routes, milliseconds)) });
     compare(`packets of 64 bytes, ${routes} routes`, memory, (k) => shortPackets(memory, k, routes));
   }
   const memory = await memoryWith(10);
   compare("segmentation of TCP", memory, (k) => segmenting(memory, k));
   compare("coalescing of TCP", memory, (k) => coalescing(memory, k));
+  // These come last, because the AssemblyScript compiler keeps the JIT's threads busy for a while after it has run.
+  const code = new WebAssembly.Module(new Uint8Array(await compileKernel("overlay", "lookups.ts")));
+  // This run only warms up.
+  compareLookups(code, memory, 10, 2 * milliseconds);
+  for (const routes of routeCounts) {
+    const rates = compareLookups(code, await memoryWith(routes), routes, milliseconds);
+    found.push({ workload: `route lookups, ${routes} routes`, unit: "lookups/s", ...rates });
+  }
   return found;
 }
