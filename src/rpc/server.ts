@@ -136,7 +136,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
       const preflight = cors.preflight(fields);
       if (preflight) return respondEmpty(plain, preflight);
     }
-    if (options.gateway?.handlesPath(head.path)) {
+    if (options.gateway?.owns(head.path)) {
       return loadGateway().serveGateway(exchange, fields, end, head, options.gateway, methods, peer, grpc);
     }
     if (isWebContentType(head.contentType)) {
@@ -167,7 +167,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
       return serveGrpc(stream, fields, end, methodAt(head.path), head.path, isService, peer, grpc);
     },
     request1(exchange, fields, end, peer) {
-      exchange.sendContinue?.();
+      exchange.proceed?.();
       return serveNonGrpc(exchange, fields, end, requestHead(fields), peer);
     },
   };

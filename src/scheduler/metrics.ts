@@ -88,4 +88,19 @@ export class Metrics {
   text(): string {
     return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
   }
+
+  /** @deprecated Use `observeAttempt`. */
+  readonly attempt = this.observeAttempt;
+  /** @deprecated Use `observeAlgorithmLatency`. */
+  readonly algorithm = this.observeAlgorithmLatency;
+  /** @deprecated Use `observePodScheduled`. */
+  readonly scheduled = this.observePodScheduled;
+  /** @deprecated Use `observePreemption`. */
+  readonly preempted = this.observePreemption;
+  /** @deprecated Use `observeResizeAlgorithmLatency`. */
+  readonly resizeAlgorithm = this.observeResizeAlgorithmLatency;
+  /** @deprecated Use `observeResizePreemption`. */
+  readonly resizePreemption = this.observeResizePreemption;
+  /** @deprecated Use `setPendingPods`. */
+  readonly pending = this.setPendingPods;
 }

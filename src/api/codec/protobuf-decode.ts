@@ -36,7 +36,7 @@ const scalarReads: Record<ScalarName, (r: Reader) => unknown> = {
   float: (r) => r.double(),
 };
 
-/** Reads a message such as Time. `varints` is indexed by field number, and `peekLatin1` is the message's string field. */
+/** Reads a message such as Time. `varints` is indexed by field number, and `text` is the message's string field. */
 function readScalars(r: Reader): { hasFields: boolean; varints: number[]; text: string } {
   const out = { hasFields: false, varints: [0, 0, 0, 0], text: "" };
   while (!r.done) {

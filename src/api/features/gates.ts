@@ -115,6 +115,16 @@ export class FeatureGates {
     for (const [name, { stage, removed }] of this.#gates) if (!removed) value.set(this.#enabledGates.has(name) ? 1 : 0, { name, stage });
     return set.text();
   }
+
+  /** @deprecated Use `explicitlyEnabled`. */
+  requested(feature: Feature): boolean {
+    return this.explicitlyEnabled(feature);
+  }
+
+  /** @deprecated Use `nonDefaultGates`. */
+  get changed(): string[] {
+    return this.nonDefaultGates;
+  }
 }
 
 /** Creates the FeatureGates for a component's settings. Throws for an unknown gate or a forbidden value. */

@@ -97,11 +97,11 @@ export class BodyReader implements StreamListener {
    */
   read(limit: number, contentLength: number, timeout: number): Promise<Uint8Array | undefined> {
     if (this.#disconnected) return Promise.reject(new BodyError("the client closed the request"));
-    if (contentLength > limit && (this.#exchange?.expectsContinue || contentLength > limit + MAX_DRAIN_BYTES)) {
+    if (contentLength > limit && (this.#exchange?.withheld || contentLength > limit + MAX_DRAIN_BYTES)) {
       this.#takeBuffered();
       return Promise.resolve(undefined);
     }
-    this.#exchange?.sendContinue?.();
+    this.#exchange?.proceed?.();
     this.#exchange?.consume(this.#length);
     if (this.#complete) return Promise.resolve(this.#length > limit ? undefined : this.#takeBuffered());
     return new Promise((resolve, reject) => {
@@ -112,7 +112,7 @@ export class BodyReader implements StreamListener {
 
   /** Streams the body with backpressure, as an alternative to read(). The stream fails with a BodyError. */
   stream(): ReadableStream<Uint8Array> {
-    this.#exchange?.sendContinue?.();
+    this.#exchange?.proceed?.();
     let unacknowledged = 0;
     const start = (to: ReadableStreamDefaultController<Uint8Array>) => {
       const write = (chunk: Uint8Array) => {

@@ -49,7 +49,7 @@ const BODY_WAIT = 1000;
 const isEarlyResponse = ({ exchange, incoming }: ActiveRequest): boolean =>
   !incoming.bodyReader.complete &&
   // Over HTTP/1.1, an early response always reaches the client.
-  !exchange.sendContinue &&
+  !exchange.proceed &&
   (incoming.length ?? Number.POSITIVE_INFINITY) <= STREAM_WINDOW &&
   incoming.header("expect") === undefined;
 

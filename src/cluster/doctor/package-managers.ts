@@ -12,7 +12,7 @@ export interface PackageManager {
   readonly installArgs: readonly string[];
   /** Extra arguments for a non-interactive run. */
   readonly unattendedArgs?: readonly string[];
-  /** Arguments that download the package index, for package managers whose `installArgs` does not update the index. */
+  /** Arguments that download the package index, for package managers whose install command does not update the index. */
   readonly refreshArgs?: readonly string[];
 }
 

@@ -210,7 +210,7 @@ export class RequestHandler implements Destination, CompletedRequest {
 
   #sendContinue(): void {
     // The HTTP/1.1 layer knows whether the client waits for 100 (Continue).
-    if (this.#exchange.sendContinue) this.#exchange.sendContinue();
+    if (this.#exchange.proceed) this.#exchange.proceed();
     else if (fieldValue(this.#fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
   }
 

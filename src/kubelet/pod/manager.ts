@@ -20,7 +20,7 @@ export interface PodManagerOptions {
   rootDir: string;
   /** The inputs of admission. */
   admission: Omit<AdmissionContext, "node">;
-  /** `podUidsOnDisk` returns the cached Node, and `fetchNode` fetches it from the API server. */
+  /** `cachedNode` is the cached Node, and `fetchNode` fetches it from the API server. */
   node: { readonly cachedNode: coreV1.Node; fetchNode(): Promise<coreV1.Node> };
   log: Logger;
 }

@@ -280,8 +280,8 @@ test("a client that expects 100 gets it if its body is read, and is disconnected
   const wanted = open({ respond: ok });
   await wanted.receive(head);
   expect(wanted.sent).toBe("");
-  wanted.requests[0]!.exchange.sendContinue?.();
-  wanted.requests[0]!.exchange.sendContinue?.();
+  wanted.requests[0]!.exchange.proceed?.();
+  wanted.requests[0]!.exchange.proceed?.();
   expect(wanted.sent).toBe("HTTP/1.1 100 Continue\r\n\r\n");
   await wanted.receive("hi");
   expect(wanted.sent).toBe(`HTTP/1.1 100 Continue\r\n\r\n${OK}`);

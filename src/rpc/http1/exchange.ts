@@ -59,11 +59,11 @@ export class Http1Exchange implements Exchange {
     return this.#framing === "close";
   }
 
-  get expectsContinue(): boolean {
+  get withheld(): boolean {
     return this.#expectsContinue;
   }
 
-  sendContinue(): void {
+  proceed(): void {
     if (!this.#expectsContinue || this.#ended || this.#headersSent) return;
     this.#expectsContinue = false;
     this.#owner.write(continueHead);

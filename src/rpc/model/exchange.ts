@@ -1,6 +1,6 @@
 import type { ErrorCode } from "./http2-errors.ts";
 
-/** The sending side of an HTTP/2 stream or an HTTP/1.1 exchange. */
+/** The sending side of an HTTP/2 stream or an HTTP/1.1 exchange. Its member names are public, through `RpcHandler.request1`. */
 export interface Exchange {
   /** `fields` alternates names and values, with `:status` first. With `end`, there is no body. */
   sendHeaders(fields: readonly string[], end?: boolean, headerCasing?: readonly string[]): void;
@@ -12,9 +12,9 @@ export interface Exchange {
   /** Returns flow control credit for consumed bytes of the peer's body. */
   consume(bytes: number): void;
   /** Sends 100 (Continue) if the client is waiting for it. */
-  sendContinue?(): void;
+  proceed?(): void;
   /** Whether the client is still waiting for 100 (Continue). */
-  readonly expectsContinue?: boolean;
+  readonly withheld?: boolean;
   /** Aborts the exchange. */
   reset(code: ErrorCode): void;
 }

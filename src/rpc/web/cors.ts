@@ -65,8 +65,8 @@ export const withResponseHeaders = (exchange: Exchange, extraHeaders: (head: rea
   end: () => exchange.end(),
   consume: (bytes) => exchange.consume(bytes),
   reset: (code) => exchange.reset(code),
-  sendContinue: exchange.sendContinue?.bind(exchange),
-  get expectsContinue() {
-    return exchange.expectsContinue;
+  proceed: exchange.proceed?.bind(exchange),
+  get withheld() {
+    return exchange.withheld;
   },
 });

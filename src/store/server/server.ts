@@ -61,12 +61,12 @@ const GRPC_OVERHEAD = 512 * 1024;
 
 /** The routes are loaded on first use. */
 const gateway = (authenticator: Authenticator): Gateway => ({
-  handlesPath: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
+  owns: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
   route: (path) =>
     ((lacksRequire ? createRequire(import.meta.url)("./gateway.ts") : require("./gateway.ts")) as typeof import("./gateway.ts")).routeOf(
       path,
     ),
-  denyReason: ({ certificate }) =>
+  refusal: ({ certificate }) =>
     certificate && authenticator.certificateIdentifiesUser(certificate)
       ? "CommonName of client sending a request against gateway will be ignored and not used as expected"
       : undefined,

@@ -54,7 +54,7 @@ export function serveGateway(
   peer: Peer,
   options: WebOptions,
 ): StreamListener {
-  const denyReason = gateway.denyReason?.(peer);
+  const denyReason = gateway.refusal?.(peer);
   if (denyReason !== undefined) return sendText(exchange, 400, `${denyReason}\n`);
   const method = gateway.route(request.path.split("?", 1)[0]!);
   const bound = method && methods.get(method);
