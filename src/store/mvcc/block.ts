@@ -26,14 +26,23 @@ export class BlockCache {
     this.#schedule = schedule;
   }
 
+  /** The result is only valid until the next call. */
   decompress(compressed: Uint8Array): Uint8Array {
     const entries = this.#entries;
     if (entries.size === 0) this.#schedule(() => entries.clear(), CACHE_LIFETIME);
     const bytes = entries.get(compressed) ?? this.#codec.decompress(compressed);
     entries.delete(compressed);
     entries.set(compressed, bytes);
-    if (entries.size > this.capacity) entries.delete(entries.keys().next().value!);
+    if (entries.size > this.capacity) this.#evictOldest();
     return bytes;
+  }
+
+  #evictOldest(): void {
+    const [compressed, bytes] = this.#entries.entries().next().value!;
+    this.#entries.delete(compressed);
+    // Detaching a buffer frees it at once. Otherwise, a scan would pile up decompressed blocks until a full garbage collection.
+    const isWholeBuffer = bytes.length === bytes.buffer.byteLength;
+    if (isWholeBuffer) (bytes.buffer as ArrayBuffer).transfer(0);
   }
 }
 
@@ -56,7 +65,7 @@ export class Block<V extends { readonly valueLength: number }> {
     this.#totalBytes = this.#liveBytes = totalValueLength(versions);
   }
 
-  /** Returns the concatenated values. The caller must not modify them. */
+  /** Returns the concatenated values. They must not be modified, and are only valid until another block is read. */
   read(): Uint8Array {
     return this.#cache.decompress(this.#compressed);
   }

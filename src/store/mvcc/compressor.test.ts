@@ -1,9 +1,13 @@
 import { expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { hashKv } from "../backend/hash.ts";
 import { runSync } from "../backend/slices.ts";
 import { zstdCodec } from "../member/compression.ts";
 import { Random } from "../raft/sim/random.ts";
 import { SnapshotLoader, snapshotOf } from "../snapshot/content.ts";
+import { writeSnapshot } from "../snapshot/file.ts";
 import { StateMachine } from "../state/machine.ts";
 import { ManualTasks } from "../testing/compression.ts";
 import { seedsOf } from "../testing/store-pair.ts";
@@ -152,6 +156,31 @@ test.each([
   store.tasks.runAll();
   expect(text(store.mvcc.get(`key-${lastValue.trim()}`)!.value)).toBe(lastValue);
   expect(store.decompressions).toBe(161);
+});
+
+test("values stay intact after their blocks are evicted from the cache", () => {
+  const store = filledStore();
+  const expected = valuesOf(store.list());
+  store.tasks.runAll();
+  const values = store.list().map((version) => version.value);
+  expect(values.map(text)).toEqual(expected);
+});
+
+test("a snapshot file is byte for byte the same before and after compression", async () => {
+  const store = filledStore();
+  const dir = mkdtempSync(join(tmpdir(), "kubun-compressor-"));
+  try {
+    const save = async () => {
+      const { id, chunks } = snapshotOf(store.state);
+      return readFileSync(await writeSnapshot(dir, id, chunks));
+    };
+    const before = await save();
+    store.tasks.runAll();
+    expect(await save()).toEqual(before);
+    expect(store.decompressions).toBe(160);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
 });
 
 test("pruning decompresses nothing, and the values that remain move into fewer blocks later", () => {

@@ -28,7 +28,10 @@ interface Head {
 /** In snapshot formats 1 and 2, `pairs` and `changes` are flat arrays (flat.ts) instead of `PackedVersions`. */
 type Chunk = Head | { pairs: PackedVersions } | { changes: PackedVersions };
 
-/** Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks are read, but nothing may be pruned. */
+/**
+ * Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks are read, but nothing may be pruned.
+ * The chunks share their buffers, so each must be encoded or copied before the next one is read.
+ */
 export function snapshotOf(state: StateMachine): { id: SnapshotId; chunks: Iterable<Chunk> } {
   const { mvcc, lessor } = state;
   const head: Head = {

@@ -55,9 +55,9 @@ export class Packer {
     this.#end = end;
   }
 
-  /** Returns the data added since the last call. */
+  /** Returns the data added since the last call. The next add() overwrites it. */
   finishChunk(): PackedVersions {
-    const packed = { rows: this.#rows.slice(0, this.#count * ROW_SIZE), bytes: this.#bytes.slice(0, this.#end) };
+    const packed = { rows: this.#rows.subarray(0, this.#count * ROW_SIZE), bytes: this.#bytes.subarray(0, this.#end) };
     this.#count = this.#end = 0;
     return packed;
   }

@@ -208,7 +208,7 @@ test("random histories read and watch as the model says, and replay and snapshot
       const { id, chunks } = snapshotOf(run.state);
       const restored = new StateMachine();
       const loader = new SnapshotLoader(restored, id);
-      for (const chunk of chunks) loader.add(structuredClone(chunk), 0);
+      for (const chunk of chunks) loader.add(chunk, 0);
       loader.finish();
       for (const copy of [replayed, restored]) {
         expect(runSync(hashKv(copy.mvcc, 0))).toEqual(runSync(hashKv(run.state.mvcc, 0)));
