@@ -29,7 +29,8 @@ export class ReinvocationContext<Mutator> {
   shouldReinvoke = (mutator: Mutator): boolean => this.#toReinvoke.has(mutator);
   /** Snapshots the object, to detect changes by other plugins between the rounds. */
   saveSnapshot(object: MutableObject): void {
-    this.#snapshot = copy(object) as MutableObject;
+    // A change matters only if there is a mutator to reinvoke.
+    this.#snapshot = this.#reinvocable.size > 0 ? (copy(object) as MutableObject) : undefined;
   }
   requireReinvocationIfChanged(object: MutableObject): void {
     if (!deepEqual(object, this.#snapshot)) this.requireReinvocation();

@@ -29,6 +29,7 @@ const unsupported = {
   dependencies: "dependencies is not supported",
   $ref: "$ref is not supported",
 } as const satisfies Partial<Record<keyof JSONSchemaProps, string>>;
+const unsupportedNames = Object.keys(unsupported) as (keyof typeof unsupported)[];
 
 const isEmpty = (value: unknown) =>
   value === undefined || value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
@@ -185,10 +186,10 @@ class Checker {
     if (!this.#lenient.allowUnknownTypes && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
     if (schema.default !== undefined && schema.default !== null && noDefaults !== undefined)
       errors.forbidden(`${at}.default`, `must not be set ${noDefaults}`);
-    for (const [name, why] of Object.entries(unsupported)) {
-      const value = schema[name as keyof typeof unsupported];
+    for (const name of unsupportedNames) {
+      const value = schema[name];
       const given = name === "id" || name === "patternProperties" || name === "definitions" ? !isEmpty(value) : value !== undefined;
-      if (given) errors.forbidden(`${at}.${name}`, why);
+      if (given) errors.forbidden(`${at}.${name}`, unsupported[name]);
     }
     if (type === "null") errors.forbidden(`${at}.type`, "type cannot be set to null, use nullable as an alternative");
     if (Array.isArray(schema.items) && schema.items.length > 0)
