@@ -9,19 +9,30 @@ import { chownInUsersDirectory, invokingHome, makeDirectories, sudoUser } from "
 import { readText, writeAtomic } from "../platform/files.ts";
 import { launcher } from "../platform/program.ts";
 import { shellQuote } from "../platform/shell-word.ts";
+import apiServer from "./apiserver.ts";
 import { envtestMode } from "./envtest/mode.ts";
 import { cacheDir } from "./kubectl/find.ts";
-import { command, optionalText, UsageError } from "./model/flags.ts";
+import { withConfigFlag } from "./model/flag-file.ts";
+import { type AnyCommand, command, optionalText, UsageError } from "./model/flags.ts";
+import { helpText } from "./model/help.ts";
+import etcd from "./store.ts";
 
 const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
+
+/** The line width of help that is not printed to a terminal. */
+const HELP_WIDTH = 80;
+
+/** Returns shell code that prints a command's help. envtest reads the help before each start, which would otherwise start kubun twice. */
+const helpShortcut = (server: AnyCommand): string =>
+  `if [ "$*" = --help ]; then\n  printf %s ${shellQuote(helpText(withConfigFlag(server), HELP_WIDTH))}\n  exit\nfi\n`;
 
 /** Returns the executables for KUBEBUILDER_ASSETS. They are wrapper scripts, not symlinks, so that they can set the version and mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {
   const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellQuote).join(" ")} "$@"\n`;
   const serverHeader = `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n`;
   return {
-    "kube-apiserver": serverHeader + exec("kube-apiserver", `--kubernetes-version=${version}`),
-    etcd: serverHeader + exec("etcd"),
+    "kube-apiserver": serverHeader + helpShortcut(apiServer) + exec("kube-apiserver", `--kubernetes-version=${version}`),
+    etcd: serverHeader + helpShortcut(etcd) + exec("etcd"),
     kubectl: HEADER + exec("kubectl"),
   };
 }

@@ -8,7 +8,6 @@ import type { Component } from "../platform/component.ts";
 import { logger, pinLogger, setLogWriter } from "../platform/log.ts";
 import { restoreJitAfter } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
-import { nextTurn } from "../platform/time/timers.ts";
 import type { Store } from "../store/mod.ts";
 import type { ApiServerLifecycle } from "./apiserver/lifecycle.ts";
 import {
@@ -59,19 +58,15 @@ export function hostApiServer(store: Store): (() => void) | undefined {
   };
 }
 
-/** Loads the API server's code while the suite waits for etcd and generates keys. etcd answers requests between the steps. */
+/** Loads the API server's code. envtest polls each program every 100 ms, so the server should be able to start within one interval. */
 async function preloadApiServer(): Promise<void> {
-  const steps = [
-    () => import("./apiserver.ts"),
-    () => import("../apiserver/mod.ts"),
-    () => import("../apiserver/sockets.ts"),
-    () => import("./envtest/server.ts"),
-    startFetchThread,
-  ];
-  for (const step of steps) {
-    await nextTurn();
-    await step();
-  }
+  await Promise.all([
+    import("./apiserver.ts"),
+    import("./envtest/server.ts"),
+    import("../apiserver/sockets.ts"),
+    import("../client/etcd-grpc.ts"),
+    startFetchThread(),
+  ]);
 }
 
 /** The API server of one relay. It ends when the relay's connection closes. */

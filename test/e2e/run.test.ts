@@ -11,7 +11,7 @@ import { builtin } from "../../src/client/resources.ts";
 import { generateEcKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { freePort } from "../../src/testing/ports.ts";
-import { kubun, program, until } from "./support/cluster.ts";
+import { kubun, program, run, until } from "./support/cluster.ts";
 
 let dir: string;
 let env: Record<string, string>;
@@ -130,6 +130,14 @@ test("envtest's API server deletes namespaces with KUBUN_ENVTEST=gc, and runs no
   await namespaces.delete("team");
   await until("the namespace's end", async () => (await namespaces.list()).items.every(({ metadata }) => metadata.name !== "team"));
   expect((await client.in(builtin("v1/Node")).list()).items).toEqual([]);
+});
+
+test.each(["etcd", "kube-apiserver"])("envtest's %s lists the same flags as kubun's", async (name) => {
+  const assets = (await kubun(["envtest"], { env })).stdout.trim();
+  const flagsIn = (help: string) => help.match(/^ {2,6}--[\w-]+/gm);
+  const flags = flagsIn((await run([join(assets, name), "--help"])).stdout);
+  expect(flags?.length).toBeGreaterThan(20);
+  expect(flags).toEqual(flagsIn((await kubun([name, "--help"], { env })).stdout));
 });
 
 test("envtest does not overwrite another kube-apiserver", async () => {

@@ -3,9 +3,7 @@ import { featuresOf } from "../../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
 import { scaleOffloadThresholds } from "../../apiserver/offload/weight.ts";
 import type { ControlPlaneOptions } from "../../cluster/control-plane/control-plane.ts";
-import { controlPlane } from "../../cluster/control-plane/control-plane.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
-import { specFromValues } from "../../cluster/model/spec-values.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";
@@ -20,6 +18,10 @@ async function startAll(
   { group, clock }: Pick<ControlPlaneOptions, "group" | "clock">,
 ): Promise<void> {
   if (mode === "api") return void (await group.start(apiServer));
+  const [{ controlPlane }, { specFromValues }] = await Promise.all([
+    import("../../cluster/control-plane/control-plane.ts"),
+    import("../../cluster/model/spec-values.ts"),
+  ]);
   const { signingKeyPem } = options.serviceAccount;
   const spec = specFromValues({ ...featuresOf(options), loadBalancers: mode === "full" });
   // envtest does not keep the CA of the serving certificate, but clients can trust the certificate itself.
