@@ -1,6 +1,7 @@
 // envtest's etcd runs the first API server in its own process. A suite must still be able to treat them as two programs.
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, watch, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
@@ -153,6 +154,30 @@ test.each([
     return Promise.all([etcd, server].map(outcomeOf));
   };
   expect(await run({})).toEqual(await run(separateProcesses));
+});
+
+test("etcd's request size limit applies to the API server in its process", async () => {
+  await startEtcd();
+  await startApiServer();
+  const template = { spec: { containers: [{ name: "a", image: "a", args: ["x".repeat(1_800_000)] }] } };
+  const response = await request("/api/v1/namespaces/default/podtemplates", { metadata: { name: "large" }, template });
+  expect(await response.json()).toMatchObject({ code: 500, message: expect.stringContaining("etcdserver: request is too large") });
+});
+
+test.each(["SIGTERM", "SIGKILL"] as const)("%s during the API server's start leaves etcd running and the port free", async (signal) => {
+  const env = { KUBUN_ENVTEST: "full" };
+  const etcd = await startEtcd(env);
+  await until("the socket exists", () => readdirSync(socketDir).length > 0);
+  // etcd removes its socket when the API server connects.
+  const watcher = watch(socketDir);
+  const server = spawnApiServer([], env);
+  await once(watcher, "change");
+  watcher.close();
+  await stop(server, signal);
+  const restarted = spawnApiServer();
+  await until("the new API server writes", hasNetworkWrites);
+  await untilReady();
+  expect([await stop(restarted), await stop(etcd)]).toEqual([0, 0]);
 });
 
 test.each([
