@@ -1,6 +1,7 @@
 // The store beside etcd: each alone on one CPU and the load on another,
 // then both with all CPUs, one run of each in turn. Writes are fsynced by both,
 // on the same file system.
+import { randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { connect, createClient } from "../src/rpc/client.ts";
@@ -31,13 +32,16 @@ async function kv<T>(cluster: Cluster, run: (client: ReturnType<typeof createCli
 const revisionOf = (cluster: Cluster) =>
   kv(cluster, async (c) => Number((await c.range({ key: keyOf(0), countOnly: true })).header!.revision));
 
+/** Random hex digits. Repetitive values would favor kubun's store, which compresses them. */
+const randomValue = (bytes: number): Buffer => Buffer.from(randomBytes(bytes / 2).toString("hex"));
+
 /** Puts `keys` values of `bytes` each, 100 per transaction. */
 function fill(cluster: Cluster, keys: number, bytes: number): Promise<void> {
   return kv(cluster, async (c) => {
     const batch = 100;
     const one = async (from: number) => {
       const puts = Array.from({ length: batch }, (_, i) => ({
-        request: { case: "requestPut" as const, value: { key: keyOf(from + i), value: Buffer.alloc(bytes, `${from + i} `) } },
+        request: { case: "requestPut" as const, value: { key: keyOf(from + i), value: randomValue(bytes) } },
       }));
       await c.txn({ success: puts });
     };
