@@ -96,7 +96,9 @@ async function startEnvtest(mode: string, programs: AsyncDisposableStack): Promi
   writeFileSync(join(dir, "sa.key"), privatePem(generateEcKeys().privateKey));
   writeFileSync(join(dir, "tokens.csv"), "secret,admin,1,system:masters\n");
   const start = (name: string, ...args: string[]) =>
-    programs.use(Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, KUBUN_ENVTEST: mode }, stderr: "ignore" }));
+    programs.use(
+      Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, ...env, KUBUN_ENVTEST: mode }, stderr: "ignore" }),
+    );
   start(
     "etcd",
     "--listen-peer-urls=http://localhost:0",
