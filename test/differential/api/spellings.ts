@@ -1,8 +1,10 @@
 // Cases in which ordinary requests have their methods, queries, headers and bodies spelled as some client might.
+
 import { type RawRequest, type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { type Difference, differencesOf } from "./compare.ts";
 import type { Random } from "./edits.ts";
 import type { Generator } from "./session.ts";
+import { isWeb } from "./web-server.ts";
 
 const REQUESTS = 50;
 
@@ -11,9 +13,12 @@ type Choices = Readonly<Record<string, readonly string[]>>;
 const booleans = ["true", "True", "1", "false", "False", "0", "", "no"];
 const numbers = ["5", "0", "-1", "05", "%2B5", "+5", "5.0", "", "9223372036854775808"];
 
+/** Deno's HTTP server rejects an unescaped ">" before kubun sees the request. */
+const greaterThan = isWeb ? "a%3E1" : "a>1";
+
 const anyParameters: Choices = { pretty: booleans, timeout: ["1m", "0", "60", ""], unknown: ["a"] };
 const listParameters: Choices = {
-  labelSelector: ["a", "!a", "a=b", "a%3D%3Db", "a!=b", "a+in+(b,c)", "a%20notin%20(b)", "a=", "a>1", "a=b,", "a=b;c", "a=%zz", ""],
+  labelSelector: ["a", "!a", "a=b", "a%3D%3Db", "a!=b", "a+in+(b,c)", "a%20notin%20(b)", "a=", greaterThan, "a=b,", "a=b;c", "a=%zz", ""],
   fieldSelector: ["metadata.name=a", "metadata.name!%3Da", "metadata.name==b,", "metadata.name", "a=b", ""],
   limit: numbers,
   watch: ["false", "False", "0"],

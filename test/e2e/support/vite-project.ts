@@ -32,7 +32,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
   });
   await until("Vite", () => fetch(url));
   await using page = await openPage(url, [ONLY_LOOPBACK]);
-  await page.shows("runs on simulated-", LOAD_TIMEOUT);
+  await page.waitForText("runs on simulated-", LOAD_TIMEOUT);
   const nodes = 'kubun.createApp(cluster, { token: false }).request("/api/v1/nodes").then((response) => response.json())';
   expect((await page.evaluate<{ items: object[] }>(nodes)).items).toHaveLength(3);
   if (command === "preview") {
@@ -65,7 +65,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
 export async function checkViteProject(dir: string): Promise<void> {
   cpSync(join(dir, "node_modules/kubun/examples/web"), dir, { recursive: true });
   appendFileSync(join(dir, "page.ts"), 'import * as kubun from "kubun/web";\nObject.assign(globalThis, { kubun });\n');
-  const tsc = [join(root, "node_modules/.bin/tsc"), "--noEmit", "--strict", "--target=es2022", "--module=preserve"];
+  const tsc = [join(root, "node_modules/.bin/tsc"), "--noEmit", "--strict", "--target", "es2022", "--module", "preserve"];
   await ok([...tsc, "page.ts", "worker.ts"], { cwd: dir });
   await visit(dir, "dev");
   await ok([...vite, "build"], { cwd: dir });
