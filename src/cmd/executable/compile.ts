@@ -9,8 +9,21 @@ import { removeSignature } from "./mach-o.ts";
 /** The entry points: the main program and the worker threads. */
 const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
 
+/**
+ * Hashes of the code that a cluster uses, written by scripts/bytecode-order.ts. Bun places that code together, so fewer pages of the
+ * executable are read. An outdated file only makes the saving smaller.
+ */
+export const bytecodeOrderFile: string = sourceFile("cmd/executable/bytecode.order");
+
 /** The bytecode is split into chunks, so that a command loads only its own. */
-const bytecodeFlags: readonly string[] = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
+const bytecodeFlags: readonly string[] = [
+  "--minify-syntax",
+  "--minify-whitespace",
+  "--bytecode",
+  "--format=esm",
+  "--splitting",
+  `--bytecode-order=${bytecodeOrderFile}`,
+];
 /** See `noAutoloadFlags` of src/platform/program.ts. */
 const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
 /** Lets the executable resolve the imports of a user's scheduler plugin through package.json and tsconfig.json. */
