@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
 import { checkSyscall, libc } from "../platform/ffi.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
+import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { logger, setLogWriter } from "../platform/log.ts";
 import { selfCommand } from "../platform/program.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
@@ -17,14 +18,12 @@ import { ConcurrentStartError, type DataDir, isRunning } from "./model/data-dir.
 import { explainFullDisk } from "./model/full-disk.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
-import { interactiveStopOptions } from "./node/stop-pods.ts";
 import { restartRequested } from "./processes/restart.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
 import { type SupervisorHandle, supervise } from "./processes/supervisor.ts";
 import { Checklist } from "./progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "./progress/progress.ts";
 import type { StartPlan } from "./steps/start.ts";
-import { takeDown } from "./take-down.ts";
 
 export interface MainProcess {
   dir: DataDir;
@@ -192,6 +191,7 @@ function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
   deferJitUntilReady();
+  logInSystemTimeZone();
   const stop = untilStopSignal();
   const interrupt = new AbortController();
   void stop.then((signal) => {
@@ -227,6 +227,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   // Ctrl-C stops the containers too. SIGTERM may be part of an upgrade, so they keep running.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
+    const [{ takeDown }, { interactiveStopOptions }] = await Promise.all([import("./take-down.ts"), import("./node/stop-pods.ts")]);
     await takeDown(dir, interactiveStopOptions());
   }
   return 0;

@@ -23,7 +23,6 @@ import { restartProblems, restartsOf } from "./processes/supervisor.ts";
 import type { Progress, StepEvent } from "./progress/progress.ts";
 import { StartMonitor } from "./progress/start-monitor.ts";
 import type { StartPlan } from "./steps/start.ts";
-import { takeDown } from "./take-down.ts";
 
 const log = logger("kubun");
 
@@ -116,7 +115,9 @@ export async function startMachine(dir: DataDir, plan: StartPlan, progress: Prog
     return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => shutdownUnitCreated));
   } catch (error) {
     if (keepsPods) throw error;
-    await takeDown(dir).catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));
+    await import("./take-down.ts")
+      .then(({ takeDown }) => takeDown(dir))
+      .catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));
     throw error;
   }
 }

@@ -48,12 +48,20 @@ export function onWarningOrError(listener: (text: string) => void): () => void {
   return () => void problemListeners.delete(listener);
 }
 
+let utcOffsetAt = (time: number): number => -60_000 * new Date(time).getTimezoneOffset();
+
+/** Replaces the function that returns how many milliseconds the log's local time is ahead of UTC. */
+export function setLogTimeZone(offsetAt: (time: number) => number): void {
+  utcOffsetAt = offsetAt;
+}
+
 const pad = (n: number, width: number) => String(n).padStart(width, "0");
 
 function header(severity: string, name: string): string {
-  const d = new Date();
-  const date = `${pad(d.getMonth() + 1, 2)}${pad(d.getDate(), 2)}`;
-  const time = `${pad(d.getHours(), 2)}:${pad(d.getMinutes(), 2)}:${pad(d.getSeconds(), 2)}.${pad(d.getMilliseconds(), 3)}000`;
+  const now = Date.now();
+  const d = new Date(now + utcOffsetAt(now));
+  const date = `${pad(d.getUTCMonth() + 1, 2)}${pad(d.getUTCDate(), 2)}`;
+  const time = `${pad(d.getUTCHours(), 2)}:${pad(d.getUTCMinutes(), 2)}:${pad(d.getUTCSeconds(), 2)}.${pad(d.getUTCMilliseconds(), 3)}000`;
   return `${severity}${date} ${time} ${String(processId()).padStart(7)} ${name}] `;
 }
 

@@ -132,7 +132,8 @@ export class EmbeddedRuntime implements Component {
     const plugins = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
     plugins?.start();
     await sandboxes.adopt();
-    await Promise.all([containers.adopt().then(() => ensureBunImage(images, containers.layersInUse(), o.machineRoot)), streaming.start()]);
+    await containers.adopt();
+    await ensureBunImage(images, containers.layersInUse(), o.machineRoot);
     const puller = async () => {
       const { Puller } = await import("./images/registry.ts");
       return new Puller(images);

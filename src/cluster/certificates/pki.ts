@@ -2,7 +2,6 @@
 // first start and renewed before they expire.
 import { createPrivateKey, generateKeyPair, generateKeyPairSync, hash, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
-import { isIP } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import {
@@ -16,6 +15,7 @@ import {
   publicPem,
 } from "../../platform/crypto/certificate.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
+import { isIP } from "../../platform/ip-version.ts";
 
 const DAY = 86_400_000;
 

@@ -3,7 +3,8 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
-import { adminApi, etcdMembersOf, knownServers, PROBE_TIMEOUT, storedPeers } from "../control-plane/machines/admin.ts";
+import { adminApi, knownServers, PROBE_TIMEOUT, storedPeers } from "../control-plane/machines/admin.ts";
+import { etcdMembersOf } from "../control-plane/machines/etcd-admin.ts";
 import { EtcdMembers } from "../control-plane/machines/etcd-members.ts";
 import { findSuccessor } from "../control-plane/machines/fence.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";

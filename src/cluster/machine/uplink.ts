@@ -1,10 +1,9 @@
 // The interface by which this machine reaches the other machines of a cluster.
 
-import { lookup } from "node:dns/promises";
-import { isIP } from "node:net";
 import { type Family, familyOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { Uplink } from "../../network/pod-network.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import { remedy } from "../model/remedy.ts";
 import { defaultRouteLink, nodeAddress } from "./address.ts";
 
@@ -47,9 +46,9 @@ export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\
 export async function chooseAddress(server: string | undefined, family: Family, before?: string): Promise<string | undefined> {
   const previousUplink = before === undefined ? undefined : await uplinkWithAddress(before);
   const host = server && hostOf(server);
+  const lookup = (name: string) => process.getBuiltinModule("node:dns/promises").lookup(name, family === "IPv4" ? 4 : 6);
   // Skip the DNS lookup, which can take seconds, while the machine still has its address.
-  const ip =
-    !host || isIP(host) ? host : !previousUplink && (await lookup(host, family === "IPv4" ? 4 : 6).catch(() => undefined))?.address;
+  const ip = !host || isIP(host) ? host : !previousUplink && (await lookup(host).catch(() => undefined))?.address;
   const { prefsrc, gateway } = ip && familyOf(ip) === family ? await routeTo(ip) : {};
   const routedUplink = prefsrc === undefined ? undefined : await uplinkWithAddress(prefsrc);
   if (previousUplink) return routedUplink && !gateway && routedUplink.link !== previousUplink.link ? routedUplink.address : before;

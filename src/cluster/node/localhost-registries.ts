@@ -3,7 +3,6 @@
 // which works with any container runtime.
 import { once } from "node:events";
 import net from "node:net";
-import tls from "node:tls";
 import { nodes, resource } from "../../client/resources.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
@@ -49,7 +48,9 @@ export const routeToClusterRegistry =
     const host = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
     if (host === undefined) throw new Error(`node ${firstNode}, on which the registry runs, has no InternalIP`);
     return async () => {
-      const socket = tls.connect({ host, port, ca, ...agentCertificate.current, ALPNProtocols: ["http/1.1"] });
+      const socket = process
+        .getBuiltinModule("node:tls")
+        .connect({ host, port, ca, ...agentCertificate.current, ALPNProtocols: ["http/1.1"] });
       await once(socket, "secureConnect");
       return socket;
     };

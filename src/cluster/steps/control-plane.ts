@@ -2,7 +2,6 @@
 
 import { familyOf } from "../../api/rules/ip.ts";
 import { backgroundComponent } from "../../platform/component.ts";
-import { startControlPlanes } from "../control-plane/high-availability.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
 import { watchMachineAddress } from "../control-plane/machine-address.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
@@ -31,7 +30,10 @@ export async function startControlPlaneStep(
   const listen = listenHosts(bindSpec, cluster.runtime !== "none", linkAddresses);
   const address = joinedAddress(cluster) ?? boundAddress(bindSpec) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const addresses = { ips: ips(), listen, address };
-  const starting = hasReplicas && hosts ? startControlPlanes(context, hosts, addresses) : startControlPlane(context, addresses);
+  const starting =
+    hasReplicas && hosts
+      ? import("../control-plane/high-availability.ts").then(({ startControlPlanes }) => startControlPlanes(context, hosts, addresses))
+      : startControlPlane(context, addresses);
   let listener: JoinListener | undefined;
   const watchOptions = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
   // Watching addresses needs Linux and iproute2, which only a cluster with a node is sure to have.

@@ -3,10 +3,12 @@ import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
-import { describeListenErrors, HostPorts } from "../rootless/host-ports.ts";
+import type { HostPorts } from "../rootless/host-ports.ts";
 import { type Forward, PORT_MAPPINGS_HOLDER } from "../rootless/port-protocol.ts";
 import type { PreparedMachine } from "./machine.ts";
 import type { StartupContext } from "./start.ts";
+
+const loadHostPorts = () => import("../rootless/host-ports.ts");
 
 async function publishMappings({ cluster }: StartupContext, ports: HostPorts, addressOf: (index: number) => string): Promise<void> {
   const forwards = (cluster.portMappings ?? []).map(
@@ -16,6 +18,7 @@ async function publishMappings({ cluster }: StartupContext, ports: HostPorts, ad
       return { from: { host: listenAddress, port: hostPort, protocol }, to: { host, port: nodePort, protocol } };
     },
   );
+  const { describeListenErrors } = await loadHostPorts();
   const problem = describeListenErrors(await ports.publish(PORT_MAPPINGS_HOLDER, forwards));
   if (problem) throw new SpecError(`{nodes.portMappings}: ${problem}: choose another hostPort or listenAddress`);
 }
@@ -28,6 +31,7 @@ export async function publishPorts(
 ): Promise<HostPorts | undefined> {
   if (!isInClusterNamespaces()) return undefined;
   const { runDir, bindAddress = "" } = context.cluster;
+  const { HostPorts } = await loadHostPorts();
   const ports = new HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
   context.group.adopt(ports);
   context.statusComponents.push(ports);

@@ -3,7 +3,8 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { nodes, persistentVolumes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { adminApi, etcdMembersOf, PROBE_TIMEOUT } from "../../cluster/control-plane/machines/admin.ts";
+import { adminApi, PROBE_TIMEOUT } from "../../cluster/control-plane/machines/admin.ts";
+import { etcdMembersOf } from "../../cluster/control-plane/machines/etcd-admin.ts";
 import { deleteRecord, readMachineRecords } from "../../cluster/control-plane/machines/records.ts";
 import { removeMember, waitForEndpointRemoval } from "../../cluster/control-plane/machines/removal.ts";
 import { checkDeletion, describeTarget } from "../../cluster/deletion.ts";

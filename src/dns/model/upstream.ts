@@ -1,5 +1,5 @@
 // The address and transport of an upstream DNS server.
-import { isIP } from "node:net";
+import { isIP } from "../../platform/ip-version.ts";
 
 export interface UpstreamAddress {
   /** An IPv6 address may have a zone: "fe80::1%eth0". */

@@ -2,10 +2,10 @@
 // the API server cannot verify the node's addresses.
 
 import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
 import { resolve } from "node:path";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import { logger } from "../../platform/log.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";

@@ -1,8 +1,6 @@
 // Sends httpGet requests (upstream's pkg/probe/http) on a new connection with only upstream's headers. `agent: false`
 // also bypasses proxies, which cannot reach pods.
 
-import { request as plain } from "node:http";
-import { request as secure } from "node:https";
 import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
@@ -101,7 +99,9 @@ async function send(address: Address, headers: Record<string, string | string[]>
   try {
     if (h2c && !tls) return await (await import("./h2c.ts")).h2cGet({ ...options, authority: hostPort(host, port) });
     return await new Promise<Response>((resolve, reject) => {
-      const request = tls ? secure({ ...options, rejectUnauthorized: false }, resolve) : plain(options, resolve);
+      const request = tls
+        ? process.getBuiltinModule("node:https").request({ ...options, rejectUnauthorized: false }, resolve)
+        : process.getBuiltinModule("node:http").request(options, resolve);
       request.on("error", reject);
       request.end();
     });

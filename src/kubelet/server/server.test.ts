@@ -24,11 +24,10 @@ let untrusted: { cert: string; key: string };
 const exec = async ({ cmd, stdout, stderr }: { cmd: string[]; stdout: boolean; stderr: boolean }) => {
   const spec = { process: { env: [], args: [] } };
   const target = { id: "c1", bundle: dir, spec, runtime: new OciRuntime("/bin/echo", dir) };
-  return { url: streaming.exec({ target, cmd, stdin: false, stdout, stderr, tty: false } as never) };
+  return { url: await streaming.exec({ target, cmd, stdin: false, stdout, stderr, tty: false } as never) };
 };
 
 beforeAll(async () => {
-  await streaming.start();
   const pki = Pki.open(join(dir, "pki"));
   ca = pki.ca.cert;
   admin = pki.leaf({ name: "admin", commonName: "admin", organizations: ["system:masters"] });

@@ -225,22 +225,22 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       return await execSync(execTarget(containers.getRunning(containerId)), cmd, Number(timeout) * 1000);
     },
 
-    exec: ({ containerId, cmd, tty, stdin, stdout, stderr }) => {
+    exec: async ({ containerId, cmd, tty, stdin, stdout, stderr }) => {
       const target = execTarget(containers.getRunning(containerId));
-      return { url: o.streaming.exec({ target, cmd, tty, stdin, stdout, stderr }) };
+      return { url: await o.streaming.exec({ target, cmd, tty, stdin, stdout, stderr }) };
     },
 
-    attach: ({ containerId, stdin, stdout, stderr, tty }) => {
+    attach: async ({ containerId, stdin, stdout, stderr, tty }) => {
       const record = containers.getRunning(containerId);
       return {
-        url: o.streaming.attach({ bundle: containers.dir(record), tty, stdinOnce: record.config.stdinOnce, stdin, stdout, stderr }),
+        url: await o.streaming.attach({ bundle: containers.dir(record), tty, stdinOnce: record.config.stdinOnce, stdin, stdout, stderr }),
       };
     },
 
-    portForward: ({ podSandboxId, port }) => {
+    portForward: async ({ podSandboxId, port }) => {
       const record = sandboxes.get(podSandboxId);
       if (!record.ready) throw new RpcError(Code.Unknown, `sandbox container ${JSON.stringify(record.id)} is not running`);
-      return { url: o.streaming.portForward({ netns: record.namespaces.net, ports: port }) };
+      return { url: await o.streaming.portForward({ netns: record.namespaces.net, ports: port }) };
     },
 
     containerStats: async ({ containerId }) => {

@@ -1,8 +1,8 @@
 // The CRI streaming server for exec, attach and port-forward. It listens on loopback, and each URL has a short-lived,
-// single-use token.
+// single-use token. It starts with the first session, because Node's HTTP server takes time and memory to load.
 
 import { randomBytes } from "node:crypto";
-import { createServer, type IncomingMessage, type Server } from "node:http";
+import type { IncomingMessage, Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Logger } from "../../platform/log.ts";
@@ -32,16 +32,15 @@ export const MAX_EXECS = 500;
 export class StreamingServer {
   readonly #log: Logger;
   readonly #pending = new Map<string, { session: Pending; expiresAt: number }>();
-  #server: Server | undefined;
-  #base = "";
+  #server: Promise<Server> | undefined;
   #runningExecs = 0;
 
   constructor(log: Logger) {
     this.#log = log;
   }
 
-  async start(): Promise<void> {
-    const server = createServer((_, response) => {
+  async #listen(): Promise<Server> {
+    const server = process.getBuiltinModule("node:http").createServer((_, response) => {
       response.writeHead(400, { "content-type": "text/plain" }).end("Upgrade request required\n");
     });
     server.on("upgrade", (request, socket, head) => {
@@ -56,35 +55,45 @@ export class StreamingServer {
       server.once("error", reject);
       server.listen(0, "127.0.0.1", resolve);
     });
-    this.#base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    this.#server = server;
+    return server;
+  }
+
+  /** Starts the server unless it is running. After a failure, the next call tries again. */
+  async #port(): Promise<number> {
+    this.#server ??= this.#listen().catch((error: unknown) => {
+      this.#server = undefined;
+      throw error;
+    });
+    return ((await this.#server).address() as AddressInfo).port;
   }
 
   async stop(): Promise<void> {
-    this.#server?.closeAllConnections();
-    this.#server?.close();
+    const server = await this.#server?.catch(() => undefined);
+    server?.closeAllConnections();
+    server?.close();
     this.#server = undefined;
   }
 
-  exec(request: ExecRequest & Streams): string {
+  exec(request: ExecRequest & Streams): Promise<string> {
     return this.#url({ kind: "exec", request });
   }
 
-  attach(request: AttachRequest & Streams): string {
+  attach(request: AttachRequest & Streams): Promise<string> {
     return this.#url({ kind: "attach", request });
   }
 
-  portForward(request: PortForwardRequest): string {
+  portForward(request: PortForwardRequest): Promise<string> {
     return this.#url({ kind: "portforward", request });
   }
 
-  #url(session: Pending): string {
+  async #url(session: Pending): Promise<string> {
+    const port = await this.#port();
     const now = performance.now();
     for (const [token, { expiresAt }] of this.#pending) if (expiresAt < now) this.#pending.delete(token);
     if (this.#pending.size >= MAX_PENDING) throw new RpcError(Code.ResourceExhausted, "maximum number of in-flight requests exceeded");
     const token = randomBytes(24).toString("base64url");
     this.#pending.set(token, { session, expiresAt: now + TOKEN_TTL });
-    return `${this.#base}/${session.kind}/${token}`;
+    return `http://127.0.0.1:${port}/${session.kind}/${token}`;
   }
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {

@@ -1,7 +1,7 @@
 // Checks which CA-signed certificates belong to members (--peer-cert-allowed-cn and --peer-cert-allowed-hostname).
 import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import { ipOf } from "../../rpc/model/peer.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 

@@ -1,4 +1,4 @@
-// API server and etcd clients for CLI commands on a control plane machine. They fail over to other machines if the local servers are down.
+// API server clients for CLI commands on a control plane machine. They fail over to other machines if the local servers are down.
 
 import { ServerPool } from "../../../client/failover.ts";
 import { HttpTransport } from "../../../client/http.ts";
@@ -6,11 +6,9 @@ import { adminAccess } from "../../kubeconfig/kubeconfig.ts";
 import { isOwnAddress } from "../../machine/address.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
-import { EtcdMembers } from "./etcd-members.ts";
 import { readMembership } from "./membership.ts";
-import { httpsUrl, type MachineRecords } from "./records.ts";
+import { httpsUrl } from "./records.ts";
 import { SERVERS_FILE, storedServers } from "./server-list.ts";
-import { etcdClientTls } from "./store-member.ts";
 
 /** The request timeout in milliseconds. It leaves time for a failover. */
 const TIMEOUT = 20_000;
@@ -25,14 +23,6 @@ export function adminApi(dir: DataDir, cluster: ClusterFile, servers: readonly s
     { fetch: pool.fetch, timeout },
   );
   return Object.assign(api, { [Symbol.dispose]: () => pool[Symbol.dispose]() });
-}
-
-/** Returns undefined unless the built-in etcd accepts peers. This machine's member is tried first. */
-export function etcdMembersOf(dir: DataDir, records: MachineRecords): EtcdMembers | undefined {
-  const { ports, joining } = readMembership(dir) ?? {};
-  if (!ports) return undefined;
-  const others = Array.from(records.values(), ({ etcd }) => etcd).filter((url) => url !== undefined);
-  return new EtcdMembers([httpsUrl("127.0.0.1", ports.client), ...new Set([...others, ...(joining?.endpoints ?? [])])], etcdClientTls(dir));
 }
 
 /** The other control plane machines as last seen: the URLs of their API servers, by name. */
