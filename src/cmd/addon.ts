@@ -1,6 +1,6 @@
 // `kubun addon NAME`: the process of an add-on, which `AddonProcess` starts.
 import { readFileSync } from "node:fs";
-import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-process.ts";
+import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-files.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import type { Component } from "../platform/component.ts";
 import { UsageError } from "./model/flags.ts";
@@ -26,6 +26,7 @@ export default subprocessCommand({
   summary: "Runs an add-on of a cluster, such as DNS (used by up)",
   argument: { usage: "NAME", example: "dns" },
   index: [0, "index of the process; always 0", [0, 0]],
+  preload: (_dir, args) => load(args),
   async start({ cluster: { runDir }, args }) {
     const program = await load(args);
     const name = args[0]!;

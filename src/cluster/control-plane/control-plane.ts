@@ -50,8 +50,6 @@ export interface ControlPlaneOptions extends Files {
   apiServer?: ApiServer;
   /** Overrides the controller manager's options. If `controllers` is set, only those controllers run and the scheduler is not started. */
   controllerOptions?: Partial<ConstructorParameters<typeof ControllerManager>[0]>;
-  /** Runs once the API server serves, before the controllers start. */
-  onApiServerStarted?(api: ApiServer): Promise<void>;
 }
 
 export interface RunningControlPlane {
@@ -86,7 +84,6 @@ export async function controlPlane(
   const [controllers, scheduler] = await Promise.all([
     controllersOf(spec, pki, transport, options),
     options.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, options),
-    options.onApiServerStarted?.(api),
   ]);
   const monitoring = new Monitoring();
   const elected = Object.entries({

@@ -96,7 +96,7 @@ export async function startControlPlane(
       ),
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
-        // The admin key is generated while the API server starts. A failure is reported where the key is needed.
+        // The admin key is generated while the control plane starts. A failure is reported where the key is needed.
         const admin = pki.pregenerateRsaLeaf(adminSpec).then(() => renewal.issue(pki, adminSpec));
         admin.catch(() => undefined);
         return {
@@ -119,10 +119,10 @@ export async function startControlPlane(
       advertiseAddress: ips[0],
       servesComponentMetrics: true,
       electionIdentity: membership && electionIdentity(memberOptions.name, membership),
-      onApiServerStarted: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.caBundle }, await admin),
     }).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
     });
+    await maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.caBundle }, await admin);
     const machine = new ControlPlaneMachine({
       ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",

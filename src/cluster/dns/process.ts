@@ -1,7 +1,8 @@
 // Supervises the cluster's DNS process from the main process.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { AddonProcess, type AddonProcessOptions, addonRunDir } from "../processes/addon-process.ts";
+import { addonRunDir } from "../processes/addon-files.ts";
+import { AddonProcess, type AddonProcessOptions } from "../processes/addon-process.ts";
 import type { DnsProgramSettings } from "./program.ts";
 
 export type DnsProcessOptions = Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> & Omit<DnsProgramSettings, "portFile">;

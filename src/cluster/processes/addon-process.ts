@@ -1,14 +1,10 @@
 // An add-on in a process of its own, so that it neither blocks nor depends on the API server's thread.
-import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { addonRunDir, addonSettingsFile } from "./addon-files.ts";
 import { MAIN_LOG } from "./launch.ts";
 import { ProcessGroup } from "./process-group.ts";
 import type { ComponentStatus } from "./status-socket.ts";
-
-/** The directory of an add-on's socket and settings. */
-export const addonRunDir = (runDir: string, name: string): string => join(runDir, `addon-${name}`);
-export const addonSettingsFile = (runDir: string, name: string): string => join(addonRunDir(runDir, name), "settings.json");
 
 export interface AddonProcessOptions {
   /** A key of `addonPrograms` in src/cmd/addon.ts. */
