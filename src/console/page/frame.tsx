@@ -1,11 +1,12 @@
 /** @jsxImportSource preact */
 // The layout around every view, and the global keyboard shortcuts.
+import type { ComponentChildren, FunctionComponent } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { token } from "./client/api.ts";
 import { cluster } from "./client/cluster.ts";
 import { useKinds } from "./client/discover.ts";
 import { Dock } from "./dock.tsx";
 import { Finder } from "./finder.tsx";
+import { backend } from "./model/backend.ts";
 import { type Kind, titleOf } from "./model/kind.ts";
 import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
@@ -20,6 +21,14 @@ import { ObjectView, parentLink } from "./views/object-view.tsx";
 import { Overview } from "./views/overview.tsx";
 import { Reachability } from "./views/reachability.tsx";
 import { TableView } from "./views/table-view.tsx";
+
+/** A view that is not part of the console, such as the playground's. It comes first in the sidebar. */
+export interface ExtraView {
+  /** The first part of the view's route. */
+  id: string;
+  title: string;
+  Body: FunctionComponent;
+}
 
 const NAMESPACE_KEY = "kubun-namespace";
 
@@ -58,6 +67,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
       </p>
     );
   if (!route.kind) return <Overview />;
+  if (backend.unsupported.has(route.kind)) return <p class="notice">{backend.unsupported.get(route.kind)}</p>;
   if (route.kind === "history") return <HistoryView />;
   if (route.kind === "flows") return <Flows query={route.query} />;
   if (route.kind === "network") return <Network />;
@@ -68,7 +78,8 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
   return <TableView kind={kind} query={route.query} />;
 }
 
-export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) {
+/** @param children the controls at the end of the header */
+export function Frame({ extraView, children }: { extraView?: ExtraView; children: ComponentChildren }) {
   const route = useRoute();
   const kinds = useKinds();
   const kind = kinds.find(({ id }) => id === route.kind);
@@ -76,10 +87,11 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
   const [isFinding, setFinding] = useState(false);
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
+  const openExtraView = extraView?.id === route.kind ? extraView : undefined;
   const viewKey = [route.kind, route.namespace, route.name].join("/");
 
   useEffect(() => {
-    document.title = `${cluster.name} · ${pageTitle(kind, route)} · kubun`;
+    document.title = `${cluster.name} · ${openExtraView?.title ?? pageTitle(kind, route)} · kubun`;
     setMenuOpen(false);
   }, [kind, route]);
   useLayoutEffect(() => main.current!.scrollTo(0, 0), [viewKey]);
@@ -114,7 +126,7 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
           >
             <Icon name="menu" />
           </button>
-          <a class="brand" href={linkTo("", namespace)} title={`Cluster ${cluster.name}`}>
+          <a class="brand" href={linkTo(extraView?.id ?? "", namespace)} title={`Cluster ${cluster.name}`}>
             <Icon name="logo" />
             <span>{cluster.name}</span>
           </a>
@@ -124,18 +136,11 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
             <span>Search</span>
             <kbd>:</kbd>
           </button>
-          <span class="user" title={user}>
-            {user.replace(/^system:serviceaccount:/, "")}
-          </span>
-          {token.get() && (
-            <button type="button" class="leave" onClick={onSignOut}>
-              Sign out
-            </button>
-          )}
+          {children}
         </header>
-        <Sidebar current={route.kind ?? ""} />
+        <Sidebar current={route.kind ?? ""} extraView={extraView} />
         <main id="main" ref={main} tabIndex={-1}>
-          <View key={viewKey} route={route} kind={kind} />
+          {openExtraView ? <openExtraView.Body /> : <View key={viewKey} route={route} kind={kind} />}
         </main>
         <Dock />
       </div>

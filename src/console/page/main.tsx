@@ -1,25 +1,21 @@
 /** @jsxImportSource preact */
 
 import { render } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { NO_SESSION } from "../protocol.ts";
 import { type ApiError, redeemSignInCode, sendJson, signOut, token, UNAUTHORIZED } from "./client/api.ts";
 import { cluster, loadClusterFacts } from "./client/cluster.ts";
-import { discover, KindsContext } from "./client/discover.ts";
-import { usePolled } from "./client/objects.ts";
+import { discover } from "./client/discover.ts";
 import { Frame, startLink } from "./frame.tsx";
+import { KindsProvider } from "./kinds-provider.tsx";
 import type { Kind } from "./model/kind.ts";
 import { SignIn, type SignInProps } from "./sign-in.tsx";
 import { drafts, terminals } from "./ui/open-work.ts";
-import { useRoute } from "./ui/route.ts";
 
 interface Session {
   user: string;
   kinds: readonly Kind[];
 }
-
-/** Milliseconds between two checks for new CRDs. */
-const DISCOVERY_PERIOD = 15_000;
 
 async function loadSession(): Promise<Session> {
   const review = { apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" };
@@ -38,20 +34,20 @@ function consumeSignInCode(): string | undefined {
   return code;
 }
 
-function SignedIn({ session, onSignOut }: { session: Session; onSignOut(): void }) {
-  const kinds = useRef(session.kinds);
-  const { kind: routeKind } = useRoute();
-  const missing = routeKind?.includes(".") && !kinds.current.some(({ id }) => id === routeKind) ? routeKind : undefined;
-  const refresh = async () => {
-    // Reuse unchanged Kind objects, because a view restarts its watch when the identity of its Kind object changes.
-    const known = new Map(kinds.current.map((kind) => [JSON.stringify(kind), kind]));
-    kinds.current = (await discover()).map((kind) => known.get(JSON.stringify(kind)) ?? kind);
-  };
-  usePolled(refresh, [missing], DISCOVERY_PERIOD);
+function SignedIn({ session: { user, kinds }, onSignOut }: { session: Session; onSignOut(): void }) {
   return (
-    <KindsContext.Provider value={kinds.current}>
-      <Frame user={session.user} onSignOut={onSignOut} />
-    </KindsContext.Provider>
+    <KindsProvider initialKinds={kinds}>
+      <Frame>
+        <span class="user" title={user}>
+          {user.replace(/^system:serviceaccount:/, "")}
+        </span>
+        {token.get() && (
+          <button type="button" class="leave" onClick={onSignOut}>
+            Sign out
+          </button>
+        )}
+      </Frame>
+    </KindsProvider>
   );
 }
 

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { useKinds } from "./client/discover.ts";
+import { backend } from "./model/backend.ts";
 import { type Category, categoriesOf } from "./model/categories.ts";
 import { type Kind, titleOf } from "./model/kind.ts";
 import { Icon } from "./ui/icons.tsx";
@@ -41,15 +42,16 @@ function Collapsible({
 }
 
 /** @param current the first part of the route: a kind's id, a view, or "" */
-export function Sidebar({ current }: { current: string }) {
+export function Sidebar({ current, extraView }: { current: string; extraView?: { id: string; title: string } }) {
   const kinds = useKinds();
   const namespace = useNamespace();
   const categories = useMemo(() => categoriesOf(kinds), [kinds]);
-  const link = (id: string, href: string, title: ComponentChildren) => (
-    <a key={id} href={href} aria-current={id === current ? "page" : undefined}>
-      {title}
-    </a>
-  );
+  const link = (id: string, href: string, title: ComponentChildren) =>
+    !backend.unsupported.has(id) && (
+      <a key={id} href={href} aria-current={id === current ? "page" : undefined}>
+        {title}
+      </a>
+    );
   // Clicking the link of the current kind clears the list's filter.
   const kindLink = (kind: Kind) =>
     link(kind.id, kind.id === current ? linkTo(kind.id, kind.namespaced ? namespace : "") : listLink(kind, namespace), titleOf(kind));
@@ -57,6 +59,7 @@ export function Sidebar({ current }: { current: string }) {
   const includesCurrent = (some: readonly Kind[]) => some.some(({ id }) => id === current);
   return (
     <nav id="sidebar" aria-label="Resources">
+      {extraView && link(extraView.id, linkTo(extraView.id), [<Icon name="logo" />, extraView.title])}
       {link("", linkTo("", namespace), [<Icon name="Overview" />, "Overview"])}
       {link("history", "#/history", [<Icon name="History" />, "History"])}
       {categories.map(({ title, kinds: categoryKinds, groups }) => {

@@ -1,6 +1,7 @@
 // The client for the REST API of the server that served the page.
 
 import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../../protocol.ts";
+import { apiPrefix, backend } from "../model/backend.ts";
 import { parseWarnings } from "../model/text.ts";
 import { SharedState } from "./shared.ts";
 
@@ -34,8 +35,6 @@ export interface RequestOptions {
   bearer?: string | null;
 }
 
-/** The path before "/api", because a proxy may serve the API under a prefix. */
-const root = location.pathname.replace(/\/console\/.*$/, "");
 const TOKEN_KEY = "kubun-token";
 const SESSION_KEY = "kubun-session";
 
@@ -83,13 +82,13 @@ const retryDelays = [0, 100, 300, 900];
 async function send(path: string, init: RequestInit & { method: string }): Promise<Response> {
   for (const ms of isReadOnly(init.method, path) ? retryDelays : []) {
     try {
-      return await fetch(root + path, init);
+      return await backend.fetch(path, init);
     } catch (error) {
       if (init.signal?.aborted) throw error;
       await pause(ms);
     }
   }
-  return fetch(root + path, init);
+  return backend.fetch(path, init);
 }
 
 /** The server's warnings that the user has not dismissed. */
@@ -199,5 +198,5 @@ export function openSocket(path: string, protocol: string): WebSocket {
   const bearer = token.get();
   const encoded = bearer && btoa(bearer).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
   const protocols = encoded ? [protocol, BEARER_PROTOCOL + encoded] : [protocol];
-  return new WebSocket(`${location.origin.replace(/^http/, "ws")}${root}${path}`, protocols);
+  return new WebSocket(`${location.origin.replace(/^http/, "ws")}${apiPrefix()}${path}`, protocols);
 }

@@ -1,5 +1,6 @@
 // Checks the user's permissions with SelfSubjectAccessReviews, so that forbidden actions are disabled instead of failing.
 
+import { backend } from "../model/backend.ts";
 import type { Kind } from "../model/kind.ts";
 import { sendJson } from "./api.ts";
 import { useLoaded } from "./objects.ts";
@@ -16,8 +17,8 @@ function attributesOf({ group, plural }: Kind, { otherResource, ...rest }: Permi
 }
 
 /**
- * Returns a function that explains why an action is forbidden. That function returns undefined if the action is allowed
- * or its review is pending.
+ * Returns a function that explains why an action is forbidden or unsupported. That function returns undefined if the action
+ * is allowed or its review is pending.
  */
 export function usePermissions(
   kind: Kind,
@@ -36,7 +37,7 @@ export function usePermissions(
     [kind, namespace, name],
   );
   return (permission) => {
-    if (value?.get(permission) !== false) return undefined;
+    if (value?.get(permission) !== false) return backend.unsupported.get(permission.subresource ?? "");
     const { verb, resource, subresource } = attributesOf(kind, permission);
     return `You may not ${verb} ${resource}${subresource ? `/${subresource}` : ""}${namespace ? ` in ${namespace}` : ""}.`;
   };

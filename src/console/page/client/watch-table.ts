@@ -1,5 +1,6 @@
 // Tables of objects with the columns that kubectl shows, kept up to date by a watch.
 
+import { backend } from "../model/backend.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
 import { ApiError, getJson, jsonLines, pause, stream } from "./api.ts";
 
@@ -79,7 +80,7 @@ function rowOf(
     name,
     namespace,
     createdAt: Date.parse(creationTimestamp),
-    receivedAt: Date.now(),
+    receivedAt: backend.now(),
     cells,
     filterText,
   };

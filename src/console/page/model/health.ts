@@ -4,6 +4,7 @@ import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { summarizePod } from "../../../api/printers/pod.ts";
+import { backend } from "./backend.ts";
 import { parseDuration, pluralize, type Tone, toneOf } from "./text.ts";
 
 export interface Health {
@@ -124,7 +125,7 @@ const byKind: Readonly<Record<string, (object: never, now: number) => Health>> =
 };
 
 /** @param kind the resource name in kubectl's format, such as "deployments.apps" */
-export function healthOf(kind: string, object: KubeObject, now = Date.now()): Health | undefined {
+export function healthOf(kind: string, object: KubeObject, now = backend.now()): Health | undefined {
   if (object.metadata.deletionTimestamp && kind !== "pods") return { label: "Terminating", tone: "busy" };
   return byKind[kind]?.(object as never, now) ?? genericHealth(object);
 }

@@ -1,4 +1,5 @@
 // How values are written in the console.
+import { backend } from "./backend.ts";
 
 const units: readonly [ms: number, name: string][] = [
   [86_400_000, "d"],
@@ -8,7 +9,7 @@ const units: readonly [ms: number, name: string][] = [
 ];
 
 /** Formats an age in kubectl's style: "3d", "5m". */
-export function formatAge(since: number, now = Date.now()): string {
+export function formatAge(since: number, now = backend.now()): string {
   const elapsed = Math.max(0, now - since);
   // A unit is used only from 2 upward, so 90 minutes are "90m" rather than "1h".
   const [ms, name] = units.find(([size]) => elapsed >= 2 * size) ?? units.at(-1)!;

@@ -3,6 +3,7 @@
 import type * as core from "../../../api/gen/core/v1.ts";
 import { readLog } from "../client/log.ts";
 import { useLoaded } from "../client/objects.ts";
+import { backend } from "../model/backend.ts";
 import { type ContainerFailure, containerFailures } from "../model/failures.ts";
 import { conditionOf, needsAttention, podHealth } from "../model/health.ts";
 import type { LogLine } from "../model/lines.ts";
@@ -42,9 +43,9 @@ function LastLines({ pod, failure: { container, description, log } }: { pod: cor
 /** Renders nothing for a pod that is healthy, or only starting or terminating. */
 export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean }) {
   const { namespace, name, deletionTimestamp } = pod.metadata;
-  const health = podHealth(pod, Date.now());
+  const health = podHealth(pod, backend.now());
   const { value: events = [] } = useEvents(pod);
-  const failures = containerFailures(pod, Date.now());
+  const failures = containerFailures(pod, backend.now());
   const unscheduled = conditionOf(pod, "PodScheduled", "False");
   const warnings = events.filter((event) => event.type === "Warning" && event.message !== unscheduled?.message).slice(0, MAX_WARNINGS);
   const { message, reason } = pod.status ?? {};

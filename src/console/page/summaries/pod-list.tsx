@@ -5,6 +5,7 @@ import { summarizePod } from "../../../api/printers/pod.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import type { ListQuery, LoadResult } from "../client/objects.ts";
 import { MAX_PODS, usePods } from "../client/workloads.ts";
+import { backend } from "../model/backend.ts";
 import { type Health, podHealth } from "../model/health.ts";
 import { podReferences } from "../model/references.ts";
 import { formatAge, mebibytes, millicores } from "../model/text.ts";
@@ -17,7 +18,7 @@ const urgency = ({ tone }: Health): number => (tone === "bad" ? 0 : tone === "bu
 
 /** Failing pods first. */
 export const sortByUrgency = (pods: readonly core.Pod[]): { pod: core.Pod; health: Health }[] =>
-  pods.map((pod) => ({ pod, health: podHealth(pod, Date.now()) })).sort((a, b) => urgency(a.health) - urgency(b.health));
+  pods.map((pod) => ({ pod, health: podHealth(pod, backend.now()) })).sort((a, b) => urgency(a.health) - urgency(b.health));
 
 interface Props {
   title?: string;

@@ -1,6 +1,7 @@
 /** @jsxImportSource preact */
 import type * as core from "../../../api/gen/core/v1.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
+import { backend } from "../model/backend.ts";
 import { containerFailures } from "../model/failures.ts";
 import { mebibytes, millicores } from "../model/text.ts";
 import { keyValueChips, objectLink, TableCard, timeAgo } from "../ui/parts.tsx";
@@ -36,7 +37,7 @@ export const pod: Summary<core.Pod> = {
   Sections(props) {
     const { metadata, spec, status } = props.object;
     const ports = spec.containers.flatMap(({ ports = [] }) => ports.map((port) => ({ ...port, number: port.containerPort })));
-    const failing = containerFailures(props.object, Date.now()).map(({ container }) => container);
+    const failing = containerFailures(props.object, backend.now()).map(({ container }) => container);
     return (
       <>
         <Containers spec={spec} namespace={metadata.namespace} status={status} failing={failing} />

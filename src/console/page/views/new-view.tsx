@@ -21,11 +21,13 @@ ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 
 const emptyOutcome: CreateResult = { created: [], problems: [] };
 
-export function CreateView({ kind, namespace }: { kind: Kind; namespace: string }) {
+/** @param template the initial YAML, in place of an empty object of the kind */
+export function CreateView({ kind, namespace, template }: { kind: Kind; namespace: string; template?: string }) {
   const kinds = useKinds();
   const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
   const draftKey = `new ${kind.id}`;
-  const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? skeleton(kind, targetNamespace));
+  const initialText = template ?? skeleton(kind, targetNamespace);
+  const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? initialText);
   const [{ created, problems }, setOutcome] = useState(emptyOutcome);
   const [state, setState] = useState<"running" | "checked">();
   const hasDraft = useSharedState(drafts).has(draftKey);
@@ -37,7 +39,7 @@ export function CreateView({ kind, namespace }: { kind: Kind; namespace: string 
   };
   const discard = () => {
     drafts.put(draftKey, undefined);
-    setText(skeleton(kind, targetNamespace));
+    setText(initialText);
     setOutcome(emptyOutcome);
   };
   const post = async (dryRun: boolean) => {

@@ -6,6 +6,7 @@ import { Actions } from "../actions/actions.tsx";
 import { followShortcut, workloadKinds } from "../actions/shortcuts.ts";
 import { useObject } from "../client/objects.ts";
 import { type Permission, usePermissions } from "../client/permissions.ts";
+import { backend } from "../model/backend.ts";
 import { healthOf } from "../model/health.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { SummaryTab } from "../summaries/summary.tsx";
@@ -63,7 +64,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
   const selectedNamespace = useNamespace();
   const now = useNow();
   useKeys((key) => followShortcut(key, kind, namespace, name));
-  const kindTabs = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
+  const kindTabs = tabs.filter(({ id, kinds }) => !backend.unsupported.has(id) && (kinds?.includes(kind.id) ?? true));
   const forbidden = usePermissions(
     kind,
     kindTabs.flatMap(({ permission }) => permission ?? []),

@@ -8,6 +8,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { type ApiError, getJson } from "../client/api.ts";
 import { useKinds } from "../client/discover.ts";
 import { list, useLoaded, usePolled } from "../client/objects.ts";
+import { backend } from "../model/backend.ts";
 import { INGRESSES, ingressHealthChecker } from "../model/endpoints.ts";
 import { containerFailures } from "../model/failures.ts";
 import { type Health, healthOf, needsAttention } from "../model/health.ts";
@@ -66,7 +67,7 @@ async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promi
 }
 
 function causeOf(kind: Kind, object: KubeObject, { detail }: Health): string | undefined {
-  const [failure] = kind.id === "pods" ? containerFailures(object as core.Pod, Date.now()) : [];
+  const [failure] = kind.id === "pods" ? containerFailures(object as core.Pod, backend.now()) : [];
   return failure ? `Container ${failure.container} ${failure.description}` : detail;
 }
 
