@@ -1,6 +1,6 @@
 // Checks the import rules of ARCHITECTURE.md. Dependencies point one way:
 //   cmd → cluster → components → network, client, rpc, pod → api → platform
-// A component reaches another only through client/ or a generated stub. Only cluster/, cmd/, library/ and testing/ import several.
+// A component reaches another only through client/ or a generated stub. Only cluster/, cmd/, library/, playground/ and testing/ import several.
 //
 // There are no cycles between files or directories, even for types. Shared code usually goes in the package's model/.
 //
@@ -24,7 +24,7 @@ const layers: Record<string, readonly string[]> = {
 };
 const componentImports: readonly string[] = ["network", "pod", "client", "rpc", "api", "platform"];
 /** Packages that may import every component. */
-const topLayer: readonly string[] = ["cmd", "library", "testing", "main.ts"];
+const topLayer: readonly string[] = ["cmd", "library", "playground", "testing", "main.ts"];
 
 /** Tests are exempt: they use shared helpers, and other components as peers. */
 const isTest = (file: string): boolean => file.endsWith(".test.ts") || file.endsWith("/testing.ts") || file.includes("/testing/");
