@@ -16,6 +16,8 @@ export interface BrowserPage extends AsyncDisposable {
   type(text: string): Promise<void>;
   /** Presses a key, such as "Enter" or "x". In `modifiers`, 2 is Ctrl. */
   press(key: string, modifiers?: number): Promise<void>;
+  /** Opens another tab of the same browser. Disposing it closes only that tab. */
+  openTab(url: string): Promise<BrowserPage>;
 }
 
 /** The PEM files of a client certificate. */
@@ -162,6 +164,10 @@ async function connectTo(address: string, closeBrowser: () => Promise<void>): Pr
       const text = key === "Enter" ? "\r" : key.length === 1 && !modifiers ? key : undefined;
       await send("Input.dispatchKeyEvent", { type: "keyDown", key, modifiers, text, windowsVirtualKeyCode: keyCodes[key] });
       await send("Input.dispatchKeyEvent", { type: "keyUp", key, modifiers, windowsVirtualKeyCode: keyCodes[key] });
+    },
+    async openTab(url) {
+      const { targetId } = await send("Target.createTarget", { url });
+      return connectTo(new URL(String(targetId), address).href, async () => void (await send("Target.closeTarget", { targetId })));
     },
     async [Symbol.asyncDispose]() {
       socket.close();

@@ -14,6 +14,10 @@ export class ClusterWorker {
     this.#worker.onerror = ({ message }) => this.#loadFailure.reject(new Error(message || "its scripts could not be loaded"));
   }
 
+  terminate(): void {
+    this.#worker.terminate();
+  }
+
   /** Sends a call, and returns the port that receives its replies. */
   #send(call: Call, onReply: (reply: Reply) => void): MessagePort {
     const { port1, port2 } = new MessageChannel();

@@ -25,16 +25,19 @@ export const isBusy = new SharedState(false);
 export const isTemporary = new URLSearchParams(location.search).has("temporary");
 
 /**
- * Resolves when no other tab uses the database, and keeps other tabs waiting until this one closes. The storage's own lock is not enough,
- * because a reset releases it.
+ * Resolves when no other tab uses the database, and keeps other tabs waiting until the signal aborts. The storage's own lock is not
+ * enough, because a reset releases it.
  */
-async function lockForThisTab(database: string): Promise<void> {
+async function lockForThisTab(database: string, signal: AbortSignal): Promise<void> {
   // Where locks are missing or denied, the storage fails to open too, and the worker reports why.
   if (!navigator.locks) return;
   const notice = setTimeout(() => clusterState.set({ phase: "openInOtherTab" }), OTHER_TAB_DELAY);
   const { promise: granted, resolve } = Promise.withResolvers<void>();
-  const holdForever = (): Promise<never> => new Promise(() => resolve());
-  navigator.locks.request(database, holdForever).catch(resolve);
+  const holdUntilAborted = (): Promise<unknown> => {
+    resolve();
+    return new Promise((release) => signal.addEventListener("abort", release));
+  };
+  navigator.locks.request(database, { signal }, holdUntilAborted).catch(resolve);
   await granted;
   clearTimeout(notice);
 }
@@ -57,9 +60,16 @@ async function finishStart(starting: Promise<StartResult>): Promise<void> {
 }
 
 export async function startCluster(): Promise<void> {
+  // A page that the user has left can stay in the back/forward cache, where it would keep its locks.
+  const pageHidden = new AbortController();
+  addEventListener("pagehide", () => {
+    worker.terminate();
+    pageHidden.abort();
+  });
+  addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
   // Playgrounds in different directories of one host have separate clusters.
   const database = isTemporary ? undefined : `kubun-playground ${new URL(".", location.href).pathname}`;
-  if (database) await lockForThisTab(database);
+  if (database) await lockForThisTab(database, pageHidden.signal);
   await finishStart(worker.run("start", { database }));
 }
 

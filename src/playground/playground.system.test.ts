@@ -1,0 +1,218 @@
+// The playground in Chromium, served below a path by a static file server. KUBUN_PICTURES=DIR saves screenshots.
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { buildPlayground, type SiteFiles, serveSite } from "../../scripts/playground-site.ts";
+import { type User, userOf } from "../console/testing/user.ts";
+import { type BrowserPage, openPage } from "../testing/chromium.ts";
+import { exhaustive, lacks } from "../testing/needs.ts";
+import crdYaml from "./samples/crd.yaml" with { type: "text" };
+
+const BASE_PATH = "/tools/kubun/";
+const CTRL = 2;
+const TIMEOUT = 90_000;
+/** The sample application's pods on three nodes. */
+const SAMPLE_PODS = 12;
+setDefaultTimeout(240_000);
+
+/** Returns an expression for the "NAME STATUS" texts of the pods that match a pattern, on one node or in the whole cluster. */
+const podTexts = (pattern: RegExp, node?: string): string =>
+  `[...document.querySelectorAll('${node ? `[aria-label="${node}"]` : ""} .pod-list a')]
+    .map((link) => link.textContent).filter((text) => ${pattern}.test(text))`;
+
+const waitForPods = (page: BrowserPage, count: number, pattern: RegExp, node?: string): Promise<void> =>
+  page.until(`${podTexts(pattern, node)}.length === ${count}`, TIMEOUT);
+
+async function reload(page: BrowserPage): Promise<void> {
+  await page.evaluate("window.isOld = true; location.reload()");
+  await page.until("!window.isOld && document.querySelector('.node-card')", TIMEOUT);
+}
+
+async function saveScreenshots(page: BrowserPage, name: string): Promise<void> {
+  const dir = process.env.KUBUN_PICTURES;
+  if (!dir) return;
+  for (const [scheme, width, height] of [["light", 390, 1400], ["dark", 1280, 800], ["light", 1280, 800]] as const) {
+    await page.send("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
+    await page.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
+    const { data } = await page.send("Page.captureScreenshot");
+    await Bun.write(join(dir, `playground-${name}-${scheme}-${width}.png`), Buffer.from(String(data), "base64"));
+  }
+}
+
+describe.skipIf(lacks("chromium"))("the playground", () => {
+  const requestedPaths: string[] = [];
+  let files: SiteFiles;
+  let host: Bun.Server<undefined>;
+  let url: URL;
+  let page: BrowserPage;
+  let user: User;
+
+  beforeAll(async () => {
+    files = await buildPlayground();
+    host = serveSite(files, { basePath: BASE_PATH, onRequest: (path) => requestedPaths.push(path) });
+    url = new URL(BASE_PATH, host.url);
+    const flags = ["--window-size=1280,800", "--force-prefers-reduced-motion", "--host-resolver-rules=MAP insecure.test 127.0.0.1"];
+    page = await openPage(url.href, flags);
+    user = userOf(page);
+  });
+  afterAll(async () => {
+    await page?.[Symbol.asyncDispose]();
+    await host?.stop(true);
+  });
+
+  const openEditor = async (link: string): Promise<void> => {
+    await user.navigate("#/playground");
+    await user.click(link);
+    await page.until("document.querySelector('.cm-content')");
+  };
+  const createFromYaml = async (yaml: string): Promise<void> => {
+    await page.evaluate("document.querySelector('.cm-content').focus()");
+    await page.press("a", CTRL);
+    await page.evaluate(`{
+      const clipboardData = new DataTransfer();
+      clipboardData.setData("text/plain", ${JSON.stringify(yaml)});
+      document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
+    }`);
+    await user.click("Create");
+  };
+  const minutesAhead = async (): Promise<number> => {
+    await page.until("document.querySelector('.cluster-controls > button:enabled')", TIMEOUT);
+    return page.evaluate("(Date.parse(document.querySelector('header time').dateTime) - Date.now()) / 60_000");
+  };
+
+  test("starts the sample application, and requests only its own files", async () => {
+    await waitForPods(page, SAMPLE_PODS, /Running/);
+    await page.shows("Works offline", TIMEOUT);
+    expect(new Set(requestedPaths)).toEqual(new Set(files.keys()));
+    await saveScreenshots(page, "start");
+  });
+
+  test("offline, creates a Deployment and a CRD whose CEL rule is enforced", async () => {
+    await host.stop(true);
+    await page.send("Network.clearBrowserCache");
+    await openEditor("Create from YAML");
+    await user.click("Create");
+    await page.shows("3/3 ready");
+    await openEditor("Try a CRD");
+    await user.click("Create");
+    await page.until("document.querySelector('.problems')?.textContent.includes('min must not exceed max')");
+    await saveScreenshots(page, "editor");
+    await createFromYaml(crdYaml.replace("max: 3", "max: 8"));
+    await page.shows("Pool workers.");
+  });
+
+  test("offline, moves the pods of a stopped node when the clock advances, and explains why", async () => {
+    await user.navigate("#/playground");
+    await waitForPods(page, 1, /hello.*Running/, "simulated-0");
+    await user.click("Stop simulated-0");
+    await page.shows("Stopped.");
+    await user.click("+1 min");
+    await page.shows("Its pods tolerate that for another", TIMEOUT);
+    await user.click("Skip 7 minutes");
+    await waitForPods(page, 1, /hello.*Terminating/, "simulated-0");
+    await waitForPods(page, 12, /(hello|web|checkout).*Running/);
+    await waitForPods(page, 0, /Running/, "simulated-0");
+    await page.shows("Its pods were evicted.");
+    expect(await minutesAhead()).toBeGreaterThan(5);
+    await saveScreenshots(page, "evicted");
+  });
+
+  test("offline, schedules waiting pods on an added node", async () => {
+    await user.click("Scale web to 13");
+    await page.shows("Waiting for a node");
+    await page.shows("2 Insufficient cpu");
+    await saveScreenshots(page, "waiting");
+    expect(await user.accessibilityProblems({})).toEqual([]);
+    await user.click("Add a node");
+    await waitForPods(page, 13, /web.*Running/);
+    await waitForPods(page, 1, /log-agent.*Running/, "added-1");
+  });
+
+  test("offline, has the same objects, stopped node and time after a reload", async () => {
+    const before = await page.evaluate<string[]>(podTexts(/./));
+    await reload(page);
+    await waitForPods(page, before.length, /./);
+    expect(await page.evaluate<string[]>(podTexts(/./))).toEqual(before);
+    expect(await minutesAhead()).toBeGreaterThan(5);
+    await user.click("Start simulated-0");
+    await waitForPods(page, 0, /Terminating/);
+    await user.navigate("#/pools.example.com/default/workers/yaml");
+    await page.shows("max: 8");
+  });
+
+  test("offline, shows a pod's scheduling and logs, and explains why it has no terminal", async () => {
+    await user.navigate("#/playground");
+    await waitForPods(page, 3, /hello/);
+    await user.click(await page.evaluate(`${podTexts(/hello/)}[0]`));
+    await page.shows("Scheduled on");
+    await saveScreenshots(page, "scheduling");
+    await user.click("Logs");
+    await page.shows("Hello from your browser");
+    await user.click("Terminal");
+    await page.shows("only simulates containers");
+    expect(await page.evaluate<string>("document.body.innerText")).not.toContain("History");
+  });
+
+  test("does not let the cluster call a webhook", async () => {
+    let connections = 0;
+    using webhook = Bun.listen({
+      hostname: "127.0.0.1",
+      port: 0,
+      socket: { open: () => void connections++, data: (socket) => void socket.end() },
+    });
+    await openEditor("Create from YAML");
+    await createFromYaml(`apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: { name: outside }
+webhooks:
+  - name: outside.example.com
+    clientConfig: { url: "https://127.0.0.1:${webhook.port}/" }
+    rules: [{ operations: [CREATE], apiGroups: [apps], apiVersions: [v1], resources: [deployments] }]
+    admissionReviewVersions: [v1]
+    sideEffects: None`);
+    await page.until("location.hash.endsWith('/outside')");
+    await openEditor("Create from YAML");
+    await user.click("Create");
+    await page.shows("failed calling webhook");
+    expect(connections).toBe(0);
+  });
+
+  test("keeps a second tab waiting through a reset, and hands it the new cluster when the first tab leaves", async () => {
+    await using second = await page.openTab(url.href);
+    await second.shows("running in another tab");
+    await saveScreenshots(second, "second-tab");
+    await page.send("Page.bringToFront");
+    await user.clickAndConfirm("Reset", TIMEOUT);
+    await waitForPods(page, SAMPLE_PODS, /./);
+    await waitForPods(page, SAMPLE_PODS, /Running/);
+    expect(await minutesAhead()).toBeLessThan(1);
+    const pods = await page.evaluate<string[]>(podTexts(/./));
+    await page.send("Page.navigate", { url: `${url}?temporary` });
+    await page.shows("Not saved", TIMEOUT);
+    await second.send("Page.bringToFront");
+    await waitForPods(second, SAMPLE_PODS, /Running/);
+    expect(await second.evaluate<string[]>(podTexts(/./))).toEqual(pods);
+  });
+
+  test.skipIf(lacks(exhaustive))("picks up a new build with one reload, and then runs that build offline", async () => {
+    const renamed = (text: string): string => text.replace(/\b(chunk|index)-(\w{8}\.(js|css))/g, "new-$1-$2");
+    const newBuild = new Map([...files].map(([path, text]) => [renamed(path), renamed(text).replace("Nodes and their pods", "New build")]));
+    host = serveSite(newBuild, { basePath: BASE_PATH, port: Number(url.port) });
+    await reload(page);
+    await page.shows("New build");
+    await page.evaluate("navigator.serviceWorker.ready.then((ready) => { window.registration = ready })");
+    await page.until("registration.waiting", TIMEOUT);
+    await host.stop(true);
+    await reload(page);
+    await page.shows("New build");
+    await openEditor("Try a CRD");
+  });
+
+  test.skipIf(lacks(exhaustive))("runs in memory on plain HTTP, which has no service workers and no Web Locks", async () => {
+    await using insecureHost = serveSite(files);
+    await using tab = await page.openTab(`http://insecure.test:${insecureHost.port}/index.html`);
+    await waitForPods(tab, SAMPLE_PODS, /Running/);
+    await tab.shows("Not saved");
+    await tab.shows("Not available offline");
+    await saveScreenshots(tab, "insecure");
+  });
+});
