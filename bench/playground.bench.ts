@@ -23,7 +23,7 @@ async function measureVisit(files: SiteFiles): Promise<{ firstMs: number; reload
     await page.send("Page.navigate", { url: host.url.href });
     await page.until("window.readyNode");
     const ms = await page.evaluate<number>("readyNode");
-    await page.shows("Works offline", 60_000);
+    await page.waitForText("Works offline", 60_000);
     return ms;
   };
   const firstMs = await load();
@@ -44,8 +44,20 @@ const benchmark: Benchmark = async ({ quick }) => {
   for (let i = 0; i < (quick ? 1 : 5); i++) visits.push(await measureVisit(files));
   const row = { name: "playground", peer: null, peerValue: null, ratio: null };
   return [
-    { ...row, metric: "download until started, gzip", unit: "kB", ours: spread(visits.map(({ kilobytes }) => kilobytes)), aim: "below 1000 kB" },
-    { ...row, metric: "first visit until a Ready node", unit: "ms", ours: spread(visits.map(({ firstMs }) => firstMs)), aim: "below 1000 ms" },
+    {
+      ...row,
+      metric: "download until started, gzip",
+      unit: "kB",
+      ours: spread(visits.map(({ kilobytes }) => kilobytes)),
+      aim: "below 1000 kB",
+    },
+    {
+      ...row,
+      metric: "first visit until a Ready node",
+      unit: "ms",
+      ours: spread(visits.map(({ firstMs }) => firstMs)),
+      aim: "below 1000 ms",
+    },
     { ...row, metric: "reload until a Ready node", unit: "ms", ours: spread(visits.map(({ reloadMs }) => reloadMs)), aim: "below 1000 ms" },
   ];
 };

@@ -30,7 +30,11 @@ async function reload(page: BrowserPage): Promise<void> {
 async function saveScreenshots(page: BrowserPage, name: string): Promise<void> {
   const dir = process.env.KUBUN_PICTURES;
   if (!dir) return;
-  for (const [scheme, width, height] of [["light", 390, 1400], ["dark", 1280, 800], ["light", 1280, 800]] as const) {
+  for (const [scheme, width, height] of [
+    ["light", 390, 1400],
+    ["dark", 1280, 800],
+    ["light", 1280, 800],
+  ] as const) {
     await page.send("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
     await page.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
     const { data } = await page.send("Page.captureScreenshot");
@@ -81,7 +85,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
 
   test("starts the sample application, and requests only its own files", async () => {
     await waitForPods(page, SAMPLE_PODS, /Running/);
-    await page.shows("Works offline", TIMEOUT);
+    await page.waitForText("Works offline", TIMEOUT);
     expect(new Set(requestedPaths)).toEqual(new Set(files.keys()));
     await saveScreenshots(page, "start");
   });
@@ -91,40 +95,41 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await page.send("Network.clearBrowserCache");
     await openEditor("Create from YAML");
     await user.click("Create");
-    await page.shows("3/3 ready");
+    await page.waitForText("3/3 ready");
     await openEditor("Try a CRD");
     await user.click("Create");
     await page.until("document.querySelector('.problems')?.textContent.includes('min must not exceed max')");
     await saveScreenshots(page, "editor");
     await createFromYaml(crdYaml.replace("max: 3", "max: 8"));
-    await page.shows("Pool workers.");
+    await page.waitForText("Pool workers.");
   });
 
   test("offline, moves the pods of a stopped node when the clock advances, and explains why", async () => {
     await user.navigate("#/playground");
     await waitForPods(page, 1, /hello.*Running/, "simulated-0");
     await user.click("Stop simulated-0");
-    await page.shows("Stopped.");
+    await page.waitForText("Stopped.");
     await user.click("+1 min");
-    await page.shows("Its pods tolerate that for another", TIMEOUT);
+    await page.waitForText("Its pods tolerate that for another", TIMEOUT);
     await user.click("Skip 7 minutes");
     await waitForPods(page, 1, /hello.*Terminating/, "simulated-0");
     await waitForPods(page, 12, /(hello|web|checkout).*Running/);
     await waitForPods(page, 0, /Running/, "simulated-0");
-    await page.shows("Its pods were evicted.");
+    await page.waitForText("Its pods were evicted.");
     expect(await minutesAhead()).toBeGreaterThan(5);
     await saveScreenshots(page, "evicted");
   });
 
   test("offline, schedules waiting pods on an added node", async () => {
     await user.click("Scale web to 13");
-    await page.shows("Waiting for a node");
-    await page.shows("2 Insufficient cpu");
+    await page.waitForText("Waiting for a node");
+    await page.waitForText("2 Insufficient cpu");
     await saveScreenshots(page, "waiting");
     expect(await user.accessibilityProblems({})).toEqual([]);
     await user.click("Add a node");
     await waitForPods(page, 13, /web.*Running/);
     await waitForPods(page, 1, /log-agent.*Running/, "added-1");
+    await saveScreenshots(page, "added");
   });
 
   test("offline, has the same objects, stopped node and time after a reload", async () => {
@@ -136,19 +141,19 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click("Start simulated-0");
     await waitForPods(page, 0, /Terminating/);
     await user.navigate("#/pools.example.com/default/workers/yaml");
-    await page.shows("max: 8");
+    await page.waitForText("max: 8");
   });
 
   test("offline, shows a pod's scheduling and logs, and explains why it has no terminal", async () => {
     await user.navigate("#/playground");
     await waitForPods(page, 3, /hello/);
     await user.click(await page.evaluate(`${podTexts(/hello/)}[0]`));
-    await page.shows("Scheduled on");
+    await page.waitForText("Scheduled on");
     await saveScreenshots(page, "scheduling");
     await user.click("Logs");
-    await page.shows("Hello from your browser");
+    await page.waitForText("Hello from your browser");
     await user.click("Terminal");
-    await page.shows("only simulates containers");
+    await page.waitForText("only simulates containers");
     expect(await page.evaluate<string>("document.body.innerText")).not.toContain("History");
   });
 
@@ -172,13 +177,13 @@ webhooks:
     await page.until("location.hash.endsWith('/outside')");
     await openEditor("Create from YAML");
     await user.click("Create");
-    await page.shows("failed calling webhook");
+    await page.waitForText("failed calling webhook");
     expect(connections).toBe(0);
   });
 
   test("keeps a second tab waiting through a reset, and hands it the new cluster when the first tab leaves", async () => {
     await using second = await page.openTab(url.href);
-    await second.shows("running in another tab");
+    await second.waitForText("running in another tab");
     await saveScreenshots(second, "second-tab");
     await page.send("Page.bringToFront");
     await user.clickAndConfirm("Reset", TIMEOUT);
@@ -187,32 +192,32 @@ webhooks:
     expect(await minutesAhead()).toBeLessThan(1);
     const pods = await page.evaluate<string[]>(podTexts(/./));
     await page.send("Page.navigate", { url: `${url}?temporary` });
-    await page.shows("Not saved", TIMEOUT);
+    await page.waitForText("Not saved", TIMEOUT);
     await second.send("Page.bringToFront");
     await waitForPods(second, SAMPLE_PODS, /Running/);
     expect(await second.evaluate<string[]>(podTexts(/./))).toEqual(pods);
   });
 
-  test.skipIf(lacks(exhaustive))("picks up a new build with one reload, and then runs that build offline", async () => {
+  test.skipIf(lacks(exhaustive))("in test:all, picks up a new build with one reload, and then runs that build offline", async () => {
     const renamed = (text: string): string => text.replace(/\b(chunk|index)-(\w{8}\.(js|css))/g, "new-$1-$2");
     const newBuild = new Map([...files].map(([path, text]) => [renamed(path), renamed(text).replace("Nodes and their pods", "New build")]));
     host = serveSite(newBuild, { basePath: BASE_PATH, port: Number(url.port) });
     await reload(page);
-    await page.shows("New build");
+    await page.waitForText("New build");
     await page.evaluate("navigator.serviceWorker.ready.then((ready) => { window.registration = ready })");
     await page.until("registration.waiting", TIMEOUT);
     await host.stop(true);
     await reload(page);
-    await page.shows("New build");
+    await page.waitForText("New build");
     await openEditor("Try a CRD");
   });
 
-  test.skipIf(lacks(exhaustive))("runs in memory on plain HTTP, which has no service workers and no Web Locks", async () => {
+  test.skipIf(lacks(exhaustive))("in test:all, runs in memory on plain HTTP, which has no service workers and no Web Locks", async () => {
     await using insecureHost = serveSite(files);
     await using tab = await page.openTab(`http://insecure.test:${insecureHost.port}/index.html`);
     await waitForPods(tab, SAMPLE_PODS, /Running/);
-    await tab.shows("Not saved");
-    await tab.shows("Not available offline");
+    await tab.waitForText("Not saved");
+    await tab.waitForText("Not available offline");
     await saveScreenshots(tab, "insecure");
   });
 });

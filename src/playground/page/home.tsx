@@ -5,7 +5,7 @@ import { useKinds } from "../../console/page/client/discover.ts";
 import { useSharedState } from "../../console/page/client/shared.ts";
 import type { ExtraView } from "../../console/page/frame.tsx";
 import type { Health } from "../../console/page/model/health.ts";
-import { EventTable } from "../../console/page/ui/events.tsx";
+import { EventTable, newestFirst } from "../../console/page/ui/events.tsx";
 import { useNow } from "../../console/page/ui/now.ts";
 import { Badge, Card } from "../../console/page/ui/parts.tsx";
 import { linkTo, useRoute, withQuery } from "../../console/page/ui/route.ts";
@@ -39,7 +39,7 @@ function Introduction() {
   return (
     <div class="introduction">
       <div class="bar">
-        <h1>Kubernetes, running in this tab</h1>
+        <h1>Kubernetes in a browser tab</h1>
         <Badge of={isSaved ? { label: "Saved in this browser", tone: undefined } : { label: "Not saved", tone: "busy" }} />
         <Badge of={offlineBadges[useSharedState(offlineSupport)]} />
         <div class="actions">
@@ -66,13 +66,13 @@ function Introduction() {
 
 function RecentEvents() {
   useNow();
-  // Timestamps have whole seconds, which would not keep causes and their effects in order.
-  const newestFirst = useWatchedList<core.Event>("/api/v1/events").toSorted(
+  // Most timestamps have whole seconds, so the order of the writes breaks ties.
+  const byRevision = useWatchedList<core.Event>("/api/v1/events").toSorted(
     (a, b) => Number(b.metadata.resourceVersion) - Number(a.metadata.resourceVersion),
   );
   return (
     <Card title="What the control plane did" aside={<a href={linkTo("events")}>All events</a>}>
-      <EventTable events={newestFirst.slice(0, MAX_EVENTS)} withObject />
+      <EventTable events={newestFirst(byRevision).slice(0, MAX_EVENTS)} withObject />
     </Card>
   );
 }

@@ -66,7 +66,7 @@ function App() {
 
 ensureWebStorage();
 Object.assign(backend, workerBackend);
-cluster.name = "kubun playground";
+cluster.name = "playground";
 if (!location.hash) history.replaceState(null, "", HOME_LINK);
 addEventListener("beforeunload", (event) => drafts.value.size > 0 && event.preventDefault());
 // The remaining files are downloaded afterwards, so that they do not delay the start.

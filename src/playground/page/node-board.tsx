@@ -13,6 +13,8 @@ import { OperationButton } from "./controls.tsx";
 import { worker } from "./lifecycle.ts";
 
 const MAX_PODS_PER_CARD = 30;
+/** Pods younger than this many milliseconds are marked, so that replacements stand out after the clock was advanced. */
+const RECENT_POD_AGE = 300_000;
 
 export interface NodesAndPods {
   nodes: readonly core.Node[];
@@ -25,10 +27,10 @@ const oldestFirst = ({ metadata: a }: KubeObject, { metadata: b }: KubeObject): 
 const PodList = ({ pods, now }: { pods: readonly core.Pod[]; now: number }) => (
   <ul class="pod-list">
     {pods.slice(0, MAX_PODS_PER_CARD).map((pod) => {
-      const { uid, namespace, name, deletionTimestamp } = pod.metadata;
+      const { uid, namespace, name, creationTimestamp, deletionTimestamp } = pod.metadata;
       const { label, tone = "soft" } = podHealth(pod, now);
       return (
-        <li key={uid}>
+        <li key={uid} class={now - Date.parse(creationTimestamp!) < RECENT_POD_AGE ? "recent" : undefined}>
           <a class={deletionTimestamp ? "soft" : tone} href={linkTo("pods", namespace, name, "placement")}>
             <span class="pod-name">{name}</span> {label}
           </a>
@@ -55,13 +57,13 @@ function NodeCard({ node, pods, now }: { node: core.Node; pods: readonly core.Po
           <a href={linkTo("nodes", undefined, name)}>{name}</a>
         </h3>
         <Badge of={healthOf("nodes", node)} />
-        <OperationButton label={`${verb} ${name}`} operation={() => worker.run(command, name)}>
-          {verb}
-        </OperationButton>
       </div>
       <small>
         <Meter used={requestedCpus} of={allocatableCpus} label="CPU requested" />
-        {requestedCpus} of {allocatableCpus} CPUs requested
+        {requestedCpus} of {allocatableCpus} CPUs
+        <OperationButton label={`${verb} ${name}`} operation={() => worker.run(command, name)}>
+          {verb}
+        </OperationButton>
       </small>
       {isStopped(node) && (
         <p class="notice">
@@ -75,7 +77,8 @@ function NodeCard({ node, pods, now }: { node: core.Node; pods: readonly core.Po
 
 /** Shows the pods that the scheduler has rejected, grouped by its reason. */
 function UnschedulablePods({ pods, now }: { pods: readonly core.Pod[]; now: number }) {
-  const podsByReason = Map.groupBy(pods, (pod) => conditionOf(pod, "PodScheduled", "False")?.message);
+  // The first sentence has the reason. The rest is about preemption and devices.
+  const podsByReason = Map.groupBy(pods, (pod) => conditionOf(pod, "PodScheduled", "False")?.message?.split(". ")[0]);
   podsByReason.delete(undefined);
   if (podsByReason.size === 0) return null;
   return (
