@@ -56,8 +56,8 @@ function Introduction() {
       </p>
       {storageProblem !== undefined && (
         <p class="notice">
-          This cluster ends with the page, because the browser’s storage could not be opened. Allow site data, or use Reset to discard a
-          saved cluster that is unreadable. <small>{storageProblem}</small>
+          This cluster ends with the page, because the browser’s storage could not be opened. It needs HTTPS and permission for site data.
+          Reset discards a saved cluster that is unreadable. <small>{storageProblem}</small>
         </p>
       )}
     </div>

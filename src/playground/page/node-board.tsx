@@ -24,6 +24,10 @@ export interface NodesAndPods {
 const oldestFirst = ({ metadata: a }: KubeObject, { metadata: b }: KubeObject): number =>
   a.creationTimestamp!.localeCompare(b.creationTimestamp!) || a.name!.localeCompare(b.name!);
 
+/** Omits the template's hash, which is the same for all replicas: "web-…-x7k2p". */
+const shortName = ({ metadata: { name, labels } }: core.Pod): string =>
+  labels?.["pod-template-hash"] ? name!.replace(labels["pod-template-hash"], "…") : name!;
+
 const PodList = ({ pods, now }: { pods: readonly core.Pod[]; now: number }) => (
   <ul class="pod-list">
     {pods.slice(0, MAX_PODS_PER_CARD).map((pod) => {
@@ -32,7 +36,10 @@ const PodList = ({ pods, now }: { pods: readonly core.Pod[]; now: number }) => (
       return (
         <li key={uid} class={now - Date.parse(creationTimestamp!) < RECENT_POD_AGE ? "recent" : undefined}>
           <a class={deletionTimestamp ? "soft" : tone} href={linkTo("pods", namespace, name, "placement")}>
-            <span class="pod-name">{name}</span> {label}
+            <span class="pod-name" title={name}>
+              {shortName(pod)}
+            </span>{" "}
+            {label}
           </a>
         </li>
       );
@@ -95,7 +102,7 @@ export function NodeBoard({ nodes, pods }: NodesAndPods) {
     <>
       <div class="bar">
         <h2>Nodes and their pods</h2>
-        <span>Select a pod to see how the scheduler scores each node for it.</span>
+        <span>New pods have a colored edge. Select a pod to see the scheduler’s scores.</span>
       </div>
       <UnschedulablePods pods={podsByNode.get(undefined) ?? []} now={now} />
       <div class="node-board">
