@@ -1,7 +1,7 @@
 /** @jsxImportSource preact */
 // The buttons that act on the whole cluster.
 import type { ComponentChildren } from "preact";
-import { useRef } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { useSharedState } from "../../console/page/client/shared.ts";
 import { useNow } from "../../console/page/ui/now.ts";
 import { isBusy, resetCluster, runOperation, worker } from "./lifecycle.ts";
@@ -35,37 +35,34 @@ export function OperationButton({ operation, label, isPrimary, children }: Opera
 
 export const advanceMinutes = (minutes: number): Promise<void> => worker.run("advanceClock", minutes * 60_000);
 
-function ResetButton() {
+function ResetDialog({ onClose }: { onClose(): void }) {
   const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => dialog.current!.showModal(), []);
   const reset = (event: Event): void => {
     event.preventDefault();
     location.hash = HOME_LINK;
     void resetCluster();
   };
   return (
-    <>
-      <button type="button" disabled={useSharedState(isBusy)} onClick={() => dialog.current!.showModal()}>
-        Reset
-      </button>
-      <dialog ref={dialog} aria-labelledby="reset-title">
-        <form onSubmit={reset}>
-          <h2 id="reset-title">Reset the playground</h2>
-          <p>This deletes all objects and unsaved edits, and starts a new cluster with the sample application.</p>
-          <div class="buttons">
-            <button type="button" onClick={() => dialog.current!.close()}>
-              Cancel
-            </button>
-            <button type="submit" class="danger">
-              Reset
-            </button>
-          </div>
-        </form>
-      </dialog>
-    </>
+    <dialog ref={dialog} aria-labelledby="reset-title" onClose={onClose}>
+      <form onSubmit={reset}>
+        <h2 id="reset-title">Reset the playground</h2>
+        <p>This deletes all objects and unsaved edits, and starts a new cluster with the sample application.</p>
+        <div class="buttons">
+          <button type="button" onClick={() => dialog.current!.close()}>
+            Cancel
+          </button>
+          <button type="submit" class="danger">
+            Reset
+          </button>
+        </div>
+      </form>
+    </dialog>
   );
 }
 
 export function HeaderControls() {
+  const [isConfirmingReset, setConfirmingReset] = useState(false);
   const now = new Date(useNow(1000));
   return (
     <div class="cluster-controls">
@@ -74,7 +71,10 @@ export function HeaderControls() {
       </span>
       <OperationButton operation={() => advanceMinutes(1)}>+1 min</OperationButton>
       <OperationButton operation={() => advanceMinutes(10)}>+10 min</OperationButton>
-      <ResetButton />
+      <button type="button" onClick={() => setConfirmingReset(true)} disabled={useSharedState(isBusy)}>
+        Reset
+      </button>
+      {isConfirmingReset && <ResetDialog onClose={() => setConfirmingReset(false)} />}
     </div>
   );
 }

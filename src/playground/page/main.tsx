@@ -19,6 +19,7 @@ const NEEDS_NETWORK = "The playground has no pod network. To get one, start a cl
 const workerBackend: Backend = {
   fetch: (path, init) => worker.fetch(path, init),
   now: () => Date.now() + worker.clockOffset,
+  isInBrowser: true,
   unsupported: new Map([
     ["exec", NEEDS_CONTAINERS],
     ["portforward", NEEDS_CONTAINERS],

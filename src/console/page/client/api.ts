@@ -136,7 +136,7 @@ async function throwIfError(response: Response): Promise<Response> {
 }
 
 /** How many logs a view may follow. Through `kubectl proxy`, all tabs share six HTTP/1.1 connections. */
-export const maxStreams = (): number => (location.protocol === "http:" && !hasLocalSession() ? 3 : 50);
+export const maxStreams = (): number => (location.protocol === "http:" && !hasLocalSession() && !backend.isInBrowser ? 3 : 50);
 
 /** A GET whose response stays open: a watch or a log. Throws as `request` does. */
 export async function stream(

@@ -54,6 +54,7 @@ export function StoreMembers() {
       ))}
       <Table
         label="etcd members"
+        empty={value && "The datastore is in the API server’s memory."}
         columns={["Member", "Role", "Latency", "Client URLs"]}
         rows={members.map(({ id, name, role, latency, problem: failure, urls = [] }) => [
           [name || "not started", " ", <small>{id}</small>],
