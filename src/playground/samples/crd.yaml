@@ -1,3 +1,4 @@
+# The CEL rule rejects the Pool at the end. Select Create to see the error, then correct the Pool.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -28,5 +29,4 @@ apiVersion: example.com/v1
 kind: Pool
 metadata:
   name: workers
-# The CEL rule rejects this Pool. Create it to see the error, then correct it.
 spec: { min: 5, max: 3 }

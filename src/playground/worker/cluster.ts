@@ -2,7 +2,7 @@
 import type { Hono } from "hono";
 import type * as core from "../../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
-import { Cluster, type ClusterStorage, createApp, indexedDbStorage } from "../../library/web.ts";
+import { Cluster, type ClusterStorage, createApp, indexedDbStorage, StorageInUseError } from "../../library/web.ts";
 import type { Commands, StartOptions, StartResult } from "../model/protocol.ts";
 import sampleApplication from "../samples/shop.yaml" with { type: "text" };
 
@@ -56,6 +56,8 @@ export class PlaygroundCluster implements Commands {
       await this.#startCluster(database ? indexedDbStorage(database) : undefined);
       return {};
     } catch (error) {
+      // The page has locked out other tabs, so the storage can only be held by a previous page's worker, which is about to exit.
+      if (error instanceof StorageInUseError) return this.#startWithFallback({ discardStored });
       await this.#startCluster(undefined);
       return { storageProblem: (error as Error).message };
     }

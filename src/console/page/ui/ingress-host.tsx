@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
 import { cluster } from "../client/cluster.ts";
+import { backend } from "../model/backend.ts";
 import { ExternalLink } from "./parts.tsx";
 
 /**
@@ -10,5 +11,6 @@ export function IngressHost({ host, path = "/", isTls = false }: { host: string;
   const scheme = isTls ? "https" : "http";
   const port = /(^|\.)localhost$/.test(host) ? cluster.ingressPorts?.[scheme] : undefined;
   const url = URL.parse(`${scheme}://${host}${port ? `:${port}` : ""}${path.startsWith("/") ? path : "/"}`);
+  if (backend.isInBrowser) return host;
   return url && !host.includes("*") && url.origin !== location.origin ? <ExternalLink href={url.href}>{host}</ExternalLink> : host;
 }
