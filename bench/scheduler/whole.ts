@@ -18,7 +18,7 @@ const CONCURRENCY = 64;
  * A scheduler that binds fewer pods than this in this time is stopped, because its rate is known by then. A faster one
  * must finish: it may be waiting for the API server, with nodes already chosen for many pods that are not bound yet.
  */
-const SLOW_SCHEDULER = { pods: 1000, milliseconds: 5000 };
+const slowScheduler = { pods: 1000, milliseconds: 5000 };
 const PROBE = "probe";
 /** There are no service accounts, PriorityClasses or kubelets here. */
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
@@ -148,7 +148,7 @@ export async function bind(command: readonly string[], workload: Workload, max: 
     disturb();
     timer = setInterval(disturb, pauseOf(workload));
     if (workload.arrival) await arrive(api, workload, measured, sent);
-    const isSlow = () => !workload.arrival && last - at > SLOW_SCHEDULER.milliseconds && measured - waiting.size < SLOW_SCHEDULER.pods;
+    const isSlow = () => !workload.arrival && last - at > slowScheduler.milliseconds && measured - waiting.size < slowScheduler.pods;
     await waitUntil("bound all pods", () => waiting.size === 0 || isSlow() || undefined);
     const boundPods = measured - waiting.size;
     const rate = (1000 * boundPods) / (last - at);

@@ -29,7 +29,7 @@ type Server = Pick<ApiServer, "fetch">;
 
 const CLIENT_CLOSED_REQUEST = 499;
 
-const ADMIN: AppUser = { name: "kubernetes-admin", groups: ["system:masters"] };
+const adminUser: AppUser = { name: "kubernetes-admin", groups: ["system:masters"] };
 
 /** The regular expression of a route parameter, as in "/:team{[^/]+}". */
 const PARAMETER_REGEXP = /\{.*?\}(?=\/)/g;
@@ -45,9 +45,9 @@ async function authenticate(context: Context, { token, user }: AppOptions): Prom
   const signedIn = await user?.(context);
   if (signedIn) return signedIn;
   const presented = bearerTokenOf(context.req.header("authorization"));
-  if (token === false) return presented === undefined ? ADMIN : undefined;
+  if (token === false) return presented === undefined ? adminUser : undefined;
   if (presented === undefined) throw unauthorized();
-  return (await timingSafeEqual(presented, token)) ? ADMIN : undefined;
+  return (await timingSafeEqual(presented, token)) ? adminUser : undefined;
 }
 
 /** Splits the request's URL at the end of the mount path. It counts segments, because Hono's paths are decoded and the target must not be. */

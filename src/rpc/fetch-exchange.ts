@@ -7,7 +7,7 @@ import type { StreamListener } from "./model/stream.ts";
 const WINDOW_BYTES = 256 * 1024;
 
 /** The runtime compresses responses itself, and a Response that is read in the same program is never decompressed. */
-const IGNORED_HEADERS = new Set(["accept-encoding", "grpc-accept-encoding", "connect-accept-encoding", "expect"]);
+const ignoredHeaders = new Set(["accept-encoding", "grpc-accept-encoding", "connect-accept-encoding", "expect"]);
 
 /** @param end true if the request has no body */
 type ExchangeHandler = (exchange: Exchange, fields: readonly string[], end: boolean) => StreamListener;
@@ -42,7 +42,7 @@ class FetchExchange implements Exchange {
     const reader = body?.getReader();
     signal.throwIfAborted();
     signal.addEventListener("abort", this.#onAbort);
-    const headerFields = [...headers].filter(([name]) => !IGNORED_HEADERS.has(name)).flat();
+    const headerFields = [...headers].filter(([name]) => !ignoredHeaders.has(name)).flat();
     this.#listener = handler(this, [":method", method, ":path", target, ":authority", new URL(url).host, ...headerFields], !reader);
     if (reader) this.#readRequestBody(reader, this.#listener).catch((error: unknown) => this.#disconnect(error));
     return this.#response.promise;

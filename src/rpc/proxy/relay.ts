@@ -34,7 +34,7 @@ export interface RelayResponse {
 /** The maximum bytes of a request or response body to buffer before applying backpressure. */
 const WINDOW = 256 * 1024;
 const noRetry: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
-const EMPTY_BYTES = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 
 function destinationOf({ origin, tls, authority, method, path, headers }: RelayRequest): Omit<Destination, "fail" | "onComplete"> {
   const { protocol, hostname, port, host } = new URL(origin);
@@ -92,7 +92,7 @@ class StreamExchange implements Exchange {
       while (this.#unsent > WINDOW && !this.#finished) await new Promise<void>((resolve) => (this.#wake = resolve));
       if (this.#finished) return;
     }
-    this.#listener.data(EMPTY_BYTES, true);
+    this.#listener.data(emptyBytes, true);
   }
 
   #abort(cause: unknown): void {

@@ -8,7 +8,7 @@ import type { StreamListener } from "../model/stream.ts";
 
 /** The maximum bytes from the client that the server has not consumed. */
 const MAX_UNREAD = 256 * 1024;
-const EMPTY_BYTES = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 
 /**
  * What the client sends after the request is passed on only after a 101: a server that declines the upgrade
@@ -43,7 +43,7 @@ export class UpgradeExchange implements Exchange {
     this.#listener = listener;
     this.#forwardableBytes = bodyLength;
     if (!listener) return;
-    this.#onClientData(EMPTY_BYTES);
+    this.#onClientData(emptyBytes);
     this.#socket.on("data", (chunk: Uint8Array) => this.#onClientData(chunk));
     this.#socket.on("end", () => this.#forwardEnd());
   }
@@ -59,12 +59,12 @@ export class UpgradeExchange implements Exchange {
     this.#socket.resume();
     if (!switched) return;
     this.#forwardableBytes = Number.POSITIVE_INFINITY;
-    this.#onClientData(EMPTY_BYTES);
+    this.#onClientData(emptyBytes);
     if (this.#socket.readableEnded) this.#forwardEnd();
   }
 
   #forwardEnd(): void {
-    if (this.#forwardableBytes > 0) this.#listener?.data(EMPTY_BYTES, true);
+    if (this.#forwardableBytes > 0) this.#listener?.data(emptyBytes, true);
   }
 
   #onClientData(chunk: Uint8Array): void {

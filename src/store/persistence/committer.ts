@@ -11,7 +11,7 @@ import type { StateMachine } from "../state/machine.ts";
 import { encodeHead, encodeKey, encodeLease, HEAD_RECORD, keyRecordName, leaseRecordName } from "./records.ts";
 import type { ClusterStorage } from "./storage.ts";
 
-const ALL_KEYS = { start: "", end: undefined };
+const allKeys = { start: "", end: undefined };
 
 interface Proposal {
   /** Absent if only the metadata is to be written. */
@@ -117,7 +117,7 @@ export class Committer {
     }
     if (command.type === "leaseGrant" || command.type === "leaseRevoke") this.#dirtyLeases.add(command.id);
     if (mvcc.revision === revisionBefore) return;
-    mvcc.visitEvents(mvcc.revision, mvcc.revision, ALL_KEYS, ({ kv }) => this.#dirtyKeys.add(kv.keyString));
+    mvcc.visitEvents(mvcc.revision, mvcc.revision, allKeys, ({ kv }) => this.#dirtyKeys.add(kv.keyString));
     mvcc.compact(mvcc.revision);
     mvcc.prune();
   }

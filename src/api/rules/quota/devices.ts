@@ -3,7 +3,7 @@ import type * as core from "../../gen/core/v1.ts";
 import type * as resource from "../../gen/resource/v1.ts";
 import { DEVICE_CLASS_PREFIX, deviceClassForResource, EXTENDED_RESOURCE_CLAIM_ANNOTATION } from "../extended-resources.ts";
 import type { Quantities } from "../resources.ts";
-import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
+import { type Evaluator, quantityOne } from "./evaluator.ts";
 import { pods } from "./pods.ts";
 
 const COUNT = "count/resourceclaims.resource.k8s.io";
@@ -20,7 +20,7 @@ const devices = ({ allocationMode, count: n }: DeviceRequest) =>
 export const resourceClaims: Evaluator<resource.ResourceClaim> = {
   matchesResourceName: (name) => name === COUNT || name.endsWith(CLASS_SUFFIX),
   usage({ spec }) {
-    const usage = new Map([[COUNT, QUANTITY_ONE]]);
+    const usage = new Map([[COUNT, quantityOne]]);
     for (const { exactly, firstAvailable } of spec.devices?.requests ?? []) {
       // The subrequest is chosen later, so each class is charged its worst case.
       const requested = new Map<string, number>();
@@ -29,7 +29,7 @@ export const resourceClaims: Evaluator<resource.ResourceClaim> = {
       for (const [className, n] of requested) {
         if (n === 0 && !exactly) continue;
         const before = usage.get(className + CLASS_SUFFIX)?.nano ?? 0n;
-        usage.set(className + CLASS_SUFFIX, { nano: before + BigInt(n) * QUANTITY_ONE.nano, format: QUANTITY_ONE.format });
+        usage.set(className + CLASS_SUFFIX, { nano: before + BigInt(n) * quantityOne.nano, format: quantityOne.format });
       }
     }
     return usage;

@@ -31,4 +31,4 @@ export interface GroupResource {
   readonly resource: string;
 }
 
-export const QUANTITY_ONE: Quantity = { nano: 1_000_000_000n, format: "DecimalSI" };
+export const quantityOne: Quantity = { nano: 1_000_000_000n, format: "DecimalSI" };

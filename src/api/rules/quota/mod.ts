@@ -4,7 +4,7 @@ import type { KubeObject } from "../../object.ts";
 import { formatQuantity } from "../../quantity.ts";
 import type { Quantities } from "../resources.ts";
 import { claimsWithExtendedResources, type DeviceLookup, resourceClaims } from "./devices.ts";
-import { type Evaluator, type GroupResource, QUANTITY_ONE, type Scope } from "./evaluator.ts";
+import { type Evaluator, type GroupResource, quantityOne, type Scope } from "./evaluator.ts";
 import { pods } from "./pods.ts";
 import { services } from "./services.ts";
 import { persistentVolumeClaims } from "./storage.ts";
@@ -37,7 +37,7 @@ export function evaluatorOf(groupResource: GroupResource, devices?: DeviceLookup
   if (entry) return devices && entry[1] === (resourceClaims as Evaluator) ? (claimsWithExtendedResources(devices) as Evaluator) : entry[1];
   const names =
     groupResource.group === "" && legacyCountResources.includes(groupResource.resource) ? [name, groupResource.resource] : [name];
-  const usage: Quantities = new Map(names.map((n) => [n, QUANTITY_ONE]));
+  const usage: Quantities = new Map(names.map((n) => [n, quantityOne]));
   return { matchesResourceName: (n) => names.includes(n), usage: () => usage };
 }
 

@@ -4,7 +4,7 @@ import { DEVICE_CLASS_PREFIX } from "../extended-resources.ts";
 import { isTerminal } from "../pods.ts";
 import { qosClass } from "../qos.ts";
 import { isNativeResource, isPodLevelResource, type Quantities, usageDuringResize } from "../resources.ts";
-import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
+import { type Evaluator, quantityOne } from "./evaluator.ts";
 import { matchesScopeSelector } from "./scope.ts";
 
 const computeResources = ["cpu", "memory", "ephemeral-storage"];
@@ -34,7 +34,7 @@ function isCharged(pod: core.Pod, now: number): boolean {
 }
 
 function computeUsage(requests: Quantities, limits: Quantities): Quantities {
-  const usage: Quantities = new Map([["pods", QUANTITY_ONE]]);
+  const usage: Quantities = new Map([["pods", quantityOne]]);
   for (const [name, request] of requests) {
     if (computeResources.includes(name) || name.startsWith("hugepages-")) usage.set(name, request).set(`requests.${name}`, request);
     else if (!isNativeResource(name) || name.startsWith(DEVICE_CLASS_PREFIX)) usage.set(`requests.${name}`, request);
@@ -50,7 +50,7 @@ export const pods: Evaluator<core.Pod> = {
     (name.startsWith("requests.") && (!isNativeResource(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
   usage(pod, now) {
     const { requests, limits } = usageDuringResize(pod);
-    return new Map([["count/pods", QUANTITY_ONE], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);
+    return new Map([["count/pods", quantityOne], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);
   },
   matchesScope(scope, pod) {
     switch (scope.scopeName) {

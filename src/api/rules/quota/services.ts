@@ -1,10 +1,10 @@
 // The quota evaluator for Services (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/services.go).
 import type * as core from "../../gen/core/v1.ts";
 import type { Quantity } from "../../quantity.ts";
-import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
+import { type Evaluator, quantityOne } from "./evaluator.ts";
 
 const names = ["count/services", "services", "services.nodeports", "services.loadbalancers"];
-const quantityOf = (n: number): Quantity => ({ nano: BigInt(n) * QUANTITY_ONE.nano, format: QUANTITY_ONE.format });
+const quantityOf = (n: number): Quantity => ({ nano: BigInt(n) * quantityOne.nano, format: quantityOne.format });
 
 /** Predicts the number of node ports, because they are allocated after quota admission. */
 function nodePorts({ type, ports = [], allocateLoadBalancerNodePorts }: core.ServiceSpec): number {
@@ -17,8 +17,8 @@ export const services: Evaluator<core.Service> = {
   matchesResourceName: (name) => names.includes(name),
   usage: ({ spec }) =>
     new Map([
-      ["count/services", QUANTITY_ONE],
-      ["services", QUANTITY_ONE],
+      ["count/services", quantityOne],
+      ["services", quantityOne],
       ["services.nodeports", quantityOf(nodePorts(spec ?? {}))],
       ["services.loadbalancers", quantityOf(spec?.type === "LoadBalancer" ? 1 : 0)],
     ]),

@@ -1,7 +1,7 @@
 // The quota evaluator for PVCs (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/persistent_volume_claims.go).
 import type * as core from "../../gen/core/v1.ts";
 import { compareQuantity, parseQuantity, type Quantity } from "../../quantity.ts";
-import { type Evaluator, QUANTITY_ONE } from "./evaluator.ts";
+import { type Evaluator, quantityOne } from "./evaluator.ts";
 import { matchesScopeSelector } from "./scope.ts";
 
 const names = ["persistentvolumeclaims", "requests.storage"];
@@ -16,8 +16,8 @@ function storageOf({ spec, status }: core.PersistentVolumeClaim): Quantity | und
   const [requested, allocated] = [spec?.resources?.requests?.storage, status?.allocatedResources?.storage];
   if (requested === undefined) return undefined;
   const { nano, format } = parseQuantity(allocated !== undefined && compareQuantity(allocated, requested) > 0 ? allocated : requested);
-  const rest = nano % QUANTITY_ONE.nano;
-  return { nano: rest > 0n ? nano - rest + QUANTITY_ONE.nano : nano, format };
+  const rest = nano % quantityOne.nano;
+  return { nano: rest > 0n ? nano - rest + quantityOne.nano : nano, format };
 }
 
 /** The PVC's desired, current and target VolumeAttributesClasses. */
@@ -34,8 +34,8 @@ export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
   usage(claim) {
     const [className, storage] = [classOf(claim), storageOf(claim)];
     const usage = new Map([
-      ["count/persistentvolumeclaims", QUANTITY_ONE],
-      ["persistentvolumeclaims", QUANTITY_ONE],
+      ["count/persistentvolumeclaims", quantityOne],
+      ["persistentvolumeclaims", quantityOne],
     ]);
     if (storage) usage.set("requests.storage", storage);
     if (className) for (const name of names) if (usage.has(name)) usage.set(className + CLASS_SUFFIX + name, usage.get(name)!);

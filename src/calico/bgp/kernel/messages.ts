@@ -1,5 +1,5 @@
 // Encodes and decodes rtnetlink(7) route messages.
-import { ADDRESS_BITS, type Family, families } from "../model/family.ts";
+import { type Family, families, familyAddressBits } from "../model/family.ts";
 import type { Target } from "../rib/fib.ts";
 import type { Gateway } from "../rib/hops.ts";
 
@@ -34,7 +34,7 @@ function attribute(type: number, value: ArrayLike<number>): number[] {
 
 /** Encodes a gateway as RTA_GATEWAY, or as RTA_VIA if its address family differs from the route's. */
 const gateway = (family: Family, address: Uint8Array) =>
-  address.length === ADDRESS_BITS[family] / 8
+  address.length === familyAddressBits[family] / 8
     ? attribute(Rta.gateway, address)
     : attribute(Rta.via, [af[address.length === 4 ? 0 : 1], 0, ...address]);
 
@@ -95,7 +95,7 @@ export const encodeRouteDump = (family: Family, protocol: number): Uint8Array =>
 /** Builds a route lookup for an address. */
 export const encodeRouteLookup = (address: Uint8Array): Uint8Array => {
   const family = address.length === 4 ? 0 : 1;
-  return Uint8Array.from([...queryHeader(family, ADDRESS_BITS[family], 0, 0, RTM_F_FIB_MATCH), ...attribute(Rta.dst, address)]);
+  return Uint8Array.from([...queryHeader(family, familyAddressBits[family], 0, 0, RTM_F_FIB_MATCH), ...attribute(Rta.dst, address)]);
 };
 
 export interface KernelRoute {
@@ -127,7 +127,7 @@ export function decodeRoute(body: Buffer): KernelRoute | undefined {
   const route: KernelRoute = {
     ...{
       family,
-      address: new Uint8Array(ADDRESS_BITS[family] / 8),
+      address: new Uint8Array(familyAddressBits[family] / 8),
       length: body[1]!,
       protocol: body[5]!,
       isUnicast: body[7] === RTN_UNICAST,

@@ -17,7 +17,7 @@ export const familyOf = (afi: number, safi: number): Family | undefined =>
   safi !== UNICAST || (afi !== 1 && afi !== 2) ? undefined : ((afi - 1) as Family);
 
 /** The address length in bits. */
-export const ADDRESS_BITS = [32, 128] as const;
+export const familyAddressBits = [32, 128] as const;
 
 export const familyNames: readonly IpFamily[] = ["IPv4", "IPv6"];
 export const familyByName = (name: IpFamily): Family => (name === "IPv4" ? IPV4 : IPV6);

@@ -1,6 +1,6 @@
 // Interns prefixes as reference-counted IDs from 1 on. It is a hash table in typed arrays, so a million IPv4 prefixes take 20 MB.
 import { formatAddress, type Network } from "../../../api/rules/ip.ts";
-import { ADDRESS_BITS, type Family, familyNames, IPV4 } from "../model/family.ts";
+import { type Family, familyAddressBits, familyNames, IPV4 } from "../model/family.ts";
 
 const INITIAL_CAPACITY = 1024;
 
@@ -32,7 +32,7 @@ export class Prefixes {
   /** @param seed any 32 bits */
   constructor(family: Family, seed: number) {
     this.family = family;
-    this.#words = ADDRESS_BITS[family] / 32;
+    this.#words = familyAddressBits[family] / 32;
     this.#seed = seed;
     this.#addresses = new Uint32Array(INITIAL_CAPACITY * this.#words);
   }
@@ -105,7 +105,7 @@ export class Prefixes {
 
   /** Returns the prefix's network address as bytes. */
   bytesOf(id: number): Uint8Array {
-    const bytes = new Uint8Array(ADDRESS_BITS[this.family] / 8);
+    const bytes = new Uint8Array(familyAddressBits[this.family] / 8);
     const first = id * this.#words;
     for (let i = 0; i < bytes.length; i++) bytes[i] = (this.#addresses[first + (i >> 2)]! >>> (24 - 8 * (i & 3))) & 0xff;
     return bytes;

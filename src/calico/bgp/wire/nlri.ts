@@ -1,5 +1,5 @@
 // The NLRI encoding (RFC 4271 section 4.3, RFC 7911 section 3).
-import { ADDRESS_BITS, type Family } from "../model/family.ts";
+import { type Family, familyAddressBits } from "../model/family.ts";
 
 /** One family's prefixes in a message. They are validated and then read in place. */
 export interface Nlri {
@@ -16,7 +16,7 @@ export function isWellFormed({ family, bytes, hasPathIds }: Nlri): boolean {
   let at = 0;
   while (at < bytes.length) {
     const length = bytes[at + head];
-    if (length === undefined || length > ADDRESS_BITS[family]) return false;
+    if (length === undefined || length > familyAddressBits[family]) return false;
     at += head + 1 + bytesFor(length);
   }
   return at === bytes.length;
