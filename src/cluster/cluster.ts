@@ -14,7 +14,6 @@ import { startControlPlaneStep, startMembership, startRotationParticipant } from
 import { publishPorts } from "./steps/host-ports.ts";
 import { prepareMachine } from "./steps/machine.ts";
 import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
-import { preloadSubprocesses } from "./steps/preload.ts";
 import type { StartPlan } from "./steps/start.ts";
 import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
 
@@ -41,7 +40,6 @@ export async function startComponents(dir: DataDir, stored: ClusterFile, plan: S
 async function runSteps(start: StartupContext): Promise<StatusSources> {
   await startFetchThread();
   const machine = await prepareMachine(start);
-  using _ = preloadSubprocesses(start);
   const plane = await startControlPlaneStep(start, machine);
   await saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));

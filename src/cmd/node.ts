@@ -12,7 +12,7 @@ import { nodeName } from "../cluster/model/node-layout.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
 import { firstHost, namespaceHost } from "../cluster/node/host.ts";
 import { machineHost } from "../cluster/node/machine-host.ts";
-import { preloadNode, type RunningNode, startNode } from "../cluster/node/node.ts";
+import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
 import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
@@ -62,7 +62,6 @@ export default subprocessCommand({
   name: "node",
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
-  preload: (dir) => preloadNode(dir.readActive()?.runtime),
   async start(context) {
     const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;

@@ -1,6 +1,5 @@
 // Defines the command of a subprocess of `up`. The subprocess reads its settings from the data directory and reports progress on stdout.
 
-import { readSync } from "node:fs";
 import { isUnavailable } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
@@ -12,7 +11,7 @@ import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../platform/log.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
-import { bool, command, integer, UsageError, verbosity } from "./model/flags.ts";
+import { command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
 
 /** The inputs of a subprocess's `start` function. */
@@ -46,22 +45,10 @@ export interface SubprocessOptions {
   index: [defaultValue: number, help: string, range: [number, number]];
   /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
-  /** Imports the modules that `start` will import, while a preloaded process has nothing else to do. */
-  preload?(dir: DataDir, args: readonly string[]): Promise<unknown>;
   start(context: SubprocessContext): Promise<RunningSubprocess>;
 }
 
-/** Blocks until the main process writes to standard input. Returns false if the main process has exited instead. */
-const waitForLaunch = (): boolean => readSync(0, new Uint8Array(1)) > 0;
-
-export const subprocessCommand = ({
-  name,
-  summary,
-  index: [defaultIndex, indexHelp, range],
-  argument,
-  preload,
-  start,
-}: SubprocessOptions) =>
+export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHelp, range], argument, start }: SubprocessOptions) =>
   command({
     name,
     summary,
@@ -76,18 +63,12 @@ export const subprocessCommand = ({
       "data-dir": dataDir,
       index: integer("N", defaultIndex, indexHelp, range),
       v: verbosity,
-      // Set by `preload` of cluster/processes/launch.ts.
-      preload: { ...bool(false, ""), hidden: true },
     },
     async run(values, args) {
       setVerbosity(values.v);
       deferJitUntilReady();
       logInSystemTimeZone();
       await startFetchThread();
-      if (values.preload) {
-        await preload?.(new DataDir(values["data-dir"]), args);
-        if (!waitForLaunch()) return 0;
-      }
       // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
       const shutdownRequested = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());

@@ -27,7 +27,7 @@ import { podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, flowTable, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, grantAccess } from "../model/owner.ts";
-import { hasNodeArguments, isAddonEnabled, type RuntimeKind } from "../model/spec.ts";
+import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
@@ -50,14 +50,6 @@ export interface RunningNode {
   /** Stops the node's components. Containers keep running. */
   stop(): Promise<void>;
 }
-
-/** Imports the large modules that `startNode` imports on demand. */
-export const preloadNode = (runtime: RuntimeKind = "embedded"): Promise<unknown> =>
-  Promise.all([
-    import("../../kubelet/mod.ts"),
-    import("../../calico/felix/mod.ts"),
-    runtime === "embedded" && import("../../runtime/mod.ts"),
-  ]);
 
 /**
  * Starts a node's components concurrently, and resolves when all are ready. If one fails, stops the others.

@@ -3,11 +3,9 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { identifyProcess } from "../../platform/process.ts";
 import { VERSION } from "../../platform/version.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { type LaunchOptions, launch, preload } from "./launch.ts";
 import { ProcessGroup, terminateGroup } from "./process-group.ts";
 import { type ComponentStatus, serveStatusSocket } from "./status-socket.ts";
 
@@ -43,25 +41,6 @@ test("a cluster's processes are found by any path to its directory, and no other
   } finally {
     for (const p of [linked, direct, first, other, plane]) p.kill("SIGKILL");
   }
-});
-
-test("a preloaded process is used by one launch, and by none once it is disposed", async () => {
-  const options: LaunchOptions = {
-    dir: new DataDir(mkdtempSync(join(dir, "preload-"))),
-    command: "node",
-    index: 0,
-    verbosity: 0,
-    commandPrefix: ["sh", "-c", "if read -r _; then printf resumed; else printf spawned; fi"],
-    logFile: "log",
-  };
-  const used = preload(options);
-  const child = launch(options);
-  used[Symbol.dispose]();
-  expect(await text(child.stdout!)).toBe("resumed");
-  expect(await text(launch(options).stdout!)).toBe("spawned");
-
-  preload(options)[Symbol.dispose]();
-  expect(await text(launch(options).stdout!)).toBe("spawned");
 });
 
 test("a process is restarted even after a failed restart, whatever it prints", async () => {

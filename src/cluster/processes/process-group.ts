@@ -15,7 +15,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses } from "./find.ts";
-import { DATA_DIR_FLAG_PREFIX, type GroupCommand, isWaitingForLaunch, launch } from "./launch.ts";
+import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
@@ -115,7 +115,7 @@ export class ProcessGroup {
   #findProcesses(index: number): ProcessId[] {
     const { dir, command, runDir } = this.#options;
     if (!existsSync(runDir(index))) return [];
-    return processesOf(dir, command).flatMap((p) => (p.index === index && !isWaitingForLaunch(p.process.pid) ? [p.process] : []));
+    return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
   }
 
   /** The current settings of a process, with fingerprints of its code and CA. */
