@@ -66,7 +66,7 @@ export async function startCluster(): Promise<void> {
     worker.terminate();
     pageHidden.abort();
   });
-  addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
+  window.addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
   // Playgrounds in different directories of one host have separate clusters.
   const database = isTemporary ? undefined : `kubun-playground ${new URL(".", location.href).pathname}`;
   if (database) await lockForThisTab(database, pageHidden.signal);

@@ -24,6 +24,7 @@ const newNode = (name: string): core.Node => ({
     labels: { "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64" },
     annotations: { [FAKE_NODE_ANNOTATION]: "fake" },
   },
+  spec: {},
   status: { capacity: { cpu: "32", memory: "256Gi", pods: "110" } },
 });
 
