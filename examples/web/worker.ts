@@ -1,7 +1,7 @@
 // A cluster in a Cloudflare Durable Object, with its API at /k8s. From this directory:
 //
 //   npx wrangler dev --local-protocol=https --var TOKEN:my-token
-//   kubectl --server=https://localhost:8787/k8s --token=my-token --insecure-skip-tls-verify get nodes
+//   kubectl --kubeconfig /dev/null --server=https://localhost:8787/k8s --token=my-token --insecure-skip-tls-verify get nodes
 import { Hono } from "hono";
 import { Cluster, createApp, type DurableObjectStorageApi, durableObjectStorage } from "kubun/web";
 
