@@ -11,9 +11,11 @@ import { summary } from "./report.ts";
 const root = join(import.meta.dirname, "../..");
 const files = [...new Bun.Glob("{src,wasm,scripts,test}/**/*.test.ts").scanSync(root)];
 
-test("the plan runs every test file, and only end-to-end files more than once", () => {
+test("the plan runs every test file, and only end-to-end files more than once on the same build", () => {
   for (const isExhaustive of [false, true]) {
-    const planned = plan(files, { isExhaustive }).flatMap((job) => job.files);
+    const planned = plan(files, { isExhaustive })
+      .filter(({ env }) => !env.KUBUN_WEB)
+      .flatMap((job) => job.files);
     expect(new Set(planned)).toEqual(new Set(files));
     const once = (file: string): boolean => tierOf(file) !== "e2e";
     expect(planned.filter(once)).toHaveLength(files.filter(once).length);
