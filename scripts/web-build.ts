@@ -22,8 +22,15 @@ function throwingModule(source: string, action: string): string {
   ].join("\n");
 }
 
+/** Makes a module serialize BigInts without BigInt.prototype.toJSON, which belongs to the user's page. */
+function withBigIntJson(source: string): string {
+  const rewritten = source.replaceAll("JSON.stringify(", "stringifyWithBigInts(");
+  if (rewritten === source) return source;
+  return `import { stringifyWithBigInts } from ${JSON.stringify(join(root, "src/platform/bigint-json.ts"))};\n${rewritten}`;
+}
+
 /** Replaces modules with their web variants, and omitted modules with functions that throw. */
-export const webVariants = (): Bun.BunPlugin => ({
+const webVariants = (): Bun.BunPlugin => ({
   name: "web variants",
   setup(build) {
     // Without this, Bun would silently bundle its own polyfill.
@@ -34,7 +41,7 @@ export const webVariants = (): Bun.BunPlugin => ({
       const file = relative(root, path);
       const source = await Bun.file(join(root, webVariantOf(file))).text();
       const action = omittedModules[file];
-      return { loader: "ts", contents: action ? throwingModule(source, action) : source };
+      return { loader: "ts", contents: action ? throwingModule(source, action) : withBigIntJson(source) };
     });
   },
 });

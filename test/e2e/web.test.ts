@@ -48,6 +48,24 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
+async function expectExactInt64(): Promise<void> {
+  const schema = { openAPIV3Schema: { type: "object", properties: { id: { type: "integer" } } } };
+  await request("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "POST", {
+    metadata: { name: "counters.example.com" },
+    spec: {
+      group: "example.com",
+      scope: "Cluster",
+      names: { plural: "counters", kind: "Counter" },
+      versions: [{ name: "v1", served: true, storage: true, schema }],
+    },
+  });
+  await until("the CRD", async () => (await request("/apis/example.com/v1/counters")).ok);
+  const counter = { apiVersion: "example.com/v1", kind: "Counter", metadata: { name: "large" } };
+  await request("/apis/example.com/v1/counters", "POST", counter);
+  const patched = await kubectl("patch", "counters.example.com/large", "--type=merge", '--patch={"id":9007199254740993}', "-o", "json");
+  expect(patched).toContain('"id": 9007199254740993');
+}
+
 /** Uses a new cluster, and returns the token of a service account that may list pods. */
 async function useCluster(): Promise<string> {
   await expectReady();
@@ -63,6 +81,8 @@ async function useCluster(): Promise<string> {
   await kubectl("logs", "deployment/hello");
   const nodes = await request("/kubun.cluster.v1.Objects/List", "POST", { apiVersion: "v1", kind: "Node" });
   expect((await nodes.json()).items).toHaveLength(3);
+
+  await expectExactInt64();
 
   await kubectl("create", "rolebinding", "view", "--clusterrole=view", "--serviceaccount=default:default");
   const token = (await kubectl("create", "token", "default")).trim();
@@ -87,7 +107,10 @@ test("in Deno with only the network permission, kubectl and Helm work below a pa
     join(dir, "app.js"),
     `import { Hono } from "hono";
     import { Cluster, createApp } from "kubun/web";
-    export default new Hono().route("/k8s", createApp(await Cluster.start({ nodes: 3, simulated: true }), { token: "${TOKEN}" }));`,
+    const cluster = await Cluster.start({ nodes: 3, simulated: true });
+    if ("toJSON" in BigInt.prototype) throw new Error("kubun/web has changed a global");
+    BigInt.prototype.toJSON = function () { return String(this); };
+    export default new Hono().route("/k8s", createApp(cluster, { token: "${TOKEN}" }));`,
   );
   await using _ = serveInDeno("app.js", serving);
   await useCluster();

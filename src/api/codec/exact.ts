@@ -1,22 +1,16 @@
 // Integers beyond 2^53. Custom resources keep all 64 bits, as in Go, so these integers are held as BigInts, which
 // JSON.stringify writes as plain numbers.
 
+import { enableBigIntJson } from "../../platform/bigint-json.ts";
 import { setKey } from "../equal.ts";
 
 type Reviver = (this: unknown, key: string, value: unknown, context: { readonly source: string }) => unknown;
-const json = JSON as unknown as { rawJSON(text: string): unknown; parse(text: string, reviver: Reviver): unknown };
+const json = JSON as unknown as { parse(text: string, reviver: Reviver): unknown };
 
 /** Whether JSON.rawJSON and a reviver's source text are available. Node.js 20 lacks both, but only client code runs on Node.js. */
 export const hasExactJson = "rawJSON" in JSON;
 
-if (hasExactJson)
-  Object.defineProperty(BigInt.prototype, "toJSON", {
-    configurable: true,
-    writable: true,
-    value(this: bigint) {
-      return json.rawJSON(this.toString());
-    },
-  });
+if (hasExactJson) enableBigIntJson();
 
 /** Matches numbers that are too long for a double. */
 const LONG = /\d{16}/;
