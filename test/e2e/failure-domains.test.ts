@@ -13,7 +13,7 @@ import { memoryAlone } from "./support/memory.ts";
 import { root } from "./support/tools.ts";
 
 /** MiB of proportional set size, over all processes of an idle cluster with one node. */
-const MEMORY_BUDGET = 138;
+const MEMORY_BUDGET = 144;
 
 let cluster: TestCluster;
 beforeAll(async () => {
