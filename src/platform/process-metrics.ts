@@ -51,12 +51,3 @@ const text = ([name, type, help, read]: Row): string => metricFamily(name, help,
 export const startTimeMetric = (): string => text(startTime);
 
 export const processMetrics = (): string => [...portable, ...(isLinux ? onLinux : [])].map(text).join("");
-
-/** The Go runtime metrics that have a counterpart here. go_goroutines has none. */
-export function runtimeMetrics(): string {
-  const heap = metricFamily("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
-    [{}, process.memoryUsage().heapUsed],
-  ]);
-  if (!isLinux) return heap;
-  return heap + metricFamily("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
-}

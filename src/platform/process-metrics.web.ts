@@ -1,5 +1,4 @@
-// Web APIs do not measure a process, so the web build has no process_* and go_* metrics.
+// Web APIs do not measure a process, so the web build has no process_* metrics.
 
 export const startTimeMetric = (): string => "";
 export const processMetrics = (): string => "";
-export const runtimeMetrics = (): string => "";

@@ -1,7 +1,8 @@
 // The metrics that every Kubernetes component has (k8s.io/component-base/metrics).
 
+import { runtimeMetrics } from "../../platform/go-metrics.ts";
 import { type Histogram, metricFamily } from "../../platform/metrics.ts";
-import { processMetrics, runtimeMetrics } from "../../platform/process-metrics.ts";
+import { processMetrics } from "../../platform/process-metrics.ts";
 import { type KubernetesVersion, versionInfo } from "../version.ts";
 import type { FeatureGates } from "./gates.ts";
 
