@@ -84,9 +84,9 @@ export class PodCgroups {
 
   /**
    * Updates the cgroup of a resized pod.
-   * @param which "increases" only raises limits, because a pod's limits must be raised before its containers' limits
+   * @param which "more" only raises limits, because a pod's limits must be raised before its containers' limits
    */
-  resize(pod: coreV1.Pod, which: "increases" | "all"): Promise<void> {
+  resize(pod: coreV1.Pod, which: "more" | "all"): Promise<void> {
     const path = podCgroup(this.#layout, pod);
     return this.#set(path, () => (which === "all" ? this.#limitsOf(pod) : raisedLimits(path, this.#limitsOf(pod))));
   }

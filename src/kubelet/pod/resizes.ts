@@ -86,7 +86,7 @@ export class ResizeActuator extends ActuatedResources {
     await this.#checkMemory(ctx, pod, resizes);
     // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume never exceeds the pod's memory limit.
     for (const volume of volumes) if (volume.to < volume.from) this.#volumes!.resize(pod, volume);
-    await ctx.cgroups.resize(pod, "increases");
+    await ctx.cgroups.resize(pod, "more");
     for (const { container, spec } of resizes) {
       const linux = linuxResources(pod, spec, ctx.node);
       await ctx.cri.runtime.updateContainerResources({ containerId: container.id, linux });
