@@ -2,6 +2,7 @@
 // peers are still served, and memory stays bounded.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as dial } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { ErrorCode, Flag, Frames, FrameType, RawPeer, Setting } from "../testing/raw-http2.ts";
 import { type Http2Listener, listen } from "../transport/server.ts";
 
@@ -37,6 +38,7 @@ beforeAll(async () => {
 });
 afterAll(() => listener.close());
 
+const WRITE_BYTES = 32_768;
 const CALM = "GOAWAY ENHANCE_YOUR_CALM";
 const literal = (name: string, value: string, flags = 0) => [flags, name.length, ...Buffer.from(name), value.length, ...Buffer.from(value)];
 
@@ -107,8 +109,15 @@ describe("a server disconnects a peer that floods it with", () => {
   for (const [cve, title, build, last = CALM] of floods) {
     test(`${title}${cve && ` (${cve})`}`, async () => {
       const peer = await RawPeer.connect(port);
-      peer.send((f) => f.preface()).send(build);
-      await peer.until(() => peer.lines.at(-1)?.startsWith("GOAWAY") === true);
+      const hasGoAway = () => peer.lines.at(-1)?.startsWith("GOAWAY") === true;
+      build(peer.frames.preface());
+      const flood = peer.frames.take();
+      // Closing a socket with unread input sends a TCP reset, which can discard the GOAWAY. So both sides read between the writes.
+      for (let offset = 0; offset < flood.length && !hasGoAway(); offset += WRITE_BYTES) {
+        peer.write(flood.subarray(offset, offset + WRITE_BYTES));
+        for (let turn = 0; turn < 4; turn++) await setImmediate();
+      }
+      await peer.until(hasGoAway);
       expect(peer.lines.at(-1)).toBe(last);
       await peer.until(() => peer.closed);
     });
