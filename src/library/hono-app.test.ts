@@ -52,6 +52,13 @@ test("the program can authenticate users itself", async () => {
   expect(await statusOf(app, CONFIG_MAPS)).toBe(401);
 });
 
+test.each(["secret", false] as const)("a user without a name is not authenticated when the token is %j", async (token) => {
+  const app = createApp(cluster, { token, user: ({ req }) => ({ name: req.header("x-user")!, groups: ["system:masters"] }) });
+  expect(await statusOf(app, CONFIG_MAPS, { "x-user": "ada" })).toBe(200);
+  expect(await statusOf(app, CONFIG_MAPS, { "x-user": "" })).toBe(401);
+  expect(await statusOf(app, CONFIG_MAPS)).toBe(401);
+});
+
 test.each([
   ["/k8s", "/k8s"],
   ["/k8s/", "/k8s"],

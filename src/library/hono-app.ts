@@ -43,6 +43,8 @@ const userInfoOf = ({ name, groups = [], extra }: AppUser): UserInfo => ({
 /** Returns undefined for a token that the API server has to verify. Throws 401 if a required token is missing. */
 async function authenticate(context: Context, { token, user }: AppOptions): Promise<AppUser | undefined> {
   const signedIn = await user?.(context);
+  // The name is missing if `user` copies it from a session or a header that the request lacks.
+  if (signedIn && !signedIn.name) throw unauthorized();
   if (signedIn) return signedIn;
   const presented = bearerTokenOf(context.req.header("authorization"));
   if (token === false) return presented === undefined ? adminUser : undefined;
