@@ -23,7 +23,7 @@ const rules: readonly { pattern: RegExp; remedy: string; unless?: RegExp }[] = [
   { pattern: /(?<![.\w#-])process\??\.\w+|= process;/, remedy: "use platform/process-info.ts" },
   { pattern: /\bcrypto\.randomUUID\b/, remedy: "pages without HTTPS lack it, so use platform/uuid.ts" },
   { pattern: /(?<![.\w#])require\((?!"|.*\{$)/m, remedy: "the bundler resolves only a literal path" },
-  { pattern: /\b(?:set|clear)Immediate\b/, remedy: "use platform/time/timers.ts" },
+  { pattern: /\b(?:set|clear)Immediate\b/, unless: /\bif \(\w+\.setImmediate\)/, remedy: "use platform/time/timers.ts" },
   { pattern: /\.(?:un)?ref\(\)/, remedy: "a timer is a number on the Web, so call it with ?.()" },
   { pattern: /(?<!createRequire\()\bimport\.meta\b|\b__(?:dir|file)name\b/, remedy: "a bundle has no paths, so import the file" },
   { pattern: /\bnew Function\(|(?<![.\w#])eval\((?!.*\{$)/m, remedy: "workerd does not compile code at run time" },

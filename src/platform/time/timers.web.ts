@@ -1,11 +1,16 @@
 // The timers of timers.ts on Web APIs.
 import type * as native from "./timers.ts";
 
-const { scheduler } = globalThis as { scheduler?: { postTask?(callback: () => void): Promise<void> } };
+/** Most browsers have `scheduler.postTask`, and Node.js and Deno have `setImmediate`. */
+const runtime = globalThis as {
+  scheduler?: { postTask?(callback: () => void): Promise<void> };
+  setImmediate?(callback: () => void): unknown;
+};
 
-/** Prefers `scheduler.postTask`, because browsers delay nested timeouts by 4 ms, and those of a hidden tab by a second. */
+/** Avoids timeouts where possible, because each takes 1 to 4 ms, or a second in a hidden tab. */
 export const onNextTurn: typeof native.onNextTurn = (callback) => {
-  if (scheduler?.postTask) void scheduler.postTask(callback);
+  if (runtime.scheduler?.postTask) void runtime.scheduler.postTask(callback);
+  else if (runtime.setImmediate) runtime.setImmediate(callback);
   else setTimeout(callback, 0);
 };
 
