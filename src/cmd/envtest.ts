@@ -22,9 +22,12 @@ const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
 /** The line width of help that is not printed to a terminal. */
 const HELP_WIDTH = 80;
 
-/** Returns shell code that prints a command's help. envtest reads the help before each start, which would otherwise start kubun twice. */
+/**
+ * Returns shell code that prints a command's help to a pipe. envtest reads the flags before each start, which would otherwise start kubun
+ * twice. In a terminal, kubun prints the help itself, with the command's aliases and subcommands.
+ */
 const helpShortcut = (server: AnyCommand): string =>
-  `if [ "$*" = --help ]; then\n  printf %s ${shellQuote(helpText(withConfigFlag(server), HELP_WIDTH))}\n  exit\nfi\n`;
+  `if [ "$*" = --help ] && [ ! -t 1 ]; then\n  printf %s ${shellQuote(helpText(withConfigFlag(server), HELP_WIDTH))}\n  exit\nfi\n`;
 
 /** Returns the executables for KUBEBUILDER_ASSETS. They are wrapper scripts, not symlinks, so that they can set the version and mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {

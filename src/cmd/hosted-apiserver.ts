@@ -19,6 +19,7 @@ import {
   type StartMessage,
   sendMessage,
 } from "./envtest/relay-protocol.ts";
+import { HostedStoreClient } from "./envtest/store-client.ts";
 import { describeFailure } from "./model/failure.ts";
 import { parseFlags } from "./model/flags.ts";
 
@@ -78,7 +79,7 @@ class HostedApiServer implements ApiServerLifecycle {
   #server: ApiServer | undefined;
 
   constructor(etcd: Store, relay: Socket) {
-    this.store = etcd.client();
+    this.store = new HostedStoreClient(etcd.member);
     this.#etcd = etcd;
     this.#relay = relay;
     void receiveMessages<RelayMessage>(relay, (message) => {

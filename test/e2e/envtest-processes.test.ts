@@ -156,12 +156,32 @@ test.each([
   expect(await run({})).toEqual(await run(separateProcesses));
 });
 
-test("etcd's request size limit applies to the API server in its process", async () => {
+test("etcd's and gRPC's request size limits apply to the API server in its process", async () => {
   await startEtcd();
   await startApiServer();
-  const template = { spec: { containers: [{ name: "a", image: "a", args: ["x".repeat(1_800_000)] }] } };
-  const response = await request("/api/v1/namespaces/default/podtemplates", { metadata: { name: "large" }, template });
-  expect(await response.json()).toMatchObject({ code: 500, message: expect.stringContaining("etcdserver: request is too large") });
+  const errorsBySize = new Map([
+    [1_800_000, "etcdserver: request is too large"],
+    [2_200_000, "trying to send message larger than max"],
+  ]);
+  for (const [size, error] of errorsBySize) {
+    const template = { spec: { containers: [{ name: "a", image: "a", args: ["x".repeat(size)] }] } };
+    const response = await request("/api/v1/namespaces/default/podtemplates", { metadata: { name: "large" }, template });
+    expect(await response.json()).toMatchObject({ code: 500, message: expect.stringContaining(error) });
+  }
+});
+
+test("etcd's script prints its flags to a pipe, and its whole help to a terminal", async () => {
+  expect(await spawn([...program, "envtest", "--dir=assets"], {}).exited).toBe(0);
+  const command = [join(dir, "assets/etcd"), "--help"];
+  expect((await outcomeOf(spawn(command, {}))).stdout).toContain("--unsafe-no-fsync");
+  let output = "";
+  await using terminal = new Bun.Terminal({
+    data: (_, bytes) => {
+      output += Buffer.from(bytes).toString();
+    },
+  });
+  expect(await Bun.spawn(command, { terminal }).exited).toBe(0);
+  await until("the help lists the subcommands", () => output.includes("Subcommands"));
 });
 
 test.each(["SIGTERM", "SIGKILL"] as const)("%s during the API server's start leaves etcd running and the port free", async (signal) => {
