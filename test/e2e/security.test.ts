@@ -86,6 +86,7 @@ beforeAll(async () => {
   const flags = [...addons, "--ingress-access-log", "-v=10", ...apiServer.map((arg) => `--apiserver-arg=${arg}`)];
   cluster = await TestCluster.up(flags, { dir: join(project, "deep") });
   for (const key of ["ca.key", "admin.key", "sa.key"]) mark(key, fs.readFileSync(join(cluster.dataDir, "pki", key), "utf8").split("\n")[2]);
+  await buildBox(cluster);
   await kubectl("create", "ingress", "web", "--rule=/*=web:80");
   await kubectl("wait", "--for=jsonpath={.status.loadBalancer.ingress}", "ingress/web", "--timeout=120s");
 }, 300_000);
@@ -98,6 +99,11 @@ afterAll(async () => {
 }, 180_000);
 
 test("the cluster opens exactly the ports of the first table", async () => {
+  // The runtime opens its streaming port on first use.
+  await kubectl("run", "shell", `--image=${BOX}`, "--command", "--", "sleep", "600");
+  await kubectl("wait", "--for=condition=Ready", "pod/shell", "--timeout=100s");
+  await kubectl("exec", "shell", "--", "true");
+  await kubectl("delete", "pod/shell", "--now");
   const table = /^\| ---.*\n((?:\|.*\n)+)/m.exec(fs.readFileSync(join(root, "docs/security.md"), "utf8"))![1]!;
   const documented = table
     .trim()
@@ -120,7 +126,6 @@ test("the cluster opens exactly the ports of the first table", async () => {
 });
 
 test("pods, requests and malformed Secrets leave no value in Events, statuses or metrics", async () => {
-  await buildBox(cluster);
   const pod = (name: string, container: object, spec: object = {}): object => ({
     apiVersion: "v1",
     kind: "Pod",
