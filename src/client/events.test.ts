@@ -105,3 +105,11 @@ test("events of many objects don't wait for each other, and those of one keep th
   expect(written.length).toBe(62);
   expect(written.indexOf("slow 1")).toBeLessThan(written.indexOf("slow 2"));
 });
+
+test("a note is cut to 1024 bytes", async () => {
+  const api = new MemoryApi();
+  const r = new SeriesRecorder(api, { component: "c" });
+  r.event(pod, "Normal", "Long", "€".repeat(400));
+  await r.flush();
+  expect((await resource(api, events, "default").list()).items).toMatchObject([{ note: "€".repeat(341) }]);
+});

@@ -15,6 +15,11 @@ import { TokenBucket } from "../platform/time/token-bucket.ts";
 import { coreEvents, events } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
+const MAX_NOTE_BYTES = 1024;
+
+/** Cuts a note to the API server's limit, between two characters. */
+const truncateNote = (note: string): string => note.slice(0, new TextEncoder().encodeInto(note, new Uint8Array(MAX_NOTE_BYTES)).read);
+
 /** The type of an Event. */
 export type EventType = "Normal" | "Warning";
 
@@ -269,7 +274,7 @@ export class SeriesRecorder extends Writer implements EventSink {
         reason,
         regarding,
         ...(details.related ? { related: details.related } : {}),
-        note: note.length > 1024 ? note.slice(0, 1024) : note,
+        note: truncateNote(note),
         type,
       };
       await this.transport.create({ ...events, namespace }, event);

@@ -22,9 +22,12 @@ function metricCell(metric: autoscaling.MetricSpec, status: autoscaling.MetricSt
   const pair = (current = "<unknown>", target = "<auto>") => `${current}/${target}`;
   if (resourceMetric && averageValue === undefined)
     return `${resourceMetric.name}: ${pair(percent(observed?.averageUtilization), percent(averageUtilization))}`;
-  if (resourceMetric) return `${resourceMetric.name}: ${pair(observed?.averageValue, averageValue)}`;
-  if (averageValue === undefined) return pair(observed?.value, value);
-  return `${pair(observed?.averageValue, averageValue)}${pods ? "" : " (avg)"}`;
+  // For these metrics, upstream prints Go's nil if the status has another type of value than the target.
+  const missing = observed && "<nil>";
+  if (resourceMetric) return `${resourceMetric.name}: ${pair(observed?.averageValue ?? missing, averageValue)}`;
+  if (pods) return pair(observed?.averageValue ?? missing, averageValue);
+  if (averageValue === undefined) return pair(observed?.value ?? missing, value);
+  return `${pair(observed?.averageValue, averageValue)} (avg)`;
 }
 
 const SHOWN_METRICS = 2;

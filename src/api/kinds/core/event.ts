@@ -1,3 +1,4 @@
+import { Buffer } from "../../../platform/buffer.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { pathSegment, qualifiedName } from "../../names.ts";
 import { name, nameColumn, text, timeSince, wide } from "../../printers/column.ts";
@@ -59,7 +60,8 @@ export const event: Rules<core.Event> = {
     ] as const) {
       const fieldValue = e[key] ?? "";
       if (!fieldValue && key !== "message") errors.required(key);
-      if (fieldValue.length > max) errors.invalid(key, "", `can have at most ${max} characters`);
+      // Upstream counts bytes, although its message says characters.
+      if (Buffer.byteLength(fieldValue) > max) errors.invalid(key, "", `can have at most ${max} characters`);
     }
   },
   table: {
