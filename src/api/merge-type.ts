@@ -19,6 +19,8 @@ export interface UntypedType {
 export interface StructType {
   readonly kind: "struct";
   field(name: string): MergeType | undefined;
+  /** Whether a field is allowed only because the struct accepts unknown fields. Such a field is owned like an entry of a map. */
+  isUndeclared?(name: string): boolean;
 }
 export interface MapType {
   readonly kind: "map";

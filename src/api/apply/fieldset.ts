@@ -1,7 +1,7 @@
 // Computes an object's field set: the paths of all fields that are present in the object.
 
 import { isObject } from "../equal.ts";
-import type { ListType, MergeType, SetType } from "../merge-type.ts";
+import type { ListType, MapType, MergeType, SetType, StructType, UntypedType } from "../merge-type.ts";
 import { emptySet, type FieldSet, insert, isEmpty } from "./sets.ts";
 import { listElementKey } from "./types.ts";
 
@@ -20,14 +20,12 @@ class Walker {
         insert(this.set, this.path);
         return;
       case "untyped":
-        if (isObject(v)) this.#members(v, () => type.element, true);
+        if (isObject(v)) this.#members(type, v);
         else insert(this.set, this.path);
         return;
       case "struct":
-        if (isObject(v)) this.#members(v, (key) => type.field(key), false);
-        return;
       case "map":
-        if (isObject(v)) this.#members(v, () => type.element, true);
+        if (isObject(v)) this.#members(type, v);
         return;
       case "list":
       case "set":
@@ -35,14 +33,14 @@ class Walker {
     }
   }
 
-  #members(v: Json, typeOf: (key: string) => MergeType | undefined, isKeyed: boolean): void {
+  #members(type: StructType | MapType | UntypedType, v: Json): void {
     const depth = this.path.length;
     for (const key in v) {
       const member = v[key];
       if (member === undefined) continue;
       this.path[depth] = `f:${key}`;
-      this.value(typeOf(key), member);
-      if (isKeyed || isEmptyValue(member)) insert(this.set, this.path);
+      this.value(type.kind === "struct" ? type.field(key) : type.element, member);
+      if (type.kind !== "struct" || type.isUndeclared?.(key) || isEmptyValue(member)) insert(this.set, this.path);
       this.path.length = depth;
     }
   }
@@ -77,7 +75,7 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
     const child = set[key]!;
     const childType = childTypeOf(type, key);
     const below = withNamedFields(childType, child);
-    const isField = type?.kind === "struct" && key.startsWith("f:") && childType !== undefined;
+    const isField = type?.kind === "struct" && key.startsWith("f:") && childType !== undefined && !type.isUndeclared?.(key.slice(2));
     out[key] = isField && !("." in below) && Object.keys(below).length > 0 ? { ".": {}, ...below } : below;
   }
   return hasChildren ? out : set;

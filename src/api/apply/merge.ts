@@ -10,6 +10,8 @@ type Json = Record<string, unknown>;
 export function merge(type: MergeType, live: unknown, config: unknown): unknown {
   if (config === undefined) return live;
   if (live === undefined || live === null || live === config) return config;
+  // A null replaces an empty object or list, but removes nothing from one that has members.
+  if (config === null && Object.keys(live).length === 0) return null;
   switch (type.kind) {
     case "leaf":
       return config;

@@ -94,7 +94,8 @@ export function listElementKey(type: ListType | SetType, element: unknown): stri
   if (typeof element !== "object" || element === null) return undefined;
   let text = "";
   for (const k of type.keys) {
-    const value = (element as Json)[k] ?? type.defaults[k];
+    // An explicit null is a key like any other value, and is not defaulted.
+    const { [k]: value = type.defaults[k] } = element as Json;
     if (value === undefined) continue;
     text += `${text === "" ? "" : ","}${quoteJson(k)}:${typeof value === "string" ? keyText(value) : JSON.stringify(value)}`;
   }

@@ -67,6 +67,7 @@ export interface Issue {
 /** Formats issues as upstream does: each with its source line and a caret. */
 export function formatIssues(source: string, issues: readonly Issue[]): string {
   return issues
+    .toSorted((a, b) => a.offset - b.offset)
     .map(({ offset, message }) => {
       const before = [...source.slice(0, offset)].join("");
       const line = before.split("\n").length;

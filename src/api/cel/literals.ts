@@ -4,7 +4,7 @@ import type { CheckedAst } from "./checker.ts";
 import { tokenize } from "./lexer.ts";
 import { argumentTypeError, interpolate, verbAcceptsType } from "./library/format.ts";
 import { compileRegex } from "./library/regex.ts";
-import { parseDuration, parseTimestamp } from "./library/time.ts";
+import { fromSeconds, parseDuration, parseTimestamp } from "./library/time.ts";
 import { formatType, unwrapOptional } from "./model/types.ts";
 import { CelError } from "./model/values.ts";
 
@@ -16,13 +16,14 @@ const literalParsers = new Map<string, (text: string) => unknown>([
 
 export function invalidLiteralIssue(e: Expr): Issue | undefined {
   if (e.kind !== "call") return undefined;
-  const [read, text] = [literalParsers.get(e.name), e.args.at(-1)];
-  if (!read || text?.kind !== "literal" || typeof text.value !== "string") return undefined;
+  const [read, argument] = [literalParsers.get(e.name), e.args.at(-1)];
+  if (!read || argument?.kind !== "literal") return undefined;
   try {
-    read(text.value);
+    if (typeof argument.value === "string") read(argument.value);
+    else if (e.name === "timestamp" && typeof argument.value === "bigint") fromSeconds(argument.value);
     return undefined;
   } catch (error) {
-    if (error instanceof CelError) return { offset: text.offset, message: `invalid ${e.name} argument` };
+    if (error instanceof CelError) return { offset: argument.offset, message: `invalid ${e.name} argument` };
     throw error;
   }
 }

@@ -64,11 +64,19 @@ export interface CompiledExpression {
   readonly usedVariables: ReadonlySet<string>;
 }
 
+export interface CompileError {
+  readonly error: string;
+  /** The expression passed the type checker, but one of its constant parts cannot be evaluated, such as `int('a')`. */
+  readonly isInstantiationError?: boolean;
+}
+
 export interface Environment {
   readonly variables: Readonly<Record<string, Type>>;
   /** Resolves type names other than the built-in ones. */
   readonly types?: (name: string) => Type | undefined;
   readonly functions?: Functions;
+  /** Returns an error message if the expression may not have this type. */
+  readonly checkResultType?: (type: Type) => string | undefined;
   /** Whether cel.bind() is available. */
   readonly hasBind?: boolean;
   /**
@@ -101,12 +109,12 @@ const builtinTypes: Readonly<Record<string, Type>> = Object.fromEntries(
   ].map((t) => [t.name, t]),
 );
 
-const compileFailure = (source: string, issues: readonly Issue[]): { error: string } => ({
+const compileFailure = (source: string, issues: readonly Issue[]): CompileError => ({
   error: `compilation failed: ${formatIssues(source, issues)}`,
 });
 
 /** Parses, checks and compiles an expression, or returns all errors in upstream's format. */
-export function compileExpression(source: string, environment: Environment): CompiledExpression | { error: string } {
+export function compileExpression(source: string, environment: Environment): CompiledExpression | CompileError {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return compileFailure(source, parsed.issues);
   const functions = environment.gates?.has("CELIncludes") === false ? baseFunctions : environment.isNew ? latestFunctions : storedFunctions;
@@ -117,16 +125,18 @@ export function compileExpression(source: string, environment: Environment): Com
   };
   const result = check(parsed.expr, declarations);
   if ("issues" in result) return compileFailure(source, result.issues);
-  const invalidLiterals = environment.isNew
-    ? [...quotedFieldNameIssues(source), ...literalIssues(parsed.expr, result.checked)].sort((a, b) => a.offset - b.offset)
-    : [];
+  const invalidLiterals = environment.isNew ? [...quotedFieldNameIssues(source), ...literalIssues(parsed.expr, result.checked)] : [];
   if (invalidLiterals.length > 0) return compileFailure(source, invalidLiterals);
   const { checked } = result;
+  const type = checked.typeOf(parsed.expr);
+  const typeError = environment.checkResultType?.(type);
+  if (typeError) return { error: typeError };
   const usedVariables = new Set<string>();
   collectUsedVariables(parsed.expr, checked, usedVariables);
   const { program, constantErrors } = compile(checked);
-  if (environment.isNew && constantErrors[0]) return { error: `program instantiation failed: ${constantErrors[0].message}` };
-  return { program, type: checked.typeOf(parsed.expr), maxCost: estimateCost(checked).max, usedVariables };
+  if (environment.isNew && constantErrors[0])
+    return { error: `program instantiation failed: ${constantErrors[0].message}`, isInstantiationError: true };
+  return { program, type, maxCost: estimateCost(checked).max, usedVariables };
 }
 
 function collectUsedVariables(e: Expr, checked: CheckedAst, usedVariables: Set<string>): void {

@@ -255,6 +255,7 @@ class Compiler {
         },
       };
     const run = dispatch(
+      this.#checked.nameOf(e) ?? name,
       this.#checked.overloadsOf(e),
       args.map((arg) => arg.run),
     );
@@ -398,13 +399,21 @@ function matchesType(t: Type, v: Value): boolean {
     : given.kind === t.kind && (t.kind !== "opaque" || given.name === t.name);
 }
 
-function dispatch(overloads: readonly Overload[], args: readonly Evaluator[]): Evaluator {
+/** The operators and functions for which cel-go's error does not name the types of the arguments. */
+const WITHOUT_SIGNATURE = /^([^a-z]|(size|matches|contains|startsWith|endsWith)$)/;
+
+const overloadError = (name: string, args: readonly Value[]): CelError =>
+  WITHOUT_SIGNATURE.test(name)
+    ? noSuchOverload()
+    : new CelError(`no such overload: ${name}(${args.map((arg) => runtimeType(arg).name).join(", ")})`);
+
+function dispatch(name: string, overloads: readonly Overload[], args: readonly Evaluator[]): Evaluator {
   const single = overloads.length === 1 ? overloads[0] : undefined;
   return (frame) => {
     try {
       const values = args.map((arg) => arg(frame));
       const overload = single ?? overloads.find((o) => o.args.every((t, i) => matchesType(t, values[i]!)));
-      if (!overload || (single && !single.args.every((t, i) => matchesType(t, values[i]!)))) throw noSuchOverload();
+      if (!overload || (single && !single.args.every((t, i) => matchesType(t, values[i]!)))) throw overloadError(name, values);
       const result = overload.call(...values);
       frame.costTracker.charge(overload.cost.actual(values, result));
       return result;

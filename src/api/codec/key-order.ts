@@ -16,6 +16,8 @@ type Layout = ReadonlyMap<string, { readonly rank: number; readonly field?: Fiel
 const MAX_SORTED_DEPTH = 100;
 
 const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
+/** A `default`, `enum` value or `example` in a CRD. Upstream parses it into maps, whereas it keeps other raw JSON as it was sent. */
+const schemaValue = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSON";
 const typeMeta = [
   ["kind", { rank: -2 }],
   ["apiVersion", { rank: -1 }],
@@ -43,6 +45,7 @@ class Sorter {
   /** @param schema of the value or its elements; without one, every object is a map */
   value(value: unknown, schema: MessageSchema | undefined, isMap = !schema): unknown {
     if (schema?.json.startsWith("SCHEMA_OR")) schema = schemaProps;
+    else if (schema?.name === schemaValue) return this.value(value, undefined);
     if (!isComposite(value) || this.#depth > MAX_SORTED_DEPTH || (schema && !isMap && schema.json !== "OBJECT")) return value;
     this.#depth++;
     const sorted = Array.isArray(value)

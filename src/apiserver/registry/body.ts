@@ -102,7 +102,7 @@ export function decodeBody({ info, gates, context }: RequestScope, body: Body, e
   checkType(info, value, equivalentVersions);
   let decoded: ReturnType<typeof decodeJson>;
   try {
-    decoded = decodeJson(schemaForVersion(gates.version, info.schema), value, { preserveNulls: body.isApplyResult });
+    decoded = decodeJson(schemaForVersion(gates.version, info.schema), value, { skipPruning: body.isApplyResult });
   } catch (error) {
     if (error instanceof DecodeError) throw undecodable(info, error.message);
     throw error;

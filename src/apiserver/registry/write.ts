@@ -230,8 +230,11 @@ export async function update(
         return { keep: true };
       }
       delete next.metadata.resourceVersion;
+      const converted = await convertForStorage(resource, next);
+      // Conversion prunes a custom resource, which can undo the only change.
+      if (converted !== next && equalsStored(converted, current.object)) return { keep: true };
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
-      return { put: await convertForStorage(resource, next), txnPart, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
+      return { put: converted, txnPart, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
     })
     .catch(async (error: unknown) => {
       await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
@@ -275,6 +278,10 @@ async function objectToMigrate(resource: Resource, { key, object }: Entry, serve
   delete next.metadata.resourceVersion;
   return next;
 }
+
+/** Compares two objects, ignoring resourceVersion. */
+const equalsStored = (object: MutableObject, stored: KubeObject): boolean =>
+  deepEqual({ ...object, metadata: { ...object.metadata, resourceVersion: stored.metadata.resourceVersion } }, stored);
 
 const managedFieldsWithoutTimes = ({ metadata }: KubeObject): object[] | undefined =>
   metadata.managedFields?.map((entry) => ({ ...entry, time: undefined }));

@@ -169,6 +169,10 @@ function rules({ call, define, apply }: Client): void {
         "type(ip('::1')) == net.IP && type(cidr('::/0')) == net.CIDR",
         "[1, 2].indexOf(2) == 1",
         "sign(quantity('-1')) == -1",
+        "['1', '1.5k', '1e3', '99Ti'].all(q, quantity(q).isInteger()) && quantity('0m').add(2).sub(quantity('1')).asInteger() == 1",
+        "!['1000m', '1.0', '1.5Gi', '100Ti'].exists(q, quantity(q).isInteger()) && !quantity('500m').add(quantity('500m')).isInteger()",
+        "'abc'.findAll('b*') == ['', 'b', '']",
+        "'%.2f %.0f'.format([2.675, 9223372036854775808.0]) == '2.67 9,223,372,036,854,775,808'",
         "!isURL('https://a^b') && !isURL('https://a#b') && isURL('https://<a>') && url('/?a=1;b').getQuery().size() == 0",
       ),
     );
@@ -183,10 +187,27 @@ function rules({ call, define, apply }: Client): void {
     ["'%d'.format([self.namespace]) == ''", "decimal clause can only be used on integers, was given string"],
     ["int('a') == 1", "program instantiation failed: type conversion error"],
     ["self.namespace.find('(') == ''", "program instantiation failed: error parsing regexp"],
+    ["timestamp(253402300800) > timestamp(0)", "1:11: invalid timestamp argument"],
+    ["outer(inner)", "compilation failed: ERROR: <input>:1:6: undeclared reference to 'outer'"],
+    ["int('a')", "cel expression must evaluate to a bool"],
     ["1 in [dyn(1), 2]", "expected type 'dyn' but found 'int'"],
     ["jsonpatch.escapeKey('a') == 'a'", "undeclared reference to 'jsonpatch'"],
   ])("%s is rejected", async (rule, message) => {
     expect((await call("POST", CRDS, withRules("Wrong", rule))).message).toContain(message);
+  });
+
+  const ruled = (rule: string, schema: object = { ...integer, default: 1 }) => ({ ...schema, "x-kubernetes-validations": [{ rule }] });
+  const integers = { type: "array", maxItems: 2, items: integer };
+  test.each<[message: string, schema: object]>([
+    ["rule compile error: cel expression must evaluate to a bool", ruled("self")],
+    ["'no such overload: isSemver(int)'", ruled("isSemver(dyn(self))")],
+    ["'no such overload'", ruled("'a'.contains(dyn(self))")],
+    ["no '/'", ruled("cidr(string(self)).prefixLength() == 0")],
+    ["failed rule", ruled("self != [1, 1]", { ...integers, "x-kubernetes-list-type": "set", default: [1, 2] })],
+    ["default.[0]: Invalid value", { ...integers, default: ["a"] }],
+    [": .a in body must be of type", { type: "object", additionalProperties: integer, default: { a: "a" } }],
+  ])("a default is rejected with %s", async (message, schema) => {
+    expect((await call("POST", CRDS, definition("Wrong", [schema]))).message).toContain(message);
   });
 }
 
@@ -255,10 +276,12 @@ function decoding({ call }: Client): void {
 
 function customResources({ call, get, define, apply }: Client): void {
   const path = `/apis/${GROUP}/v1/plates`;
-  beforeAll(
-    () => define(definition("Plate", [objectOf({ b: string, a: integer, list: { type: "array", items: objectOf({ a: string }) } })])),
-    90_000,
-  );
+  const list = { type: "array", items: objectOf({ a: string }, { required: ["a"] }) };
+  const keyed = { ...list, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["a"] };
+  const bare = { type: "object", maxProperties: 1 };
+  const free = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
+  const root = objectOf({ spec: objectOf({ b: string, a: integer, list, keyed, bare, free }), status: bare });
+  beforeAll(() => define(definition("Plate", [{}], { root })), 90_000);
 
   test("need a kind and an apiVersion", async () => {
     const metadata = { name: "a" };
@@ -271,8 +294,47 @@ function customResources({ call, get, define, apply }: Client): void {
     [{ a: "1" }, 500, ".spec.a: expected numeric (int or float), got string"],
     [{ b: 1 }, 500, ".spec.b: expected string, got &value.valueUnstructured{Value:1}"],
     [{ b: null }, 422, 'spec.b in body must be of type string: "null"'],
+    [{ keyed: [{ a: null }] }, 422, 'spec.keyed[0].a in body must be of type string: "null"'],
+    [{ bare: { a: 1, b: 1 } }, 422, "spec.bare: Too many: 2"],
   ])("cannot be applied with %j", async (spec, code, message) => {
     expect(await apply("Plate", "a", "one", "v1", spec)).toMatchObject({ code, message: expect.stringContaining(message) });
+  });
+
+  test("are pruned after an apply has increased their generation", async () => {
+    for (const generation of [1, 2]) {
+      const { metadata, spec } = await apply("Plate", "a-pruned", "one", "v1", { bare: { a: 1 } });
+      expect([metadata.generation, spec]).toEqual([generation, { bare: {} }]);
+    }
+  });
+
+  test("are not written if pruning undoes the only change", async () => {
+    await apply("Plate", "a-status", "one", "v1", {});
+    const body = { apiVersion: `${GROUP}/v1`, kind: "Plate", status: { a: 1 } };
+    const applyStatus = async () => (await call("PATCH", `${path}/a-status/status?fieldManager=one`, body, types.apply)).metadata;
+    // Applies in different seconds do change the manager's time.
+    await until("an apply without a write", async () => {
+      const { resourceVersion } = await applyStatus();
+      return (await applyStatus()).resourceVersion === resourceVersion;
+    });
+  });
+
+  test("accept an applied null for an absent status, but not for another manager's empty object", async () => {
+    await apply("Plate", "a-null", "one", "v1", { bare: {} });
+    const body = { apiVersion: `${GROUP}/v1`, kind: "Plate", status: null };
+    const { code, status } = await call("PATCH", `${path}/a-null/status?fieldManager=one`, body, types.apply);
+    expect([code, status]).toEqual([200, undefined]);
+    expect((await apply("Plate", "a-null", "two", "v1", { bare: null })).code).toBe(409);
+  });
+
+  test("give an applier the unknown objects themselves, as well as their fields", async () => {
+    const { metadata } = await apply("Plate", "a-free", "one", "v1", { free: { a: { b: 1 } } });
+    expect(metadata.managedFields[0].fieldsV1).toEqual({ "f:spec": { "f:free": { "f:a": { ".": {}, "f:b": {} } } } });
+    expect((await apply("Plate", "a-free", "one", "v1", { free: { c: 1 } })).spec).toEqual({ free: { c: 1 } });
+  });
+
+  test("have sorted keys in the defaults of their CRD", async () => {
+    const { spec } = await call("POST", `${CRDS}?dryRun=All`, definition("Sorted", [{ ...free, default: { b: 1, a: 1 } }]));
+    expect(JSON.stringify(spec)).toContain('"default":{"a":1,"b":1}');
   });
 
   test("have sorted keys and Go's escapes, and a malformed parameter is ignored", async () => {
@@ -312,6 +374,30 @@ function responses({ call, get }: Client): void {
       type,
       expect.stringContaining(part),
     ]);
+  });
+
+  test("an HPA's table shows <nil> if a metric's status has another type of value than its target", async () => {
+    const path = "/apis/autoscaling/v2/namespaces/kube-public/horizontalpodautoscalers";
+    const metricsWith = (values: object) => [{ type: "External", external: { metric: { name: "a" }, ...values } }];
+    const spec = { scaleTargetRef, maxReplicas: 1, metrics: metricsWith({ target: { type: "Value", value: "2" } }) };
+    await call("POST", path, { metadata: { name: "table" }, spec });
+    await call(
+      "PATCH",
+      `${path}/table/status`,
+      { status: { currentMetrics: metricsWith({ current: { averageValue: "1" } }) } },
+      types.merge,
+    );
+    const table = await get(`${path}/table`, { accept: `${types.json};as=Table;g=meta.k8s.io;v=v1` });
+    expect(await table.json()).toMatchObject({ rows: [{ cells: expect.arrayContaining(["<nil>/2"]) }] });
+  });
+
+  test.each([2n ** 63n - 1n, -(2n ** 63n)].map(String))("the int64 %s stays in the range of int64", async (sent) => {
+    const name = `int${sent}`;
+    const spec = { ...podSpec, tolerations: [{ key: "a", effect: "NoExecute", tolerationSeconds: "SECONDS" }] };
+    await call("POST", `${CORE}/podtemplates`, JSON.stringify({ metadata: { name }, template: { spec } }).replace('"SECONDS"', sent));
+    const text = await (await get(`${CORE}/podtemplates/${name}`)).text();
+    const received = BigInt(/"tolerationSeconds":(-?\d+)/.exec(text)![1]!);
+    expect(Math.abs(Number(BigInt.asIntN(64, received) - BigInt(sent)))).toBeLessThanOrEqual(1024);
   });
 
   test("validation errors have upstream's wording", async () => {

@@ -46,6 +46,12 @@ const rejectedCreates: [message: string, path: string, body: object][] = [
     { spec: { volumeClaimTemplates: [claim], template: pod({ volumes: [{ name: "a", hostPath: { path: "/", type: "a" } }] }) } },
   ],
   ["a valid config key", collection("secrets"), { type: "constructor", data: { "?": "" } }],
+  ["at most 1024 characters", collection("events"), { eventTime: "2020-01-01T00:00:00.000000Z", message: "é".repeat(513) }],
+  ...["validations", "variables", "matchConditions"].map((field): [string, string, object] => [
+    `${field}.0..expression: Internal error: program instantiation failed`,
+    "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies",
+    { spec: { [field]: [{ expression: "bool('a')" }] } },
+  ]),
   [";a valid label must", "/api/v1/nodes", { spec: { taints: [{ value: "<".repeat(64) }] } }],
 ];
 
@@ -166,6 +172,11 @@ export function rareWrites(call: Call): void {
       status: { allocation: { devices: { results: [{ request: "a", driver: "a", pool: "a", device: "a", tolerations: [toleration] }] } } },
     });
     expect(await patch(`${path}/status`, allocated({}))).toMatchObject(allocated({ operator: "Equal" }));
+  });
+
+  test("a headless Service that omits its IP families in an update gets the default ones", async () => {
+    const path = await create(services, { spec: { clusterIP: "None", ipFamilyPolicy: "PreferDualStack", ipFamilies: ["IPv6"] } });
+    expect(await patch(path, { spec: { ipFamilies: null } })).toMatchObject({ spec: { ipFamilies: ["IPv4", "IPv6"] } });
   });
 
   test("a write to the status of a deleted Service fails on its UID", async () => {

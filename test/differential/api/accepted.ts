@@ -458,6 +458,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream fails, or finds equal values different.",
   },
   {
+    difference: "A custom resource keeps its `managedFields` if a write puts a list into a string field that has a `format`.",
+    reason: "Validation lets the list pass in both. Upstream then logs an error and discards the `managedFields` of all managers.",
+  },
+  {
     difference: "If a CRD has many rules of unbounded cost, other ones can be named as the four most expensive.",
     reason: "Each of them also has an error of its own.",
   },
@@ -465,15 +469,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     accepts: [wording(WITH_CEL, /xpression$|\.rule$/, /Syntax error/, /Syntax error/)],
     difference: "A syntax error in a CEL expression can be described in other words.",
     reason: "Upstream's come from the error recovery of its generated parser.",
-  },
-  {
-    accepts: [
-      error("Deployment", "", /^(200|422)/, /no corresponding type for autoscaling/),
-      error("Deployment", "spec.replicas", INVALID, /no corresponding type for autoscaling/),
-      wording("Deployment", "", /denied request|^absent$/, /no corresponding type for autoscaling/),
-    ],
-    difference: "A MutatingAdmissionPolicy's apply configuration works on a Scale.",
-    reason: "Upstream finds no schema for it.",
   },
   {
     accepts: [

@@ -131,7 +131,11 @@ function randomRule(schema: Schema, random: Random): object {
 
 /** @param odd how often a value ignores its schema */
 export function randomValue(schema: Schema, random: Random, odd = 0.03): Json {
-  if (random.chance(odd)) return random.pick(oddValues);
+  if (random.chance(odd)) {
+    const value = random.pick(oddValues);
+    // A list in a string field with a format makes upstream discard all managedFields. See the accepted differences.
+    return schema.type === "string" && schema.format && Array.isArray(value) ? {} : value;
+  }
   const { type, format, items, properties, additionalProperties, required } = schema;
   const values = additionalProperties && { b: additionalProperties, a: additionalProperties };
   if (items) return Array.from({ length: random.pick([0, 1, 1, 2, 2]) }, () => randomValue(items, random, odd));

@@ -108,12 +108,16 @@ function doubleOf(v: Value, verb: string): number {
   throw argumentTypeError(verb, runtimeType(v));
 }
 
+/** The exact decimal value of a double. Go rounds this value, whereas Intl would round the shortest text that identifies the double. */
+const exactDecimal = (value: number): bigint | `${number}` =>
+  Number.isInteger(value) ? BigInt(value) : (value.toFixed(100) as `${number}`);
+
 const fixed = (value: number, digits: number): string =>
-  value.toLocaleString("en-US", {
+  new Intl.NumberFormat("en-US", {
     minimumFractionDigits: digits,
     maximumFractionDigits: digits,
     roundingMode: "halfEven",
-  } as Intl.NumberFormatOptions);
+  } as Intl.NumberFormatOptions).format(exactDecimal(value));
 
 const SUPERSCRIPTS = "⁰¹²³⁴⁵⁶⁷⁸⁹";
 

@@ -25,12 +25,40 @@ const semverType = opaque("kubernetes.Semver");
 const formatType = opaque("kubernetes.NamedFormat");
 const NANO = 1_000_000_000n;
 
+/**
+ * How Go holds a quantity: as an int64 of whole units, an int64 of fractions such as thousandths, or an arbitrary-precision decimal.
+ * Only the first converts to an integer, so "1000m" and "1.5Gi" do not (k8s.io/apimachinery/pkg/api/resource, AsInt64).
+ */
+type Representation = "whole" | "fractional" | "big";
+
+const MAX_INT64_DIGITS = 18;
+
+/** @param text a valid quantity */
+function representationOf(text: string): Representation {
+  const [, whole = "", fraction = "", suffix = ""] = /^[+-]?0*(\d*)\.?(\d*)(.*)/.exec(text)!;
+  const digits = (whole.length || 1) + fraction.length;
+  // Go allows 11 digits before "Ki", and three fewer for each larger suffix.
+  if (suffix.endsWith("i")) return fraction === "" && digits <= 11 - 3 * "KMGTPE".indexOf(suffix[0]!) ? "whole" : "big";
+  const exponent = suffix.length > 1 ? Number(suffix.slice(1)) : 3 * ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"].indexOf(suffix) - 9;
+  const scale = exponent - fraction.length;
+  if (digits > MAX_INT64_DIGITS || scale < -9) return "big";
+  return scale < 0 ? "fractional" : "whole";
+}
+
+function representationOfSum(a: QuantityValue, b: QuantityValue): Representation {
+  if (a.representation === "big" || b.representation === "big") return "big";
+  if (b.quantity.nano === 0n) return a.representation;
+  return a.quantity.nano === 0n || a.representation === "whole" ? b.representation : "fractional";
+}
+
 class QuantityValue extends Opaque {
   readonly type = quantityType;
   readonly quantity: Quantity;
-  constructor(quantity: Quantity) {
+  readonly representation: Representation;
+  constructor(quantity: Quantity, representation: Representation) {
     super();
     this.quantity = quantity;
+    this.representation = representation;
   }
   equals(other: Opaque): boolean {
     return other instanceof QuantityValue && other.quantity.nano === this.quantity.nano;
@@ -39,20 +67,22 @@ class QuantityValue extends Opaque {
 
 export function toQuantity(text: string): QuantityValue {
   try {
-    return new QuantityValue(parseQuantity(text));
+    return new QuantityValue(parseQuantity(text), representationOf(text));
   } catch (e) {
     throw new CelError((e as Error).message);
   }
 }
 
-function integerOf({ quantity: { nano } }: QuantityValue): bigint {
-  if (nano % NANO !== 0n || nano / NANO >= 2n ** 63n) throw new CelError("cannot convert value to integer");
+function integerOf({ quantity: { nano }, representation }: QuantityValue): bigint {
+  if (representation !== "whole" || nano / NANO >= 2n ** 63n) throw new CelError("cannot convert value to integer");
   return int(nano / NANO);
 }
 
 const order = (a: bigint, b: bigint): bigint => (a < b ? -1n : a > b ? 1n : 0n);
 const comparison = (a: QuantityValue, b: QuantityValue) => order(a.quantity.nano, b.quantity.nano);
-const plus = (a: QuantityValue, nano: bigint) => new QuantityValue({ ...a.quantity, nano: a.quantity.nano + nano });
+const plus = (a: QuantityValue, b: QuantityValue, sign = 1n) =>
+  new QuantityValue({ ...a.quantity, nano: a.quantity.nano + sign * b.quantity.nano }, representationOfSum(a, b));
+const plusInteger = (a: QuantityValue, b: bigint) => plus(a, new QuantityValue({ ...a.quantity, nano: b * NANO }, "whole"));
 
 const succeeds =
   (convert: (...args: never[]) => unknown) =>
@@ -206,16 +236,12 @@ export const kubernetes: Functions = merge(
     asInteger: [memberOverload("quantity_get_int", [quantityType], intType, integerOf)],
     isInteger: [memberOverload("quantity_is_integer", [quantityType], boolType, succeeds(integerOf))],
     add: [
-      memberOverload("quantity_add", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) =>
-        plus(a, b.quantity.nano),
-      ),
-      memberOverload("quantity_add_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plus(a, b * NANO)),
+      memberOverload("quantity_add", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) => plus(a, b)),
+      memberOverload("quantity_add_int", [quantityType, intType], quantityType, plusInteger),
     ],
     sub: [
-      memberOverload("quantity_sub", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) =>
-        plus(a, -b.quantity.nano),
-      ),
-      memberOverload("quantity_sub_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plus(a, -b * NANO)),
+      memberOverload("quantity_sub", [quantityType, quantityType], quantityType, (a: QuantityValue, b: QuantityValue) => plus(a, b, -1n)),
+      memberOverload("quantity_sub_int", [quantityType, intType], quantityType, (a: QuantityValue, b: bigint) => plusInteger(a, -b)),
     ],
   },
   {

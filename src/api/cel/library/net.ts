@@ -71,7 +71,7 @@ function toCidr(text: string): Cidr {
   const address = parseAddress(ip);
   const why = "network address parse error during conversion from string";
   if (!address || bits === "" || Number(bits) > addressBits(address.family))
-    throw new CelError(`${why}: ${why}: netip.ParsePrefix(${JSON.stringify(text)}): no valid prefix`);
+    throw new CelError(`${why}: ${why}: netip.ParsePrefix(${JSON.stringify(text)}): ${text.includes("/") ? "no valid prefix" : "no '/'"}`);
   if (isMapped(address)) throw new CelError(`${why}: IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
   return new Cidr(address, Number(bits));
 }

@@ -255,6 +255,11 @@ export const standard: Functions = {
 function findAll(text: string, pattern: string, max: bigint): string[] {
   const matcher = compileRegex(pattern).matcher(text);
   const found: string[] = [];
-  while ((max < 0n || BigInt(found.length) < max) && matcher.find()) found.push(matcher.group() ?? "");
+  let previousEnd = -1;
+  while ((max < 0n || BigInt(found.length) < max) && matcher.find()) {
+    // Go ignores an empty match that directly follows another match.
+    if (matcher.end() > previousEnd) found.push(matcher.group() ?? "");
+    previousEnd = matcher.end();
+  }
   return found;
 }

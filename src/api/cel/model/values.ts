@@ -252,10 +252,11 @@ function equalLists(a: List, b: List): boolean {
   if (a.items.length !== b.items.length) return false;
   const keyOf = a.keyOf ?? b.keyOf;
   if (!keyOf) return a.items.every((v, i) => equal(v, b.items[i]!));
-  const others = new Map(b.items.map((v) => [keyOf(v), v]));
-  return a.items.every((v) => {
+  const others = new Map(a.items.map((v) => [keyOf(v), v]));
+  // As upstream, look up the right operand's elements in the left one. The direction matters if a list has duplicates.
+  return b.items.every((v) => {
     const other = others.get(keyOf(v));
-    return other !== undefined && equal(v, other);
+    return other !== undefined && equal(other, v);
   });
 }
 

@@ -4,6 +4,7 @@ import { jsonPatch } from "../../../api/cel/library/strings.ts";
 import {
   CelError,
   type CompiledExpression,
+  type CompileError,
   CostExceeded,
   CostTracker,
   compileExpression,
@@ -20,6 +21,7 @@ import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { aggregateMessages } from "../../../api/status.ts";
+import type { Errors } from "../../../api/validation/errors.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
 
@@ -122,15 +124,13 @@ export interface CompileOptions {
 
 export interface Expression {
   readonly source: string;
-  readonly compiled: CompiledExpression | { readonly error: string };
+  readonly compiled: CompiledExpression | CompileError;
 }
 
-/** @param result the required result type, or "" for any */
-export function compile(
-  source: string,
-  result: "" | "bool" | "string" | "string or null" | "Object" | "list(JSONPatch)",
-  scope: CompileOptions = {},
-): Expression {
+/** The required type of an expression, or "" for any. */
+type ResultType = "" | "bool" | "string" | "string or null" | "Object" | "list(JSONPatch)";
+
+export function compile(source: string, result: ResultType, scope: CompileOptions = {}): Expression {
   const variables = {
     ...commonVariables,
     ...(!scope.withoutAuthorizer && authorizer),
@@ -141,16 +141,27 @@ export function compile(
   const compiled = compileExpression(source, {
     variables,
     functions: authorizerFunctions,
+    checkResultType: (type) => resultTypeError(result, type),
     isNew: scope.isNew,
     gates: scope.gates,
     ...(scope.hasPatchTypes && patchEnvironment),
   });
-  if ("error" in compiled) return { source, compiled };
-  const name = compiled.type.kind === "null" ? "null_type" : types.formatType(compiled.type);
+  return { source, compiled };
+}
+
+function resultTypeError(result: ResultType, type: types.Type): string | undefined {
+  const name = type.kind === "null" ? "null_type" : types.formatType(type);
   const fits = result === "" || result === name || (result === "string or null" && ["string", "null_type"].includes(name));
-  if (fits) return { source, compiled };
+  if (fits) return undefined;
   const wanted = result === "string or null" ? "one of [string null_type]" : result;
-  return { source, compiled: { error: `must evaluate to ${wanted} but got ${name}` } };
+  return `must evaluate to ${wanted} but got ${name}`;
+}
+
+/** Adds a validation error for the field if its expression did not compile. */
+export function reportCompileError({ source, compiled }: Expression, field: string, errors: Errors): void {
+  if (!("error" in compiled)) return;
+  if (compiled.isInstantiationError) errors.internal(field, compiled.error);
+  else errors.invalid(field, source, compiled.error);
 }
 
 /** Returns the CEL variables for one admission request. Each value is computed on first use. */

@@ -18,7 +18,7 @@ import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { Buffer } from "../../../platform/buffer.ts";
-import { type CompileOptions, compile } from "../model/expressions.ts";
+import { type CompileOptions, compile, reportCompileError } from "../model/expressions.ts";
 import { checkConditions, checkRule } from "../webhooks/check.ts";
 import { compileMutation, compileVariables, type PolicySpec } from "./policy.ts";
 
@@ -41,15 +41,14 @@ function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Erro
   }
   const conditionsUnchanged = old && deepEqual(old.paramKind, paramKind) && deepEqual(old.matchConditions, spec.matchConditions);
   if (!conditionsUnchanged) checkConditions(matchConditions, errors, "spec.matchConditions", paramKind !== undefined);
-  const { scope, variables } = compileVariables(spec, { gates: errors.gates });
+  const { scope, variables } = compileVariables(spec, { gates: errors.gates, isNew: !deepEqual(spec.variables, old?.variables) });
   for (const [i, { name, expression }] of (spec.variables ?? []).entries()) {
     const at = `spec.variables[${i}]`;
     if (!name?.trim()) errors.required(`${at}.name`, "name is not specified");
     else if (!IDENTIFIER.test(name) || RESERVED.split(" ").includes(name))
       errors.invalid(`${at}.name`, name, "must be a valid CEL identifier");
-    const { compiled } = variables[i]!;
     if (!expression?.trim()) errors.required(`${at}.expression`, "expression is not specified");
-    else if ("error" in compiled) errors.invalid(`${at}.expression`, expression, compiled.error);
+    else reportCompileError(variables[i]!, `${at}.expression`, errors);
   }
   return scope;
 }
@@ -91,7 +90,7 @@ export function checkMutatingPolicy(
 ): readonly FieldError[] {
   const errors = new Errors(gates);
   const { mutations = [], reinvocationPolicy } = spec;
-  const scope = checkCommon(spec, old?.spec, errors, true);
+  const scope = { ...checkCommon(spec, old?.spec, errors, true), isNew: !deepEqual(mutations, old?.spec.mutations) };
   if (mutations.length === 0) errors.required("spec.mutations", "mutations must contain at least one item");
   for (const [i, mutation] of mutations.entries()) checkMutation(mutation, scope, errors, `spec.mutations[${i}]`);
   if (!reinvocationPolicy) errors.required("spec.reinvocationPolicy");
@@ -107,10 +106,10 @@ function checkMutation(mutation: Mutation, scope: CompileOptions, errors: Errors
   if (!known.includes(patchType)) return void errors.notSupported(`${at}.patchType`, patchType, known);
   const [patchField, other] =
     patchType === "JSONPatch" ? (["jsonPatch", "applyConfiguration"] as const) : (["applyConfiguration", "jsonPatch"] as const);
-  const { source, compiled } = compileMutation(mutation, scope);
+  const expression = compileMutation(mutation, scope);
   if (!mutation[patchField]) errors.required(`${at}.${patchField}`, `must be specified when patchType is ${patchType}`);
-  else if (!source) errors.required(`${at}.${patchField}.expression`);
-  else if ("error" in compiled) errors.invalid(`${at}.${patchField}.expression`, source, compiled.error);
+  else if (!expression.source) errors.required(`${at}.${patchField}.expression`);
+  else reportCompileError(expression, `${at}.${patchField}.expression`, errors);
   if (mutation[other]) errors.invalid(`${at}.${other}`, `{${other}}`, `must not be specified when patchType is ${patchType}`);
 }
 
@@ -122,8 +121,7 @@ function checkMutable({ resourceRules = [] }: MatchResources, errors: Errors, at
 }
 
 function checkExpression(source: string, result: Parameters<typeof compile>[1], scope: CompileOptions, errors: Errors, at: string): void {
-  const { compiled } = compile(source, result, { ...scope, isNew: true });
-  if ("error" in compiled) errors.invalid(at, source, compiled.error);
+  reportCompileError(compile(source, result, { ...scope, isNew: true }), at, errors);
 }
 
 function checkValidation(validation: Validation, scope: CompileOptions, errors: Errors, at: string): void {

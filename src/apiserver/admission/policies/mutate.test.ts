@@ -84,6 +84,15 @@ test("a configuration is merged into the object by the keys of its lists, and ge
   ]);
 });
 
+test("an apply configuration fails on a Scale", async () => {
+  const path = "/api/v1/namespaces/default/replicationcontrollers";
+  const template = { metadata: { labels: { a: "a" } }, spec: { containers: [{ name: "c", image: "i" }] } };
+  await store(path, "a", { spec: { template } });
+  await policy({ matchConstraints: { resourceRules: [rule("*/scale")] }, mutations: [apply("Object{spec: Object.spec{replicas: 2}}")] });
+  const { body } = await s.call("PATCH", `${path}/a/scale`, {}, "application/merge-patch+json");
+  expect(body.message).toContain("no corresponding type for autoscaling/v1, Kind=Scale");
+});
+
 test("a JSON patch changes what an apply configuration cannot, unless its test fails", async () => {
   await policy({
     mutations: [

@@ -70,6 +70,8 @@ const unknownIn = ({ schema }: Kind, value: unknown) => decodeJson(schema, value
 /** Merges an Object{…} into an object, as server-side apply does. */
 export function mergeApplyConfiguration(kind: Kind, object: object, value: Value): unknown {
   const config = toJson(value, "Object");
+  // Upstream looks for the schema in the OpenAPI document of the kind's group and version, and that of autoscaling/v1 has no Scale.
+  if (kind.group === "autoscaling" && kind.kind === "Scale") throw conversionError("no corresponding type for autoscaling/v1, Kind=Scale");
   try {
     const [unknown] = unknownIn(kind, config);
     if (unknown) throw conversionError(`.${/"(.*)"/.exec(unknown)?.[1]}: field not declared in schema`);

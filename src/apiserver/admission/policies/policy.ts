@@ -41,7 +41,7 @@ export function policyOf(policy: PolicyObject): Policy {
 /** Compiles a policy's spec.variables in order. Each variable can refer only to the variables declared before it. */
 export function compileVariables(
   spec: PolicySpec,
-  baseScope: Pick<CompileOptions, "object" | "params" | "gates"> = {},
+  baseScope: Pick<CompileOptions, "object" | "params" | "gates" | "isNew"> = {},
 ): {
   scope: CompileOptions;
   variables: readonly Expression[];

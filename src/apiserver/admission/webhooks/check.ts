@@ -8,7 +8,7 @@ import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { checkService, checkUrl } from "../../webhooks/address.ts";
-import { compile } from "../model/expressions.ts";
+import { compile, reportCompileError } from "../model/expressions.ts";
 
 type Webhook = ValidatingWebhook & Pick<MutatingWebhook, "reinvocationPolicy">;
 
@@ -163,9 +163,8 @@ export function checkConditions(conditions: readonly MatchCondition[], errors: E
   const names = new Set<string>();
   for (const [i, { name, expression = "" }] of conditions.entries()) {
     const source = expression.trim();
-    const compiled = source && compile(source, "bool", { hasParams, isNew: true, gates: errors.gates }).compiled;
-    if (!compiled) errors.required(`${at}[${i}].expression`);
-    else if ("error" in compiled) errors.invalid(`${at}[${i}].expression`, source, compiled.error);
+    if (!source) errors.required(`${at}[${i}].expression`);
+    else reportCompileError(compile(source, "bool", { hasParams, isNew: true, gates: errors.gates }), `${at}[${i}].expression`, errors);
     if (!name) errors.required(`${at}[${i}].name`);
     else errors.invalidEach(`${at}[${i}].name`, name, qualifiedName(name));
     if (name && names.has(name)) errors.duplicate(`${at}[${i}].name`, name);

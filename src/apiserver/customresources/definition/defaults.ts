@@ -43,7 +43,10 @@ function check(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnprun
 function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean): void {
   const valueErrors = new Errors(errors.gates);
   checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, valueErrors, "");
-  if (valueErrors.list.length === 0) checkSchema(value, schema, valueErrors);
+  const hasValidMetadata = valueErrors.list.length === 0;
+  if (hasValidMetadata) checkSchema(value, schema, valueErrors);
+  // In schema errors, upstream puts a dot even before a list index: "default.[0]".
+  const indexSeparator = hasValidMetadata && valueErrors.list.length > 0 ? "." : "";
   if (valueErrors.list.length === 0) {
     const rules = compileRules(schema, isResource);
     const asUpdate = checkRules(value, rules, value).errors;
@@ -51,6 +54,10 @@ function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: st
   }
   for (const { reason, field, message } of valueErrors.list) {
     const path = field.replace(/^\./, "");
-    errors.list.push({ reason, field: path === "" || path === "<nil>" ? at : `${at}${path.startsWith("[") ? "" : "."}${path}`, message });
+    errors.list.push({
+      reason,
+      field: path === "" || path === "<nil>" ? at : `${at}${path.startsWith("[") ? indexSeparator : "."}${path}`,
+      message,
+    });
   }
 }

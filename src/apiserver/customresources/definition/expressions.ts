@@ -4,6 +4,7 @@ import { compileExpression, escapeName, type Schema, typeOfSchema, types, withTy
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
+import { checkRuleType } from "../schema/rules.ts";
 
 /** The cost limits per expression and per schema. */
 const RULE_LIMIT = 10_000_000;
@@ -148,24 +149,23 @@ export class CelSchemaContext {
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
     const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates };
-    const compiled = compileExpression(rule.rule, environment);
-    let error = "error" in compiled ? compiled.error : undefined;
-    if (!("error" in compiled) && compiled.type.kind !== "bool") error = "cel expression must evaluate to a bool";
+    const compiled = compileExpression(rule.rule, { ...environment, checkResultType: checkRuleType });
     const charge = (name: string, what: string, cost: number) => {
       if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, costExceededMessage(`estimated ${what} cost`, cost, RULE_LIMIT));
       this.#total.add(`${at}.${name}`, cost);
     };
-    charge("rule", "rule", "error" in compiled || error ? 0 : Math.min(compiled.maxCost * cardinality, MAX_COST));
-    if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
+    charge("rule", "rule", "error" in compiled ? 0 : Math.min(compiled.maxCost * cardinality, MAX_COST));
+    if ("error" in compiled) errors.invalid(`${at}.rule`, asGo(rule), compiled.error);
     else if (rule.messageExpression) {
-      const message = compileExpression(rule.messageExpression, environment);
+      const message = compileExpression(rule.messageExpression, {
+        ...environment,
+        checkResultType: ({ kind }) => (kind === "string" ? undefined : "must evaluate to a string"),
+      });
       if ("error" in message)
         errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression ${message.error.replace(/^program /, "")}`);
-      else if (message.type.kind !== "string")
-        errors.invalid(`${at}.messageExpression`, asGo(rule), "messageExpression must evaluate to a string");
       else charge("messageExpression", "messageExpression", message.maxCost);
     }
-    if (!error && !("error" in compiled) && compiled.usedVariables.has("oldSelf")) {
+    if (!("error" in compiled) && compiled.usedVariables.has("oldSelf")) {
       if (uncorrelatablePath !== undefined)
         errors.invalid(
           `${at}.rule`,

@@ -15,7 +15,7 @@ import {
 } from "../../../api/rules/calico-groups.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { Strategy } from "../../registry/registry.ts";
-import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
+import { dropNulls, fillDefaults, type Json, prune, prunedForStorage } from "../schema/fields.ts";
 
 /** Returns the API group under which a CRD's objects are stored. */
 export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>
@@ -73,7 +73,10 @@ export function sharedStorageStrategy(definition: CustomResourceDefinition, sche
     return deepEqual(object, stored) ? stored : deepFreeze(object);
   };
   return {
-    versions: { convertLocally, toStorage: (object) => convertToCalicoGroup(storageGroupOf(definition), object) as MutableObject },
+    versions: {
+      convertLocally,
+      toStorage: (object) => convertToCalicoGroup(storageGroupOf(definition), prunedForStorage(object, schema)) as MutableObject,
+    },
     prepareCreate: prepare,
     prepareUpdate: prepare,
   };

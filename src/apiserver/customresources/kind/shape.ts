@@ -51,14 +51,16 @@ function decode(
   value: unknown,
   schema: JSONSchemaProps | undefined,
   hasEmbeddedResources: boolean,
-  { duplicates = [], preserveNulls }: DecodeOptions,
+  { duplicates = [], skipPruning }: DecodeOptions,
 ): Decoded {
   const object = copy(value) as Object;
   rejectUnsafeIntegers(object, schema, "");
   const unknownFields = [...decodeMeta(object, "")];
   if (schema) {
-    unknownFields.push(...prune(object, schema).map(unknownField));
-    if (!preserveNulls) dropNulls(object, schema);
+    if (!skipPruning) {
+      unknownFields.push(...prune(object, schema).map(unknownField));
+      dropNulls(object, schema);
+    }
     if (hasEmbeddedResources) unknownFields.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
   }
   return { object, unknownFields, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
@@ -118,6 +120,7 @@ function structOf(schema: JSONSchemaProps, isResource: boolean, parentPreservesU
   const unknown = preservesUnknown || !(schema.properties || isResource) ? untyped : undefined;
   return {
     kind: "struct",
+    isUndeclared: (name) => !fields.has(name) && !Object.hasOwn(schema.properties ?? {}, name),
     field(name) {
       if (!fields.has(name)) {
         const known = schema.properties && Object.hasOwn(schema.properties, name) ? schema.properties[name] : undefined;

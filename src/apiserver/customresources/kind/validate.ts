@@ -50,8 +50,7 @@ export function validateCustomResource(
   const schemaToCheck = schema && passesFastValidation(value, schema, errors.gates) ? undefined : schema;
   if (schemaToCheck && subresource === "status") {
     const { status } = schemaToCheck.properties ?? {};
-    if (status && value.status !== undefined)
-      checkSchema(value.status, status, errors, before?.status === undefined ? undefined : { value: before.status }, "status");
+    if (status && value.status !== undefined) checkSchema(value.status, status, errors, { value: before?.status ?? null }, "status");
   } else if (schemaToCheck) checkSchema(value, schemaToCheck, errors, before && { value: before });
   if (scale) checkScale(scale, object, errors, subresource);
   if (schemaToCheck && subresource !== "status" && !(before && fails(checkEmbedded, before, schemaToCheck)))

@@ -4,7 +4,7 @@ import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen
 import type { KubeObject } from "../../../api/object.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { VersionConverter } from "../../registry/versions.ts";
-import { dropNulls, fillDefaults, isNormalized, type Json, prune } from "../schema/fields.ts";
+import { dropNulls, fillDefaults, isNormalized, type Json, prune, prunedForStorage } from "../schema/fields.ts";
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
@@ -33,7 +33,7 @@ export function createVersionConverter(definition: CustomResourceDefinition, ver
   if (spec.conversion?.strategy !== "Webhook")
     return {
       convertLocally: (stored) => frozen(stored.apiVersion === served ? normalize(stored) : toVersion(normalize(stored), served), stored),
-      toStorage: (object) => (served === storage ? object : toVersion(object, storage)),
+      toStorage: (object) => (served === storage ? prunedForStorage(object, schemas.get(storage)) : toVersion(object, storage)),
     };
   const converter = new Converter(definition, sendReview);
   return {
@@ -48,7 +48,7 @@ export function createVersionConverter(definition: CustomResourceDefinition, ver
       return object;
     },
     async toStorage(object) {
-      if (served === storage) return object;
+      if (served === storage) return prunedForStorage(object, schemas.get(storage));
       const [converted] = await converter.convert([object], storage);
       return toVersion(converted!, storage);
     },

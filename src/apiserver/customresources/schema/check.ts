@@ -116,7 +116,7 @@ class Checker {
     const isFormat = format !== undefined && actual !== "string" && actual !== "array" && value !== null;
     const given = isFormat ? (numberFormats[actual] ?? "") : actual;
     const message = `${path} in body must be of type ${isFormat ? format : types.join(",")}: ${JSON.stringify(given)}`;
-    result.add(path, message, (errors, at) => errors.typeInvalid(at, given, message.replace(/^\./, "")));
+    result.add(path, message, (errors, at) => errors.typeInvalid(at, given, message));
   }
 
   #checkEnum(value: Json, { enum: allowed }: JSONSchemaProps, path: string, result: Result): void {
@@ -132,7 +132,7 @@ class Checker {
 
   #checkString(value: string, schema: JSONSchemaProps, path: string, result: Result): void {
     const { maxLength, minLength, pattern } = schema;
-    const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
+    const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message));
     result.matches++;
     const length = runeCount(value);
     if (maxLength !== undefined && length > maxLength)
@@ -147,13 +147,13 @@ class Checker {
     result.matches++;
     if (!hasFormat(value, format)) {
       const message = `${path} in body must be of type ${format}: ${JSON.stringify(value)}`;
-      result.add(path, message, (errors, at) => errors.typeInvalid(at, value, message.replace(/^\./, "")));
+      result.add(path, message, (errors, at) => errors.typeInvalid(at, value, message));
     }
   }
 
   #checkNumber(value: number, schema: JSONSchemaProps, path: string, result: Result): void {
     const { multipleOf, maximum, exclusiveMaximum, minimum, exclusiveMinimum } = schema;
-    const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
+    const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message));
     result.matches++;
     const format = enforcedFormat(schema, this.#gates);
     // A bound that does not fit the format makes every value invalid.
@@ -177,7 +177,7 @@ class Checker {
   #tooFew(size: number, min: number, what: "items" | "properties", path: string, result: Result): void {
     const message = `${path} in body should have at least ${min} ${what}`;
     result.add(path, message, (errors, at) =>
-      this.#gates.has("CRDTooShortErrors") ? errors.tooFew(at, size, min) : errors.invalid(at, size, message.replace(/^\./, "")),
+      this.#gates.has("CRDTooShortErrors") ? errors.tooFew(at, size, min) : errors.invalid(at, size, message),
     );
   }
 

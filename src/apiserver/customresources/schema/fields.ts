@@ -28,6 +28,15 @@ export function prune(object: Json, schema: JSONSchemaProps | undefined): string
   return removed.sort();
 }
 
+/** Prunes an object for storage, without mutating it. The result of a server-side apply keeps unknown fields and nulls until then. */
+export function prunedForStorage<T extends object>(object: T, schema: JSONSchemaProps | undefined): T {
+  if (!schema || isNormalized(object as Json, schema)) return object;
+  const pruned = copy<unknown>(object);
+  prune(pruned as Json, schema);
+  dropNulls(pruned as Json, schema);
+  return pruned as T;
+}
+
 /** @param isInPreservingList whether an enclosing list preserves unknown fields */
 function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: string, removed: string[], isInPreservingList = false): void {
   const preservesUnknown = isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;

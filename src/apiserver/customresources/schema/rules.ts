@@ -60,10 +60,13 @@ export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false
   return { schema, nodeRules, properties, isRoot, ...(items && { items }), ...(values && { values }) };
 }
 
+export const checkRuleType = ({ kind }: types.Type): string | undefined =>
+  kind === "bool" ? undefined : "cel expression must evaluate to a bool";
+
 export function compileRule(rule: ValidationRule, self: types.Type): Rule {
   const variables = { self, oldSelf: rule.optionalOldSelf ? types.optional(self) : self };
   const started = performance.now();
-  const compiled = compileExpression(rule.rule, { variables });
+  const compiled = compileExpression(rule.rule, { variables, checkResultType: checkRuleType });
   const message = rule.messageExpression ? compileExpression(rule.messageExpression, { variables }) : undefined;
   celMetrics.compilation.observe(secondsSince(started));
   return { rule, compiled, ...(message && !("error" in message) && { message }) };
