@@ -280,7 +280,8 @@ function customResources({ call, get, define, apply }: Client): void {
   const keyed = { ...list, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["a"] };
   const bare = { type: "object", maxProperties: 1 };
   const free = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
-  const root = objectOf({ spec: objectOf({ b: string, a: integer, list, keyed, bare, free }), status: bare });
+  const embedded = { type: "object", additionalProperties: { ...free, "x-kubernetes-embedded-resource": true } };
+  const root = objectOf({ spec: objectOf({ b: string, a: integer, list, keyed, bare, free, embedded }), status: bare });
   beforeAll(() => define(definition("Plate", [{}], { root })), 90_000);
 
   test("need a kind and an apiVersion", async () => {
@@ -324,6 +325,11 @@ function customResources({ call, get, define, apply }: Client): void {
     const { code, status } = await call("PATCH", `${path}/a-null/status?fieldManager=one`, body, types.apply);
     expect([code, status]).toEqual([200, undefined]);
     expect((await apply("Plate", "a-null", "two", "v1", { bare: null })).code).toBe(409);
+  });
+
+  test("have map keys in brackets in the path of an embedded resource's unknown metadata", async () => {
+    const body = { apiVersion: `${GROUP}/v1`, kind: "Plate", spec: { embedded: { a: { metadata: { b: 1 } } } } };
+    expect((await call("POST", `${path}?fieldValidation=Strict`, body)).message).toContain('unknown field "spec.embedded[a].metadata.b"');
   });
 
   test("give an applier the unknown objects themselves, as well as their fields", async () => {

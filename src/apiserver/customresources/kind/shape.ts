@@ -99,9 +99,8 @@ function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: st
   if (Array.isArray(value)) return value.flatMap((item, i) => decodeEmbedded(item, itemsOf(schema), `${at}[${i}]`));
   if (!isObject(value)) return [];
   const own = schema["x-kubernetes-embedded-resource"] ? decodeMeta(value, `${at}.`) : [];
-  const below = Object.entries(value).flatMap(([name, field]) =>
-    decodeEmbedded(field, fieldSchemaOf(schema, name), at === "" ? name : `${at}.${name}`),
-  );
+  const pathOf = (name: string): string => (schema.additionalProperties ? `${at}[${name}]` : at === "" ? name : `${at}.${name}`);
+  const below = Object.entries(value).flatMap(([name, field]) => decodeEmbedded(field, fieldSchemaOf(schema, name), pathOf(name)));
   return [...own, ...below];
 }
 
