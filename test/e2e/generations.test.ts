@@ -58,6 +58,11 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
   );
 
   describe.skipIf(lacks(exhaustive))("failing in every way,", () => {
+    scenario("the first machine leaves, and returns as a worker", ["control-plane"], async (s, one, [two]) => {
+      await s.step("leave", (step) => leave(step, one, "--purge"));
+      await s.step("return", (step) => join(step, two, one.machine, "worker", false));
+    });
+
     scenario(
       "survivors with a quorum stop too, and can leave and return with their volumes",
       ["control-plane", "control-plane", "worker"],

@@ -129,6 +129,7 @@ export async function startControlPlane(
       port: Number(new URL(api.address!).port),
       endpoint: ips[0] ?? address,
       ca: pki.caBundle,
+      apiCertificate: () => pki.readLeaf("apiserver").cert,
       api: transport("system:kubun", ADMIN_GROUP),
       client,
       store,

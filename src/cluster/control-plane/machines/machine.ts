@@ -17,6 +17,7 @@ import type { Store } from "../../../store/mod.ts";
 import { DNS_SERVICE_NAME, type DnsEndpoint } from "../../model/dns-slice.ts";
 import type { Problem } from "../../model/problems.ts";
 import type { MemberStatus } from "../../processes/status-socket.ts";
+import { fetchSettings, publishApiNames } from "../../tokens/published.ts";
 import { SLICE_SELECTOR } from "./dns-slices.ts";
 import type { Fence } from "./fence.ts";
 import { memberProblems, versionProblems } from "./member-status.ts";
@@ -43,6 +44,8 @@ export interface MachineOptions extends StoreMemberOptions {
   endpoint: string;
   /** PEM of the cluster's CA certificate. */
   ca: string;
+  /** Returns the PEM of the API server's current certificate. */
+  apiCertificate(): string;
   /** The API, with administrator credentials. */
   api: ApiTransport;
   client: StoreClient;
@@ -182,8 +185,15 @@ export class ControlPlaneMachine implements Component {
       record: this.#record(),
       isMember,
       onListed: (records) => this.#savePeers(records),
+      onMachineLeft: (records) => this.#releaseFirstMachineNames(records),
     });
     await this.#recordReconciler.start();
+  }
+
+  /** Nodes may not use the SANs that the first machine has published. Once it has left, replaces them so that it can join as a worker. */
+  async #releaseFirstMachineNames(records: MachineRecords): Promise<void> {
+    const { api, apiCertificate } = this.#options;
+    if (!records.has((await fetchSettings(api)).firstNode)) await publishApiNames(api, apiCertificate());
   }
 
   /** Saves the peers for use without a quorum, and by commands while this machine is stopped. */

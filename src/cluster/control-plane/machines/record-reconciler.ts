@@ -22,6 +22,8 @@ export interface RecordReconcilerOptions {
   isMember(name: string): boolean;
   /** Called with all records during each sync, once this machine's own record is published. */
   onListed(records: MachineRecords): void;
+  /** Called with the remaining records after a machine has left. If it fails, the next sync calls it again. */
+  onMachineLeft(records: MachineRecords): Promise<void>;
 }
 
 export class RecordReconciler {
@@ -29,6 +31,8 @@ export class RecordReconciler {
   readonly #records: Informer<core.ConfigMap>;
   readonly #slices: Informer<discovery.EndpointSlice>;
   #record: MachineRecord;
+  /** The machines that had a record at the previous sync. */
+  #machineNames: readonly string[] = [];
   #timer: ReturnType<typeof setInterval> | undefined;
   #isSyncing = false;
   #failure: string | undefined;
@@ -97,6 +101,8 @@ export class RecordReconciler {
       records.delete(former);
     }
     this.#options.onListed(records);
+    if (this.#machineNames.some((machine) => !records.has(machine))) await this.#options.onMachineLeft(records);
+    this.#machineNames = [...records.keys()];
     await syncDnsSlices(api, records, this.#slices.lister.list());
   }
 }
