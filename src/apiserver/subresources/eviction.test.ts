@@ -62,6 +62,11 @@ test("an evicted pod gets the DisruptionTarget condition", async () => {
   const conditions = async () => (await s.call("GET", `${pods}/p`)).body.status.conditions.map((c: { type: string }) => c.type);
   expect(await evict({ preconditions: { uid: "another" } })).toBe(409);
   expect(await evict({ dryRun: ["All"] })).toBe(201);
+  const otherDryRun = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name: "p" }, deleteOptions: { dryRun: ["a"] } };
+  expect((await s.call("POST", `${pods}/p/eviction?dryRun=All`, otherDryRun)).body).toMatchObject({
+    code: 500,
+    message: "Non-matching dry-run options in request and content: [All] and [a]",
+  });
   // Java's fabric8 sends policy/v1beta1.
   expect(await evict({ dryRun: ["All"] }, "policy/v1beta1")).toBe(201);
   expect(await evict({ dryRun: ["All"] }, "policy/v2")).toBe(400);

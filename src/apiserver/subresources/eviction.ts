@@ -8,7 +8,7 @@ import { condition, isReady, withPodCondition } from "../../api/rules/conditions
 import { DISRUPTION_ALLOWED, disruptionAllowedState, SYNC_FAILED, withDisruptionAllowed } from "../../api/rules/disruption-budgets.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { badRequest, forbidden, internalError, invalid, type StatusError, tooManyRequests } from "../../api/status.ts";
+import { badRequest, forbidden, internalError, invalid, type StatusError, tooManyRequests, unknownError } from "../../api/status.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkDeleteOptions, type DeleteOptions, remove } from "../registry/delete.ts";
 import { mutableCopy } from "../registry/patch.ts";
@@ -146,8 +146,10 @@ export const eviction: Subresource<policy.Eviction> = {
           message: "Invalid value: true: can not be set for pod eviction, try after removing the option",
         },
       ]);
-    const pod = (await get(resource, target.namespace, target.name)).object as core.Pod;
     const options: DeleteOptions = { ...object.deleteOptions };
+    if (context.dryRun && options.dryRun?.length && options.dryRun.join(" ") !== "All")
+      throw unknownError(`Non-matching dry-run options in request and content: [All] and [${options.dryRun.join(" ")}]`);
+    const pod = (await get(resource, target.namespace, target.name)).object as core.Pod;
     checkDeleteOptions(options);
     const evictionContext = { ...context, dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0 };
     if (!canIgnoreBudget(pod)) {
