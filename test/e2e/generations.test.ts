@@ -58,6 +58,12 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
   );
 
   describe.skipIf(lacks(exhaustive))("failing in every way,", () => {
+    scenario("a worker that was removed can still leave", ["worker"], async (s, one, [two]) => {
+      await s.step("stop", (step) => stop(step, two));
+      await s.step("remove", (step) => remove(step, one, "two"));
+      await s.step("leave", (step) => leave(step, two, "--purge"));
+    });
+
     scenario("the first machine leaves, and returns as a worker", ["control-plane"], async (s, one, [two]) => {
       await s.step("leave", (step) => leave(step, one, "--purge"));
       await s.step("return", (step) => join(step, two, one.machine, "worker", false));

@@ -25,8 +25,13 @@ export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<voi
   await using session = openSession(dir, cluster);
   const { kubelet, nodeName } = session.identity;
   const nodesApi = resource(kubelet, nodes);
-  await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } } }).catch(ignoreNotFound);
   const isDeleted = async () => !(await nodesApi.get(nodeName).catch(ignoreNotFound));
+  try {
+    await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING_ANNOTATION]: "true" } } });
+  } catch (error) {
+    // A node that was already removed, by `machines remove` or by an interrupted `leave`, gets Forbidden instead of NotFound.
+    if (!(await isDeleted())) throw error;
+  }
   if (await pollUntil(isDeleted, { interval: POLL_INTERVAL, timeout: REMOVAL_TIMEOUT })) return;
   throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
 }
