@@ -41,7 +41,7 @@ interface Metric {
 }
 
 /** Deletes every series that has all of the given labels. The map's keys are formatted by `labelText`. */
-export function deleteSeries(series: Map<string, unknown>, labels: Labels): void {
+function deleteSeries(series: Map<string, unknown>, labels: Labels): void {
   const pairs = Object.entries(labels).map(([name, value]) => `,${labelText({ [name]: value })}`);
   for (const key of series.keys()) if (pairs.every((pair) => `,${key}`.includes(pair))) series.delete(key);
 }

@@ -1,7 +1,7 @@
 // The API server's request metrics, with upstream's names.
 
 import { X509Certificate } from "../../platform/crypto/x509/keys.ts";
-import { deleteSeries, exponentialBuckets, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
+import { exponentialBuckets, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
 const sizes = exponentialBuckets(1000, 10, 7);
 const durations = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60];
@@ -18,6 +18,14 @@ export interface RequestLabels {
   resource: string;
   subresource: string;
   scope: string;
+}
+
+/** The series in which a completed request is recorded. */
+interface RequestSeries {
+  counterLabels: string;
+  duration: Series;
+  sli: Series;
+  size: Series | undefined;
 }
 
 /** The metrics of one apiserver. */
@@ -59,7 +67,7 @@ export class ApiMetrics {
   readonly #deprecated = this.#set.gauge("apiserver_requested_deprecated_apis", "1 for each deprecated API that has been requested.");
   readonly #objects = this.#set.gauge("apiserver_storage_objects", "Number of stored objects at the last check, by resource.");
   readonly #size = this.#set.gauge("apiserver_storage_size_bytes", "Size of the storage database file physically allocated in bytes.");
-  readonly #series = new Map<string, { duration: Series; sli: Series; size: Series | undefined }>();
+  readonly #series = new Map<string, RequestSeries>();
 
   /** The count and total duration of completed requests, except long-running ones. */
   readonly total = { count: 0, seconds: 0 };
@@ -73,18 +81,29 @@ export class ApiMetrics {
       this.total.count++;
       this.total.seconds += seconds;
     }
-    const all = labelText({ ...labels, component: "apiserver" });
-    const withDryRun = `${all},dry_run="${dryRun}"`;
-    this.#requests.inc(1, `${withDryRun},code="${code}"`);
-    let series = this.#series.get(withDryRun);
-    if (!series) {
-      const size = labels.verb === "GET" || labels.verb === "LIST" ? this.#sizes.series(all) : undefined;
-      series = { duration: this.#duration.series(withDryRun), sli: this.#sliDuration.series(all), size };
-      this.#series.set(withDryRun, series);
-    }
+    const series = this.#seriesOf(labels, code, dryRun);
+    this.#requests.inc(1, series.counterLabels);
     series.duration.observe(seconds);
     series.sli.observe(Math.max(0, seconds - waited));
     series.size?.observe(bytes);
+  }
+
+  /** Cached, because formatting the labels is a measurable part of a small request. */
+  #seriesOf(labels: RequestLabels, code: number, dryRun: string): RequestSeries {
+    const { verb, group, version, resource, subresource, scope } = labels;
+    const key = `${code} ${dryRun} ${verb} ${scope} ${group}/${version}/${resource}/${subresource}`;
+    const cached = this.#series.get(key);
+    if (cached) return cached;
+    const all = labelText({ ...labels, component: "apiserver" });
+    const withDryRun = `${all},dry_run="${dryRun}"`;
+    const series = {
+      counterLabels: `${withDryRun},code="${code}"`,
+      duration: this.#duration.series(withDryRun),
+      sli: this.#sliDuration.series(all),
+      size: verb === "GET" || verb === "LIST" ? this.#sizes.series(all) : undefined,
+    };
+    this.#series.set(key, series);
+    return series;
   }
 
   /** Records the use of a deprecated API. removed_release is empty, since none that kubun serves by default has a removal date. */
@@ -109,7 +128,7 @@ export class ApiMetrics {
   /** Drops the series of a resource that is no longer served. */
   deleteResourceSeries(labels: Pick<RequestLabels, "group" | "version" | "resource">): void {
     this.#set.delete(labels);
-    deleteSeries(this.#series, labels);
+    this.#series.clear();
   }
 
   handshakeFailed(): void {
