@@ -17,7 +17,7 @@ const MAX_SORTED_DEPTH = 100;
 
 const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
 /** A `default`, `enum` value or `example` in a CRD. Upstream parses it into maps, whereas it keeps other raw JSON as it was sent. */
-const schemaValue = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSON";
+const SCHEMA_VALUE = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSON";
 const typeMeta = [
   ["kind", { rank: -2 }],
   ["apiVersion", { rank: -1 }],
@@ -45,7 +45,7 @@ class Sorter {
   /** @param schema of the value or its elements; without one, every object is a map */
   value(value: unknown, schema: MessageSchema | undefined, isMap = !schema): unknown {
     if (schema?.json.startsWith("SCHEMA_OR")) schema = schemaProps;
-    else if (schema?.name === schemaValue) return this.value(value, undefined);
+    else if (schema?.name === SCHEMA_VALUE) return this.value(value, undefined);
     if (!isComposite(value) || this.#depth > MAX_SORTED_DEPTH || (schema && !isMap && schema.json !== "OBJECT")) return value;
     this.#depth++;
     const sorted = Array.isArray(value)
