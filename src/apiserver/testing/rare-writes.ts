@@ -174,9 +174,10 @@ export function rareWrites(call: Call): void {
     expect(await patch(`${path}/status`, allocated({}))).toMatchObject(allocated({ operator: "Equal" }));
   });
 
-  test("a headless Service that omits its IP families in an update gets the default ones", async () => {
-    const path = await create(services, { spec: { clusterIP: "None", ipFamilyPolicy: "PreferDualStack", ipFamilies: ["IPv6"] } });
-    expect(await patch(path, { spec: { ipFamilies: null } })).toMatchObject({ spec: { ipFamilies: ["IPv4", "IPv6"] } });
+  test("an update that only omits the IP families of a headless Service writes nothing", async () => {
+    const path = await create(services, { spec: { clusterIP: "None", selector: { app: "a" } } });
+    const before = await call("GET", path);
+    expect(await patch(path, { spec: { ipFamilies: null } })).toEqual(before);
   });
 
   test("a write to the status of a deleted Service fails on its UID", async () => {

@@ -17,8 +17,7 @@ function keepAllocated(spec: Spec, before: Spec): void {
     // An older client changed clusterIP without clusterIPs.
     if (spec.clusterIP && spec.clusterIP !== before.clusterIP && deepEqual(spec.clusterIPs, before.clusterIPs))
       spec.clusterIPs = [spec.clusterIP];
-    // The families follow from the cluster IPs. A headless Service has none, so it gets the default families again.
-    if (spec.clusterIP !== "None") spec.ipFamilies ??= before.ipFamilies;
+    spec.ipFamilies ??= before.ipFamilies;
     spec.ipFamilyPolicy ??= before.ipFamilyPolicy;
   }
   const ports = spec.ports ?? [];
