@@ -47,6 +47,7 @@ export const versionChanges = {
     ShareProcessNamespaceErrorPath: "The error for shareProcessNamespace is not below securityContext.",
     LargeReportedUID: "A container's status can report a larger UID than its spec can ask for.",
     CELBoundedNames: "The cost estimate of a CRD's rule uses the maximum length of names.",
+    TypedOptionalOldSelf: "With optionalOldSelf, the fields and elements of oldSelf have their schema's types.",
     CRDSetItemsWarning: "A set of objects or arrays in a CRD gets a warning.",
     PatchDecodingErrors: "The errors for a malformed patch are reworded.",
     HTTPProtocolKept: "An update of a pod keeps the protocol of its HTTP actions.",

@@ -462,10 +462,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Validation lets the list pass in both. Upstream then logs an error and discards the `managedFields` of all managers.",
   },
   {
-    difference: "With `optionalOldSelf` too, an unchanged field with `format: duration` equals its old value in a rule of its parent.",
-    reason: "Upstream 1.34 finds them different, and so rejects an update that changes nothing.",
-  },
-  {
     difference: "If a CRD has many rules of unbounded cost, other ones can be named as the four most expensive.",
     reason: "Each of them also has an error of its own.",
   },

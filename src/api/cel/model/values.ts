@@ -250,7 +250,8 @@ export function equal(a: Value, b: Value): boolean {
 
 function equalLists(a: List, b: List): boolean {
   if (a.items.length !== b.items.length) return false;
-  const keyOf = a.keyOf ?? b.keyOf;
+  // As upstream, only the left operand's list type decides whether order matters.
+  const { keyOf } = a;
   if (!keyOf) return a.items.every((v, i) => equal(v, b.items[i]!));
   const others = new Map(a.items.map((v) => [keyOf(v), v]));
   // As upstream, look up the right operand's elements in the left one. The direction matters if a list has duplicates.

@@ -49,7 +49,7 @@ function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: st
   const indexSeparator = hasValidMetadata && valueErrors.list.length > 0 ? "." : "";
   if (valueErrors.list.length === 0) {
     const rules = compileRules(schema, isResource);
-    const asUpdate = checkRules(value, rules, value).errors;
+    const asUpdate = checkRules(value, rules, value, errors.gates).errors;
     valueErrors.list.push(...(asUpdate.length > 0 ? asUpdate : checkRules(value, rules).errors));
   }
   for (const { reason, field, message } of valueErrors.list) {

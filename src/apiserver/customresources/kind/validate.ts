@@ -63,7 +63,7 @@ export function validateCustomResource(
     errors.invalid("<nil>", null, why);
     return { errors: errors.list, warnings: [] };
   }
-  const outcome = checkRules(value, rules, before);
+  const outcome = checkRules(value, rules, before, gates);
   return { errors: [...errors.list, ...outcome.errors], warnings: outcome.warnings };
 }
 

@@ -7,6 +7,7 @@ import {
   CostTracker,
   compileExpression,
   fromJson,
+  fromUntypedJson,
   Optional,
   PER_CALL_COST_LIMIT,
   PER_OBJECT_COST_BUDGET,
@@ -17,6 +18,7 @@ import {
   withTypeAndObjectMeta,
 } from "../../../api/cel/mod.ts";
 import { isObject } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -81,8 +83,8 @@ export interface RuleResults {
   readonly warnings: readonly string[];
 }
 
-export function checkRules(object: Json, rules: CelRuleTree | undefined, old?: Json): RuleResults {
-  const [run, started] = [new RuleEvaluator(), performance.now()];
+export function checkRules(object: Json, rules: CelRuleTree | undefined, old?: Json, gates?: FeatureGates): RuleResults {
+  const [run, started] = [new RuleEvaluator(gates), performance.now()];
   try {
     if (rules) run.check(object, rules, "", old === undefined ? undefined : { value: old }, false);
   } catch (e) {
@@ -93,9 +95,13 @@ export function checkRules(object: Json, rules: CelRuleTree | undefined, old?: J
 }
 
 class RuleEvaluator {
-  readonly errors = new Errors();
+  readonly errors: Errors;
   readonly warnings: string[] = [];
   #remainingBudget = PER_OBJECT_COST_BUDGET;
+
+  constructor(gates?: FeatureGates) {
+    this.errors = new Errors(gates);
+  }
 
   /** @param unchanged whether an enclosing value is unchanged */
   check(value: Json, rules: CelRuleTree, at: string, before: CorrelatedOldValue | undefined, unchanged: boolean): void {
@@ -131,6 +137,9 @@ class RuleEvaluator {
     const self = lazy(() => fromJson(value, selfSchema));
     // A missing or null old value has no oldSelf.
     const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, selfSchema)) : undefined;
+    // Older versions of cel-go unwrap an object or a list in an optional variable to plain JSON, which has no formats or list types.
+    const losesSchema = oldSelf && typeof before?.value === "object" && !this.errors.gates.has("TypedOptionalOldSelf");
+    const optionalOldSelf = losesSchema ? lazy(() => fromUntypedJson(before.value)) : oldSelf;
     for (const { rule, compiled, message } of nodeRules) {
       if ("error" in compiled) {
         this.errors.invalid(field, type, `rule compile error: ${compiled.error}`);
@@ -141,7 +150,7 @@ class RuleEvaluator {
       const variables = (name: string): Value | undefined => {
         if (name === "self") return self();
         if (name !== "oldSelf") return undefined;
-        return rule.optionalOldSelf ? new Optional(oldSelf?.()) : oldSelf?.();
+        return rule.optionalOldSelf ? new Optional(optionalOldSelf?.()) : oldSelf?.();
       };
       const trimmed = rule.message?.trim() || rule.rule.trim();
       const result = this.#evaluate(compiled, variables, field, type, trimmed);

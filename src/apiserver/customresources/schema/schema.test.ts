@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { checkSchema } from "./check.ts";
@@ -143,6 +144,15 @@ test("transition rules apply to updates, and other rules ratchet", () => {
   expect([evaluateRules(optional, { size: 2 }).errors.length, evaluateRules(optional, { size: 2 }, { size: 2 }).errors.length]).toEqual([
     1, 0,
   ]);
+});
+
+test.each<[string, JSONSchemaProps, Json, Json]>([
+  ["formats", { type: "object", properties: { a: { type: "string", format: "duration" } } }, { a: "1h" }, { a: "1h" }],
+  ["list types", { type: "array", "x-kubernetes-list-type": "set", items: { type: "integer" } }, [1, 2], [2, 1]],
+])("an optional oldSelf has its schema's %s from 1.37 on", (_, node, value, old) => {
+  const rules = compileRules({ ...node, "x-kubernetes-validations": [{ rule: "oldSelf.value() == self", optionalOldSelf: true }] });
+  expect(checkRules(value, rules, old, new FeatureGates({}, "1.36")).errors).toHaveLength(1);
+  expect(checkRules(value, rules, old, new FeatureGates({}, "1.37")).errors).toEqual([]);
 });
 
 test("an object cannot exceed its cost budget", () => {
