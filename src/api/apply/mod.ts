@@ -182,12 +182,31 @@ function removeChangedPaths(managers: Managers, changesFor: ChangesFor, except?:
 }
 
 /**
+ * Explains why a custom resource does not fit its merge type; undefined if it does. Such an object can be stored: its CRD can change, and
+ * validation accepts a list in a string field that has a format.
+ */
+function customTypeError(object: object, { schema }: ManagerOptions): string | undefined {
+  if (!schema.customShape) return undefined;
+  try {
+    // Decoding has already checked the metadata.
+    validateTyped(mergeTypeOf(schema), { ...object, metadata: undefined }, { allowDuplicates: true });
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TypedError)) throw error;
+    return error.message;
+  }
+}
+
+/**
  * The managedFields of an object after a create, update or patch.
  * @param live the stored object; absent on create
  * @param next the object to be stored, canonical, with the managedFields of the request
  */
 export function updateManagedFields(live: object | undefined, next: object, options: ManagerOptions): ManagedFieldsEntry[] | undefined {
   const { resetFields = [] } = options;
+  // As upstream, a write of a custom resource that does not fit its merge type is not recorded.
+  if (customTypeError(next, options) || (live && customTypeError(live, options)))
+    return metadataOf(live as Json | undefined)?.managedFields ?? undefined;
   if (live === undefined && !metadataOf(next as Json)?.managedFields?.length && resetFields.every((path) => !path.includes(".")))
     return initialManagedFields(next as Json, options, resetFields);
   const { managers, entries } = managersOf(live as Json | undefined, next as Json, options);
@@ -252,7 +271,7 @@ function update(managers: Managers, live: VersionedObject | undefined, next: Jso
  * @param live the stored object; absent when the apply creates it
  * @param config the parsed configuration as the client sent it
  * @throws StatusError 409 if the apply would change a field that another manager owns and `force` is not set; 500 if the object cannot
- * be converted to another manager's API version
+ * be converted to another manager's API version, or does not fit its CRD's types
  */
 export function apply(live: object | undefined, config: object, options: ApplyOptions): ApplyResult {
   try {
@@ -268,11 +287,17 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   const base = (live as Json | undefined) ?? emptyObject(options.schema);
   const managers: Managers = (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
   const before = new Map(managers);
+  const liveTypeError = live && customTypeError(live, options);
   if (live && managers.size === 0) {
+    if (liveTypeError) {
+      const cause = `failed to convert new object (${describeObject(base, options)}) to smd typed: ${liveTypeError}`;
+      throw unknownError(`failed to create manager for existing fields: ${cause}`);
+    }
     update(managers, undefined, base, { ...options, manager: "before-first-apply" });
   }
   const ignored = resetSet(options.resetFields);
   const configured = recursiveDifference(configuredPaths(type, patch, options), ignored);
+  if (liveTypeError) throw unknownError(`failed to create typed live object (${describeObject(base, options)}): ${liveTypeError}`);
   const set = difference(configured, unownedPaths);
   const current = versioned(base, options);
   reconcile(managers, current, options);
@@ -316,15 +341,19 @@ function checkConfiguration(patch: Json, options: ApplyOptions): void {
     );
 }
 
+/** Names an object in an error: "default/web; apps/v1, Kind=Deployment". */
+function describeObject({ metadata, kind }: Json, { apiVersion }: ManagerOptions): string {
+  const { namespace, name } = (metadata ?? {}) as { namespace?: string; name?: string };
+  return `${namespace ?? ""}/${name ?? ""}; ${apiVersion.includes("/") ? "" : "/"}${apiVersion}, Kind=${String(kind ?? "")}`;
+}
+
 function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): FieldSet {
   try {
     validateTyped(type, patch);
     return fieldSetOf(type, patch);
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;
-    const m = (patch.metadata ?? {}) as { namespace?: string; name?: string };
-    const gvk = `${options.apiVersion.includes("/") ? "" : "/"}${options.apiVersion}, Kind=${String(patch.kind ?? "")}`;
-    const message = `failed to create typed patch object (${m.namespace ?? ""}/${m.name ?? ""}; ${gvk}): ${error.message}`;
+    const message = `failed to create typed patch object (${describeObject(patch, options)}): ${error.message}`;
     throw new StatusError({ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message, code: 500 }, { cause: error });
   }
 }

@@ -40,6 +40,11 @@ function keyProblem(type: ListType | SetType, element: unknown): string {
 
 class Validator {
   readonly #path: string[] = [];
+  readonly #allowDuplicates: boolean;
+
+  constructor(allowDuplicates: boolean) {
+    this.#allowDuplicates = allowDuplicates;
+  }
 
   value(type: MergeType | undefined, value: unknown): void {
     if (type === undefined) this.#fail("field not declared in schema");
@@ -63,14 +68,14 @@ class Validator {
   }
 
   #keys(type: ListType | SetType, list: readonly unknown[]): string[] {
-    const keys = new Set<string>();
-    for (const [i, element] of list.entries()) {
+    const seen = new Set<string>();
+    return list.map((element, i) => {
       const key = (type.kind === "set" ? typeof element !== "object" : isObject(element)) ? listElementKey(type, element) : undefined;
       if (key === undefined) this.#fail(`element ${i}: ${keyProblem(type, element)}`);
-      if (keys.has(key)) this.#fail(`duplicate entries for key ${formatPath([key])}`);
-      keys.add(key);
-    }
-    return [...keys];
+      if (seen.has(key) && !this.#allowDuplicates) this.#fail(`duplicate entries for key ${formatPath([key])}`);
+      seen.add(key);
+      return key;
+    });
   }
 
   #fail(why: string): never {
@@ -79,4 +84,5 @@ class Validator {
 }
 
 /** @throws {TypedError} for the first value that does not fit */
-export const validateTyped = (type: MergeType, object: unknown): void => new Validator().value(type, object);
+export const validateTyped = (type: MergeType, object: unknown, { allowDuplicates = false } = {}): void =>
+  new Validator(allowDuplicates).value(type, object);

@@ -458,8 +458,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream fails, or finds equal values different.",
   },
   {
+    accepts: [object("Widget", MANAGERS, OWNERSHIP, ABSENT, { verb: "patch", hasListAsString: true, versions: ["1.34", "1.35", "1.36"] })],
     difference: "A custom resource keeps its `managedFields` if a write puts a list into a string field that has a `format`.",
-    reason: "Validation lets the list pass in both. Upstream then logs an error and discards the `managedFields` of all managers.",
+    reason:
+      "Validation lets the list pass in both. Upstream 1.36 and earlier then discard the `managedFields` of all managers, which [was fixed](https://github.com/kubernetes/kubernetes/pull/136949) later.",
   },
   {
     difference: "If a CRD has many rules of unbounded cost, other ones can be named as the four most expensive.",

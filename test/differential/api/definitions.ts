@@ -1,10 +1,11 @@
 // Cases with generated CRDs: their schemas, their rules, and several versions behind a conversion webhook.
 import { startConverter } from "../../../src/apiserver/testing/converter.ts";
 import { type RawRequest, types } from "../../../src/apiserver/testing/raw-requests.ts";
+import { differencesOf } from "./compare.ts";
 import type { Schema } from "./custom-resource.ts";
 import type { Random } from "./edits.ts";
 import { randomExpression } from "./expressions.ts";
-import { objectSchema, operandsOf, randomValue } from "./schemas.ts";
+import { hasListAsString, objectSchema, operandsOf, randomValue } from "./schemas.ts";
 import type { Generator, Session } from "./session.ts";
 
 const CRD = "CustomResourceDefinition";
@@ -61,7 +62,8 @@ async function writeObjects(session: Session, schemas: readonly Record<string, S
       { ...apply, type: types.jsonPatch, body: [{ op: "add", path: `/${field}`, value }] },
       { method: "GET", path: `${pathOf(session, version)}/a` },
     ];
-    await session.compare(KIND, i === 0 ? random.pick([create, apply]) : random.pick(others));
+    const request = random.pick(i === 0 ? [create, apply] : others);
+    await session.compare(KIND, request, differencesOf, { hasListAsString: hasListAsString(value, schemas[index]![field]) });
   }
 }
 

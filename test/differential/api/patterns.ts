@@ -15,6 +15,8 @@ export interface Circumstances {
   hasStatus: boolean;
   /** The request has an empty list or map. */
   hasEmpty: boolean;
+  /** The request has a list in a string field of a custom resource. */
+  hasListAsString: boolean;
   isRejected: boolean;
   /** kubun's object is as it was before the request, apart from its metadata. */
   isUnchanged: boolean;
@@ -28,6 +30,7 @@ export const circumstancesOf = (kind: string, { flags, upstream }: Versions): Ci
   subresource: "",
   hasStatus: false,
   hasEmpty: false,
+  hasListAsString: false,
   isRejected: false,
   isUnchanged: false,
 });

@@ -131,11 +131,7 @@ function randomRule(schema: Schema, random: Random): object {
 
 /** @param odd how often a value ignores its schema */
 export function randomValue(schema: Schema, random: Random, odd = 0.03): Json {
-  if (random.chance(odd)) {
-    const value = random.pick(oddValues);
-    // A list in a string field with a format makes upstream discard all managedFields. See the accepted differences.
-    return schema.type === "string" && schema.format && Array.isArray(value) ? {} : value;
-  }
+  if (random.chance(odd)) return random.pick(oddValues);
   const { type, format, items, properties, additionalProperties, required } = schema;
   const values = additionalProperties && { b: additionalProperties, a: additionalProperties };
   if (items) return Array.from({ length: random.pick([0, 1, 1, 2, 2]) }, () => randomValue(items, random, odd));
@@ -157,4 +153,11 @@ export function randomValue(schema: Schema, random: Random, odd = 0.03): Json {
     boolean: [true, false],
   };
   return random.pick(byType[String(type)] ?? [1, "a"]);
+}
+
+/** Whether a value has a list where its schema has a string. */
+export function hasListAsString(value: Json | undefined, schema: Schema | undefined): boolean {
+  if (!schema || typeof value !== "object" || value === null) return false;
+  if (Array.isArray(value)) return schema.type === "string" || value.some((item) => hasListAsString(item, schema.items));
+  return Object.entries(value).some(([name, field]) => hasListAsString(field, schema.properties?.[name] ?? schema.additionalProperties));
 }

@@ -5,7 +5,7 @@ import { until } from "../../../src/testing/until.ts";
 import { isAccepted } from "./accepted.ts";
 import { type Difference, differencesOf } from "./compare.ts";
 import type { Random } from "./edits.ts";
-import { circumstancesOf } from "./patterns.ts";
+import { type Circumstances, circumstancesOf } from "./patterns.ts";
 import type { Servers } from "./servers.ts";
 
 export type Generator = (session: Session, random: Random) => Promise<void>;
@@ -27,10 +27,10 @@ export class Session {
   }
 
   /** Returns both responses. */
-  async compare(kind: string, request: RawRequest, differ = differencesOf): Promise<RawResponse[]> {
+  async compare(kind: string, request: RawRequest, differ = differencesOf, known?: Partial<Circumstances>): Promise<RawResponse[]> {
     const [ours, upstream] = (await this.send(request)) as [RawResponse, RawResponse];
     const verb = request.type === types.apply ? "apply" : request.method.toLowerCase();
-    const circumstances = { ...circumstancesOf(kind, this.servers.versions), verb, isRejected: ours.code >= 400 };
+    const circumstances = { ...circumstancesOf(kind, this.servers.versions), ...known, verb, isRejected: ours.code >= 400 };
     const all = [...differ(ours, upstream)];
     const found = all.filter((one) => !isAccepted(one, circumstances));
     const hasWritten = request.method !== "GET" && !request.path.includes("dryRun=All") && Math.min(ours.code, upstream.code) < 300;
