@@ -238,7 +238,9 @@ class Compiler {
         // The alternative is evaluated lazily.
         return {
           run: (frame) => {
-            const value = optionalOf(first.run(frame));
+            const value = first.run(frame);
+            // A messageExpression gets a plain oldSelf even where its declared type is optional.
+            if (!(value instanceof Optional)) return value;
             if (value.value === undefined) return second.run(frame);
             return name === "or" ? value : value.value;
           },

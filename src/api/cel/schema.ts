@@ -18,7 +18,7 @@ import {
   type Type,
   timestampType,
 } from "./model/types.ts";
-import { CelError, List, type ListKeyFunction, type MapValue, type Value } from "./model/values.ts";
+import { CelError, List, type ListKeyFunction, type MapValue, noSuchOverload, type Value } from "./model/values.ts";
 
 /** The parts of an OpenAPI v3 schema that CEL needs. */
 export interface Schema {
@@ -259,7 +259,9 @@ class ObjectValue implements MapValue {
 
   constructor(json: Readonly<Record<string, unknown>>, schema: Schema) {
     this.#json = json;
-    this.#schema = schema;
+    // All fields of an object that declares none are unknown, so expressions cannot access them.
+    const declaresNoFields = schema.type === "object" && !schema.properties && typeof schema.additionalProperties !== "object";
+    this.#schema = declaresNoFields ? { ...schema, properties: {} } : schema;
   }
 
   get size(): number {
@@ -282,9 +284,10 @@ class ObjectValue implements MapValue {
   hiddenFieldsEqual(other: MapValue): boolean {
     const { properties } = this.#schema;
     if (!properties || !(other instanceof ObjectValue)) return true;
-    return Object.entries(this.#json).every(
-      ([name, json]) => Object.hasOwn(properties, name) || !Object.hasOwn(other.#json, name) || deepEqual(json, other.#json[name]),
-    );
+    const unknown = Object.keys(this.#json).filter((name) => !Object.hasOwn(properties, name));
+    // Upstream can compare unknown fields only if both objects have a schema.
+    if (unknown.length > 0 && !other.#schema.type) throw noSuchOverload();
+    return unknown.every((name) => !Object.hasOwn(other.#json, name) || deepEqual(this.#json[name], other.#json[name]));
   }
 
   #read(key: string): Value | undefined {

@@ -48,7 +48,7 @@ const request: Schema = {
   properties: {
     ...{ kind, resource, subResource: text, requestKind: kind, requestResource: resource, requestSubResource: text },
     ...{ uid: text, name: text, namespace: text, operation: text, dryRun: { type: "boolean" } },
-    options: { "x-kubernetes-preserve-unknown-fields": true, type: "object" },
+    options: { "x-kubernetes-preserve-unknown-fields": true },
     userInfo: {
       type: "object",
       properties: { username: text, uid: text, groups: stringList, extra: { type: "object", additionalProperties: stringList } },
@@ -73,20 +73,20 @@ const namespace: Schema = {
   },
 };
 
-/** As in upstream's declarations, field names are not escaped, and `options` is dynamic. */
-function toDeclaredType(type: types.Type): types.Type {
+/** As in upstream's declarations, field names are not escaped. `dynamicFields` are those that have no type in the schema. */
+function toDeclaredType(type: types.Type, dynamicFields: readonly string[] = []): types.Type {
   if (!type.fields) return type;
   const fields = [...type.fields].map(([name, field]) => {
     const unescaped = name === "__namespace__" ? "namespace" : name;
-    return [unescaped, unescaped === "options" ? types.dynType : toDeclaredType(field)] as const;
+    return [unescaped, toDeclaredType(field)] as const;
   });
-  return { ...type, fields: new Map(fields) };
+  return { ...type, fields: new Map([...fields, ...dynamicFields.map((name) => [name, types.dynType] as const)]) };
 }
 
 const commonVariables: Readonly<Record<string, types.Type>> = {
   object: types.dynType,
   oldObject: types.dynType,
-  request: toDeclaredType(typeOfSchema(request)!),
+  request: toDeclaredType(typeOfSchema(request)!, ["options"]),
   namespaceObject: toDeclaredType(typeOfSchema(namespace)!),
 };
 const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.requestResource": authorizerTypes.resource };

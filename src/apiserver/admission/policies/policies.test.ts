@@ -125,7 +125,12 @@ test("invalid policies and bindings get upstream's errors", async () => {
 });
 
 test("expressions see the request as upstream declares it", async () => {
-  const seen = ["request.namespace == 'default'", "namespaceObject.metadata.name == 'default'", "!has(request.options.absent)"];
+  const seen = [
+    "request.namespace == 'default'",
+    "namespaceObject.metadata.name == 'default'",
+    "!has(request.options.absent)",
+    "has(request.options.kind)",
+  ];
   await policy({
     variables: [{ name: "where", expression: "request.namespace" }],
     validations: [...seen, "variables.where == 'default'"].map((expression) => ({ expression })),

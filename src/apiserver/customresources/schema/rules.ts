@@ -145,18 +145,16 @@ class RuleEvaluator {
         this.errors.invalid(field, type, `rule compile error: ${compiled.error}`);
         continue;
       }
-      const isTransition = compiled.usedVariables.has("oldSelf");
+      const isTransition = usesOldSelf(compiled);
       if (isTransition && !oldSelf && !rule.optionalOldSelf) continue;
-      const variables = (name: string): Value | undefined => {
-        if (name === "self") return self();
-        if (name !== "oldSelf") return undefined;
-        return rule.optionalOldSelf ? new Optional(optionalOldSelf?.()) : oldSelf?.();
-      };
+      const variables = bindVariables(self, rule.optionalOldSelf ? () => new Optional(optionalOldSelf?.()) : oldSelf);
       const trimmed = rule.message?.trim() || rule.rule.trim();
       const result = this.#evaluate(compiled, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
+      // As upstream, a message's oldSelf is never optional, and exists only if a rule of this node uses it too.
+      const messageVariables = bindVariables(self, nodeRules.some((other) => usesOldSelf(other.compiled)) ? oldSelf : undefined);
       const why =
-        (message && this.#evaluateMessage(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
+        (message && this.#evaluateMessage(message, messageVariables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const child = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
       const errorPath = child && "path" in child ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}` : field;
       const found = failure(errorPath, value, why, rule.reason);
@@ -219,6 +217,12 @@ class RuleEvaluator {
       this.#remainingBudget -= meter.actualCost;
     }
   }
+}
+
+const usesOldSelf = (compiled: Rule["compiled"]): boolean => !("error" in compiled) && compiled.usedVariables.has("oldSelf");
+
+function bindVariables(self: () => Value, oldSelf: (() => Value) | undefined): (name: string) => Value | undefined {
+  return (name) => (name === "self" ? self() : name === "oldSelf" ? oldSelf?.() : undefined);
 }
 
 function lazy<T>(make: () => T): () => T {

@@ -148,11 +148,29 @@ test("transition rules apply to updates, and other rules ratchet", () => {
 
 test.each<[string, JSONSchemaProps, Json, Json]>([
   ["formats", { type: "object", properties: { a: { type: "string", format: "duration" } } }, { a: "1h" }, { a: "1h" }],
+  ["unknown fields", { type: "object", "x-kubernetes-preserve-unknown-fields": true }, { a: 1 }, { a: 1 }],
   ["list types", { type: "array", "x-kubernetes-list-type": "set", items: { type: "integer" } }, [1, 2], [2, 1]],
 ])("an optional oldSelf has its schema's %s from 1.37 on", (_, node, value, old) => {
   const rules = compileRules({ ...node, "x-kubernetes-validations": [{ rule: "oldSelf.value() == self", optionalOldSelf: true }] });
   expect(checkRules(value, rules, old, new FeatureGates({}, "1.36")).errors).toHaveLength(1);
   expect(checkRules(value, rules, old, new FeatureGates({}, "1.37")).errors).toEqual([]);
+});
+
+test("unknown fields cannot be compared with an oldSelf that has no schema", () => {
+  const spec = { free: { a: 1 } };
+  expect(evaluateRules([{ rule: "self == oldSelf.value()", optionalOldSelf: true }], spec, spec).errors).toEqual([
+    expect.stringContaining("no such overload"),
+  ]);
+});
+
+test.each([
+  [{ rule: "self == oldSelf", messageExpression: "oldSelf.name" }, "old"],
+  [{ rule: "false", messageExpression: "oldSelf.name" }, "fallback"],
+  [{ rule: "!oldSelf.hasValue()", optionalOldSelf: true, messageExpression: "oldSelf.orValue(self).name" }, "old"],
+  [{ rule: "!oldSelf.hasValue()", optionalOldSelf: true, messageExpression: "oldSelf.value().name" }, "fallback"],
+])("the message of %j is %s", (rule, expected) => {
+  const { errors } = evaluateRules([{ ...rule, message: "fallback" }], { name: "new" }, { name: "old" });
+  expect(errors).toEqual([`spec: Invalid value: ${expected}`]);
 });
 
 test("an object cannot exceed its cost budget", () => {
