@@ -19,28 +19,34 @@ function pruned(value: Json, schema: JSONSchemaProps): Json {
 export const hasUnprunedDefault = (schema: JSONSchemaProps): boolean =>
   schema.default !== undefined && schema.default !== null && !deepEqual(pruned(schema.default as Json, schema), schema.default);
 
-/** @param allowsUnpruned whether defaults may contain fields that are not in the schema */
-export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnpruned: boolean): void {
-  check(schema, errors, at, allowsUnpruned, false, true);
+interface DefaultsOptions {
+  /** Whether defaults may contain fields that are not in the schema. */
+  readonly allowsUnpruned: boolean;
+  /** Whether the schema differs from the stored one. */
+  readonly isNew: boolean;
 }
 
-function check(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnpruned: boolean, inMeta: boolean, isRoot: boolean): void {
+export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: string, options: DefaultsOptions): void {
+  check(schema, errors, at, options, false, true);
+}
+
+function check(schema: JSONSchemaProps, errors: Errors, at: string, options: DefaultsOptions, inMeta: boolean, isRoot: boolean): void {
   const isResource = isRoot || schema["x-kubernetes-embedded-resource"] === true;
   if (schema.default !== undefined && schema.default !== null) {
-    if (!inMeta && !allowsUnpruned && hasUnprunedDefault(schema))
+    if (!inMeta && !options.allowsUnpruned && hasUnprunedDefault(schema))
       errors.invalid(`${at}.default`, schema.default, "must not have unknown fields");
-    checkValue(schema.default as Json, schema, errors, `${at}.default`, isResource);
+    checkValue(schema.default as Json, schema, errors, `${at}.default`, isResource, options.isNew);
   }
   const items = itemsOf(schema);
-  if (items) check(items, errors, `${at}.items`, allowsUnpruned, inMeta && !isResource, false);
+  if (items) check(items, errors, `${at}.items`, options, inMeta && !isResource, false);
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     const meta = isResource ? metaFields.has(name) : inMeta;
-    check(property, errors, `${at}.properties[${name}]`, allowsUnpruned, meta, false);
+    check(property, errors, `${at}.properties[${name}]`, options, meta, false);
   }
 }
 
 /** Validates a default in three stages: embedded resources, the schema, then CEL rules. Stops at the first stage that has errors. */
-function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean): void {
+function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean, isNew: boolean): void {
   const valueErrors = new Errors(errors.gates);
   checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, valueErrors, "");
   const hasValidMetadata = valueErrors.list.length === 0;
@@ -48,7 +54,7 @@ function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: st
   // In schema errors, upstream puts a dot even before a list index: "default.[0]".
   const indexSeparator = hasValidMetadata && valueErrors.list.length > 0 ? "." : "";
   if (valueErrors.list.length === 0) {
-    const rules = compileRules(schema, isResource);
+    const rules = compileRules(schema, isResource, isNew);
     const asUpdate = checkRules(value, rules, value, errors.gates).errors;
     valueErrors.list.push(...(asUpdate.length > 0 ? asUpdate : checkRules(value, rules).errors));
   }

@@ -176,3 +176,9 @@ test("a stored version counts only for the first version of its name", () => {
   });
   expect(wrong(twice).join()).toContain("must have the storage version v1");
 });
+
+test("a default reports a rule's invalid constant as a compile error, unless the rule is already stored", () => {
+  const definition = define(undefined, { type: "boolean", default: true, "x-kubernetes-validations": [{ rule: "self || bool('x')" }] });
+  expect(wrong(definition)).toEqual([expect.stringMatching(/\.default: .*rule compile error: program instantiation failed/)]);
+  expect(wrong(definition, definition)).toEqual([]);
+});

@@ -122,7 +122,8 @@ export function checkValidation(
   if (structural && !reason) {
     const before = schemaErrors.list.length;
     checkStructural(schema, schemaErrors, path);
-    if (schemaErrors.list.length === before) checkDefaults(schema, schemaErrors, path, lenient.allowUnprunedDefaults);
+    if (schemaErrors.list.length === before)
+      checkDefaults(schema, schemaErrors, path, { allowsUnpruned: lenient.allowUnprunedDefaults, isNew: !lenient.skipRuleCostLimit });
     // CEL types exist only for structural schemas.
     if (schemaErrors.list.length === before) scope = CelSchemaContext.root(schema, errors.gates);
   }
