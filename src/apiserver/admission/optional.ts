@@ -3,7 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
-import { forbidden, internalError } from "../../api/status.ts";
+import { aggregateMessages, forbidden, internalError, unknownError } from "../../api/status.ts";
 import { isExtendedResource } from "../../api/validation/resource-names.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import { type AdmissionPluginFactory, isPodCreate } from "./model/admission.ts";
@@ -23,15 +23,40 @@ export const alwaysDeny: AdmissionPluginFactory = () => ({
   },
 });
 
+/** Whether the request creates a pod, or gives it an image that it did not have. */
+function addsImage(request: AdmissionRequest): boolean {
+  if (!isPod(request) || request.operation === "delete") return false;
+  if (!request.old) return true;
+  const oldImages = new Set(allContainers((request.old as core.Pod).spec).map((c) => c.image));
+  return allContainers((request.object as core.Pod).spec).some((c) => !oldImages.has(c.image));
+}
+
+const pullPolicies = (spec: core.PodSpec): { path: string; policy: string | undefined }[] => [
+  ...(["initContainers", "containers", "ephemeralContainers"] as const).flatMap((list) =>
+    (spec[list] ?? []).map((c, i) => ({ path: `spec.${list}[${i}].imagePullPolicy`, policy: c.imagePullPolicy })),
+  ),
+  ...(spec.volumes ?? []).flatMap(({ image }, i) =>
+    image ? { path: `spec.volumes[${i}].image.pullPolicy`, policy: image.pullPolicy } : [],
+  ),
+];
+
 /** Keeps users from running cached images for which they have no pull credentials. */
 export const alwaysPullImages: AdmissionPluginFactory = () => ({
   admit(request) {
-    if (!isPod(request) || request.operation === "delete") return;
+    if (!addsImage(request)) return;
+    const { spec } = request.object as core.Pod;
+    for (const c of allContainers(spec)) c.imagePullPolicy = "Always";
+    for (const v of spec.volumes ?? []) if (v.image) v.image.pullPolicy = "Always";
+  },
+  // A mutating webhook or policy runs after `admit`, and can change the pull policy again.
+  validate(request) {
+    if (!addsImage(request)) return;
     const pod = request.object as core.Pod;
-    const before = new Set(request.old ? allContainers((request.old as core.Pod).spec).map((c) => c.image) : []);
-    if (request.old && allContainers(pod.spec).every((c) => before.has(c.image))) return;
-    for (const c of allContainers(pod.spec)) c.imagePullPolicy = "Always";
-    for (const v of pod.spec.volumes ?? []) if (v.image) v.image.pullPolicy = "Always";
+    const messages = pullPolicies(pod.spec)
+      .filter(({ policy }) => policy !== "Always")
+      .map(({ path, policy }) => forbiddenError(pod, `${path}: Unsupported value: "${policy}": supported values: "Always"`).message);
+    // Upstream aggregates the errors, which turns their status 403 into 500.
+    if (messages.length > 0) throw unknownError(aggregateMessages(messages));
   },
 });
 
@@ -102,10 +127,9 @@ const labelsOf = (text: string) =>
   );
 
 /** Merges the namespace's node-selector annotation into a new pod's nodeSelector, and rejects a pod whose selector conflicts with it. */
-export const podNodeSelector: AdmissionPluginFactory = (source, _settings, { PodNodeSelector: selectors = {} }) => ({
-  async admit(request) {
-    if (!isPodCreate(request)) return;
-    const pod = request.object as core.Pod;
+export const podNodeSelector: AdmissionPluginFactory = (source, _settings, { PodNodeSelector: selectors = {} }) => {
+  /** Returns the namespace's node selector. Throws if the pod's selector conflicts with it or with the allowlist. */
+  const checkedNamespaceSelector = async (pod: core.Pod): Promise<Record<string, string>> => {
     const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);
     const annotation = namespace?.metadata.annotations?.["scheduler.alpha.kubernetes.io/node-selector"];
     const selector = labelsOf(annotation ?? selectors.clusterDefaultNodeSelector ?? "");
@@ -116,9 +140,20 @@ export const podNodeSelector: AdmissionPluginFactory = (source, _settings, { Pod
     const all = Object.entries({ ...selector, ...existing });
     if (Object.keys(allowed).length && all.some(([key, value]) => allowed[key] !== value))
       throw forbiddenError(pod, "pod node label selector labels conflict with its namespace whitelist");
-    if (Object.keys(selector).length) pod.spec.nodeSelector = { ...selector, ...existing };
-  },
-});
+    return selector;
+  };
+  return {
+    async admit(request) {
+      if (!isPodCreate(request)) return;
+      const pod = request.object as core.Pod;
+      const selector = await checkedNamespaceSelector(pod);
+      if (Object.keys(selector).length) pod.spec.nodeSelector = { ...selector, ...pod.spec.nodeSelector };
+    },
+    async validate(request) {
+      if (isPodCreate(request)) await checkedNamespaceSelector(request.object as core.Pod);
+    },
+  };
+};
 
 const DEFAULT_TOLERATIONS = "scheduler.alpha.kubernetes.io/defaultTolerations";
 const ALLOWED_TOLERATIONS = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";

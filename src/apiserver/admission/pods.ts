@@ -102,16 +102,27 @@ async function classOf(source: Parameters<AdmissionPluginFactory>[0], pod: core.
   return found;
 }
 
+function checkOverhead(pod: core.Pod, expected: core.PodSpec["overhead"] = {}): void {
+  const { overhead = {} } = pod.spec;
+  const isSame =
+    Object.keys(overhead).length === Object.keys(expected).length &&
+    Object.entries(expected).every(
+      ([name, value]) => overhead[name] !== undefined && addQuantity(overhead[name], "0") === addQuantity(value, "0"),
+    );
+  if (!isSame) throw rejected(pod, "Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+}
+
 /** Applies a RuntimeClass's overhead and scheduling constraints to its pods. */
 export const runtimeClass: AdmissionPluginFactory = (source) => ({
-  /** Rejects pod overhead that no RuntimeClass defines. This runs in the validating phase, so that other errors are reported first. */
+  /** Rejects a pod whose overhead, after all mutations, is not that of its RuntimeClass. */
   async validate(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
-    // As upstream, `overhead: {}` counts as set. Decoding drops empty maps, so also check the request body.
-    if (!pod.spec.overhead && !(request.options?.requestBody as Partial<core.Pod> | undefined)?.spec?.overhead) return;
     const found = pod.spec.runtimeClassName ? await classOf(source, pod) : undefined;
-    if (!found?.overhead) throw rejected(pod, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
+    if (found?.overhead) return checkOverhead(pod, found.overhead.podFixed);
+    // As upstream, `overhead: {}` counts as set. Decoding drops empty maps, so also check the request body.
+    if (pod.spec.overhead || (request.options?.requestBody as Partial<core.Pod> | undefined)?.spec?.overhead)
+      throw rejected(pod, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
   },
   async admit(request) {
     if (!isPodCreate(request)) return;
@@ -121,13 +132,7 @@ export const runtimeClass: AdmissionPluginFactory = (source) => ({
     const found = await classOf(source, pod);
     const overhead = found.overhead?.podFixed;
     if (overhead) {
-      const same =
-        pod.spec.overhead === undefined ||
-        (Object.keys(pod.spec.overhead).length === Object.keys(overhead).length &&
-          Object.entries(overhead).every(
-            ([k, v]) => pod.spec.overhead?.[k] !== undefined && addQuantity(pod.spec.overhead[k], "0") === addQuantity(v, "0"),
-          ));
-      if (!same) throw refuse("Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+      if (pod.spec.overhead) checkOverhead(pod, overhead);
       pod.spec.overhead = { ...overhead };
     }
     for (const [key, value] of Object.entries(found.scheduling?.nodeSelector ?? {})) {

@@ -1,12 +1,14 @@
-// The ServiceAccount admission plugin. It defaults a pod's serviceAccountName, and mounts the service account's token
-// unless automountServiceAccountToken is false.
+// The ServiceAccount admission plugin. It defaults a pod's serviceAccountName, mounts the service account's token
+// unless automountServiceAccountToken is false, and limits the Secrets that a pod may reference.
 
 import { deepFreeze } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { randomSuffix } from "../../api/rules/generated-names.ts";
+import { secretsOf } from "../../api/rules/pod-references.ts";
 import { initAndRegularContainers, isMirrorPod } from "../../api/rules/pods.ts";
-import { forbidden } from "../../api/status.ts";
-import { type AdmissionPluginFactory, isPodCreate } from "./model/admission.ts";
+import { forbidden, unknownError } from "../../api/status.ts";
+import { type AdmissionPluginFactory, type AdmissionSource, isPodCreate } from "./model/admission.ts";
+import { mountableSecretsViolation } from "./mountable-secrets.ts";
 
 const MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_PREFIX = "kube-api-access-";
@@ -23,10 +25,10 @@ const projected: core.ProjectedVolumeSource = deepFreeze({
   ],
 });
 
+const projectsToken = (volume: core.Volume): boolean => !!volume.projected?.sources?.some((s) => s.serviceAccountToken);
+
 function mountToken(pod: core.Pod): void {
-  const existing = pod.spec.volumes?.find(
-    (v) => v.name.startsWith(NAME_PREFIX) && v.projected?.sources?.some((s) => s.serviceAccountToken),
-  );
+  const existing = pod.spec.volumes?.find((v) => v.name.startsWith(NAME_PREFIX) && projectsToken(v));
   const volume = existing ?? { name: `${NAME_PREFIX}${randomSuffix()}`, projected };
   let used = false;
   for (const c of initAndRegularContainers(pod.spec)) {
@@ -37,25 +39,48 @@ function mountToken(pod: core.Pod): void {
   if (used && !existing) pod.spec.volumes = [...(pod.spec.volumes ?? []), volume];
 }
 
+function reject(pod: core.Pod, why: string): never {
+  throw forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
+}
+
+/** A kubelet creates mirror pods itself, so they must not give it access to credentials. */
+function validateMirrorPod(pod: core.Pod): void {
+  if (pod.spec.serviceAccountName) reject(pod, "a mirror pod may not reference service accounts");
+  if (secretsOf(pod).size > 0) reject(pod, "a mirror pod may not reference secrets");
+  if (pod.spec.volumes?.some(projectsToken)) reject(pod, "a mirror pod may not use ServiceAccountToken volume projections");
+}
+
+async function serviceAccountOf(source: AdmissionSource, pod: core.Pod): Promise<core.ServiceAccount> {
+  const { namespace } = pod.metadata;
+  const name = pod.spec.serviceAccountName;
+  if (!name) reject(pod, `no service account specified for pod ${namespace}/${pod.metadata.name}`);
+  const account = (await source.get("", "serviceaccounts", namespace, name)) as core.ServiceAccount | undefined;
+  return account ?? reject(pod, `error looking up service account ${namespace}/${name}: serviceaccount "${name}" not found`);
+}
+
 export const serviceAccount: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
-    // Mirror pods must not reference API objects.
-    if (isMirrorPod(pod)) return;
+    if (isMirrorPod(pod)) return validateMirrorPod(pod);
     pod.spec.serviceAccountName ||= "default";
     pod.spec.serviceAccount = pod.spec.serviceAccountName;
-    const { namespace, name } = pod.metadata;
-    const account = (await source.get("", "serviceaccounts", namespace, pod.spec.serviceAccountName)) as core.ServiceAccount | undefined;
-    if (!account) {
-      throw forbidden(
-        { resource: "pods" },
-        name ?? "",
-        `error looking up service account ${namespace}/${pod.spec.serviceAccountName}: serviceaccount "${pod.spec.serviceAccountName}" not found`,
-      );
-    }
+    const account = await serviceAccountOf(source, pod);
     if (pod.spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true) mountToken(pod);
     if (!pod.spec.imagePullSecrets?.length && account.imagePullSecrets?.length)
       pod.spec.imagePullSecrets = account.imagePullSecrets.map((s) => ({ ...s }));
+  },
+  async validate(request) {
+    const pod = request.object as unknown as core.Pod;
+    if (isPodCreate(request)) {
+      if (isMirrorPod(pod)) return validateMirrorPod(pod);
+      const violation = mountableSecretsViolation(pod.spec, await serviceAccountOf(source, pod));
+      if (violation) reject(pod, violation);
+    } else if (request.subresource === "ephemeralcontainers") {
+      const { ephemeralContainers } = pod.spec;
+      const violation = mountableSecretsViolation({ ephemeralContainers }, await serviceAccountOf(source, pod));
+      // Upstream responds with 500 here, not 403.
+      if (violation) throw unknownError(violation);
+    }
   },
 });

@@ -3,13 +3,15 @@ import { age, ageColumn, name, nameColumn } from "../../printers/column.ts";
 
 import type { Rules } from "../model/kind.ts";
 
-const MOUNTABLE = "kubernetes.io/enforce-mountable-secrets";
+export const ENFORCE_MOUNTABLE_SECRETS = "kubernetes.io/enforce-mountable-secrets";
 
 export const serviceAccount: Rules<core.ServiceAccount> = {
   returnDeletedObject: true,
   warnings: ({ metadata }, old) =>
-    metadata.annotations?.[MOUNTABLE] !== undefined && old?.metadata.annotations?.[MOUNTABLE] === undefined
-      ? [`metadata.annotations[${MOUNTABLE}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets`]
+    metadata.annotations?.[ENFORCE_MOUNTABLE_SECRETS] !== undefined && old?.metadata.annotations?.[ENFORCE_MOUNTABLE_SECRETS] === undefined
+      ? [
+          `metadata.annotations[${ENFORCE_MOUNTABLE_SECRETS}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets`,
+        ]
       : [],
   table: {
     columns: [nameColumn, ageColumn],

@@ -111,7 +111,11 @@ test("a kubelet creates only mirror pods", async () => {
   ).toContain("can only create mirror pods");
   const reading = { ...mirror, metadata: { ...mirror.metadata, uid: undefined, resourceVersion: undefined } };
   reading.spec = { ...mirror.spec, volumes: [{ name: "v", secret: { secretName: "foreign" } }] };
-  expect(await messageOf(one.create({ ...pods, namespace: "default" }, reading))).toContain("can not create pods that reference secrets");
+  expect(await messageOf(one.create({ ...pods, namespace: "default" }, reading))).toContain("a mirror pod may not reference secrets");
+  reading.spec = { ...mirror.spec, volumes: [{ name: "v", configMap: { name: "foreign" } }] };
+  expect(await messageOf(one.create({ ...pods, namespace: "default" }, reading))).toContain(
+    "can not create pods that reference configmaps",
+  );
 });
 
 test("a kubelet updates, evicts and deletes only its own pods", async () => {

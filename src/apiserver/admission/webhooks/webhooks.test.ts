@@ -7,6 +7,7 @@ import type { MutatingWebhook } from "../../../api/gen/admissionregistration/v1.
 import { issueCertificate } from "../../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { parsePolicy } from "../../audit/mod.ts";
+import { send } from "../../testing/raw-requests.ts";
 
 const CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1";
 const MAPS = "/api/v1/namespaces/default/configmaps";
@@ -39,7 +40,10 @@ beforeAll(async () => {
   });
   const policy = parsePolicy("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{ level: Request, verbs: [create] }]", () => {});
   const file = { path: join(directory, "audit.log"), format: "json", maxSize: 1e9, maxAge: 0, maxBackups: 0 } as const;
-  s = await startApiServer({ audit: { ...file, policy, compress: false, strict: false } });
+  s = await startApiServer({
+    enabledAdmission: ["AlwaysPullImages", "PodNodeSelector"],
+    audit: { ...file, policy, compress: false, strict: false },
+  });
   await s.call("PATCH", "/api/v1/namespaces/default", { metadata: { labels: { team: "a" } } }, "application/merge-patch+json");
 });
 afterEach(async () => {
@@ -200,6 +204,34 @@ test("a custom resource is converted to the webhook's version, and pruned afterw
   const change = { metadata: { labels: { a: "b" } } };
   const updated = await s.call("PATCH", `${path}/${body.metadata.name}`, change, "application/merge-patch+json");
   expect([updated.code, updated.body.spec, updated.body.metadata.labels]).toEqual([200, { size: 2 }, { a: "b" }]);
+  // A double would round this integer.
+  answers["/w"] = () => patch({ op: "add", path: "/spec/size", value: 9007199254740993n });
+  const { text } = await send(s, { method: "PUT", path: `${path}/${body.metadata.name}`, body: updated.body });
+  expect(text).toContain('"size":9007199254740993');
+});
+
+test("built-in plugins reject a pod that a webhook changed after their last mutation", async () => {
+  const namespace = "/api/v1/namespaces/pods";
+  const annotations = { "scheduler.alpha.kubernetes.io/node-selector": "pool=a" };
+  await s.call("POST", "/api/v1/namespaces", { metadata: { name: "pods", annotations } });
+  await s.call("POST", `${namespace}/serviceaccounts`, { metadata: { name: "default" } });
+  await s.call("POST", "/apis/node.k8s.io/v1/runtimeclasses", {
+    metadata: { name: "r" },
+    handler: "r",
+    overhead: { podFixed: { cpu: "1" } },
+  });
+  await configure("mutating", "m", webhook("late", { rules: [{ ...rule, resources: ["pods"] }], reinvocationPolicy: "IfNeeded" }));
+  const pod = { metadata: { name: "p" }, spec: { runtimeClassName: "r", containers: [{ name: "c", image: "i" }] } };
+  const errorAfterSetting = async (path: string, value: string): Promise<string> => {
+    // RuntimeClass undoes the first patch, so the webhook is called again, after all built-in plugins.
+    const responses = [patch({ op: "remove", path: "/spec/overhead" }), patch({ op: "add", path, value })];
+    answers["/late"] = () => responses.shift()!;
+    return (await s.call("POST", `${namespace}/pods`, pod)).body.message;
+  };
+  expect(await errorAfterSetting("/spec/containers/0/imagePullPolicy", "Never")).toContain('imagePullPolicy: Unsupported value: "Never"');
+  expect(await errorAfterSetting("/spec/nodeSelector/pool", "b")).toContain("conflicts with its namespace node label selector");
+  expect(await errorAfterSetting("/spec/overhead/cpu", "2")).toContain("Overhead doesn't match");
+  expect(await errorAfterSetting("/spec/serviceAccountName", "b")).toContain('serviceaccount "b" not found');
 });
 
 test("a failed call denies the request, unless failurePolicy is Ignore", async () => {
