@@ -1,4 +1,5 @@
 // Hooks that allocate resources for a write, and the server components that strategies use.
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kinds } from "../../api/gen/kinds.ts";
 import type { EscalationOptions } from "../auth/escalation.ts";
 import type { ServiceAccountTokens } from "../auth/service-account-tokens.ts";
@@ -16,6 +17,8 @@ export interface Reservation {
 
 /** Allocates resources before an object is written, such as a Service's cluster IP. */
 export interface AllocationHook<T = ApiObject> {
+  /** Sets the fields that decide what is allocated. Called before a create or update is validated. Throws a StatusError to reject it. */
+  prepare?(object: T, old: T | undefined, gates: FeatureGates): void;
   /** May mutate the object. Called again with the original object after a conflict. */
   create?(object: T, context: RequestContext): Promise<Reservation>;
   update?(next: T, old: T, context: RequestContext): Promise<Reservation>;

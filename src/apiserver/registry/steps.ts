@@ -20,7 +20,7 @@ import type { MutableObject, Stored } from "../model/object.ts";
 import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
 import { groupResourceOf } from "./read.ts";
-import type { AdmissionRequest, Registry, Resource } from "./registry.ts";
+import { type AdmissionRequest, allocationHookOf, type Registry, type Resource } from "./registry.ts";
 import { runTask } from "./tasks.ts";
 
 export interface WriteOptions {
@@ -205,6 +205,7 @@ export function prepareWithStrategy(write: Write): void {
   } else if (options.prepare) options.prepare(object, old, registry.gates);
   else if (subresource === "status") prepareStatus(resource, object, old);
   else prepareSpec(resource, object, old, context, registry.gates);
+  if (!subresource) allocationHookOf(registry, resource)?.prepare?.(object, old, registry.gates);
 }
 
 export function dropDisabledFields({ registry, resource, object, old, context }: Write): void {

@@ -209,11 +209,14 @@ export async function update(
         name,
       };
       const next = await nextState(write);
+      const hook = allocationHookOf(registry, resource);
       if (next === "gone") {
-        // The response shows the last finalizer removed, although that state is never stored.
+        // The response shows the updated object with its new allocations. That state is never stored, so they are released at once.
+        const unused = options.subresource ? undefined : await hook?.update?.(write.object, old, context);
+        await unused?.settle(false);
         responseEntry = new Entry(key, current.revision, await convertForStorage(resource, write.object));
         if (context.dryRun) return { keep: true };
-        const reservation = await allocationHookOf(registry, resource)?.delete?.(old);
+        const reservation = await hook?.delete?.(old);
         if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
         return { delete: true, txnPart: reservation?.txnPart };
       }
@@ -222,7 +225,7 @@ export async function update(
         if (outdated) return { put: outdated, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
         return { keep: true };
       }
-      const reservation = options.subresource ? undefined : await allocationHookOf(registry, resource)?.update?.(next, old, context);
+      const reservation = options.subresource ? undefined : await hook?.update?.(next, old, context);
       if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
       if (context.dryRun) {
         await attempt.buildTxnPart();

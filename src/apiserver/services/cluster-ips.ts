@@ -8,7 +8,6 @@ import { contains, type Network, overlaps, parseAddress, parseNetwork } from "..
 import { clusterIPsOf } from "../../api/rules/services.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { type FieldError, internalError, invalid } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
 import { logger } from "../../platform/log.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import type { Resources } from "../registry/registry.ts";
@@ -19,7 +18,6 @@ import type { Storage } from "../storage/storage.ts";
 import { mergeTxnParts, type TxnPart } from "../storage/txn-part.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, checkAddress, pickFreeAddress } from "./allocator.ts";
-import { initIPFamilies } from "./ip-families.ts";
 
 const log = logger("kube-apiserver");
 const MANAGED_BY = "ipallocator.k8s.io";
@@ -132,10 +130,6 @@ export class ClusterIps {
       for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] as const) delete spec[field];
       return [];
     }
-    const errors = new Errors();
-    const clusterFamilies = this.#options.serviceCidrs.map((n) => n.family);
-    initIPFamilies(spec, before, clusterFamilies, errors);
-    if (errors.list.length > 0) throw invalid({ kind: "Service" }, service.metadata.name ?? "", errors.list);
     if (!needsAddress(spec)) {
       spec.clusterIP = "None";
       spec.clusterIPs = ["None"];

@@ -93,7 +93,9 @@ test("a second address is added and removed with the policy, and the first stays
   const taken = async () => (await dual.list<networking.IPAddress>(ipAddresses)).items.map((a) => a.metadata.name!);
   expect(await taken()).toContain(second);
   expect(await refused(patch(created, { clusterIPs: [first] }))).toContain("must be 'SingleStack' to release the secondary cluster IP");
-  expect(await refused(patch(created, { ipFamilies: ["IPv6", "IPv4"] }))).toContain("may not change once set");
+  expect(await refused(patch(created, { ipFamilies: ["IPv6", "IPv4"] }))).toContain("expected an IPv6 value");
+  const swapped = { clusterIP: second, clusterIPs: [second, first], ipFamilies: ["IPv6", "IPv4"] };
+  expect(await refused(patch(created, swapped))).toContain("may not change once set");
   const again = await patch(created, { ipFamilyPolicy: "SingleStack" });
   expect([again.spec.clusterIPs, again.spec.ipFamilies]).toEqual([[first!], ["IPv4"]]);
   expect(await taken()).not.toContain(second);

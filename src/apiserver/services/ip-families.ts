@@ -2,9 +2,10 @@
 // initIPFamilyFields).
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { type Family, parseAddress } from "../../api/rules/ip.ts";
+import { validateServiceAddresses } from "../../api/kinds/core/service-addresses.ts";
+import { type Family, familyOf } from "../../api/rules/ip.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";
-import type { Errors } from "../../api/validation/errors.ts";
+import { Errors } from "../../api/validation/errors.ts";
 
 type Spec = core.ServiceSpec;
 
@@ -26,6 +27,14 @@ function release<T>(current: T[] | undefined, previous: T[] | undefined, what: s
   return current;
 }
 
+/** Ignores the errors that the stored Service already has, because an older version may have accepted its addresses. */
+function validateNewAddresses(spec: Spec, before: Spec | undefined, errors: Errors): void {
+  const [current, stored] = [new Errors(errors.gates), new Errors(errors.gates)];
+  validateServiceAddresses(spec, current);
+  if (before) validateServiceAddresses(before, stored);
+  errors.list.push(...current.list.filter((error) => !stored.list.some((known) => deepEqual(known, error))));
+}
+
 /**
  * Sets ipFamilyPolicy and ipFamilies. Not for ExternalName Services.
  * @param clusterFamilies the cluster's families, the primary first
@@ -35,6 +44,8 @@ export function initIPFamilies(spec: Spec, before: Spec | undefined, clusterFami
   // A headless Service without a selector may use any family.
   const allowsAnyFamily = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
   spec.ipFamilyPolicy ??= before?.ipFamilyPolicy ?? (allowsAnyFamily ? "RequireDualStack" : "SingleStack");
+  validateNewAddresses(spec, before, errors);
+  if (errors.list.length > 0) return;
   if (before) {
     spec.clusterIPs = release(spec.clusterIPs, before.clusterIPs, "cluster IP", spec.ipFamilyPolicy, errors);
     spec.ipFamilies = release(spec.ipFamilies, before.ipFamilies, "IP family", spec.ipFamilyPolicy, errors);
@@ -47,7 +58,7 @@ export function initIPFamilies(spec: Spec, before: Spec | undefined, clusterFami
   if (isSingle && families.length > 1) errors.invalid(POLICY, spec.ipFamilyPolicy, `${messagePrefix} IP families are specified`);
   for (const [i, ip] of ips.entries()) {
     if (i < families.length) continue;
-    const { family } = parseAddress(ip)!;
+    const family = familyOf(ip);
     if (clusterFamilies.includes(family)) families.push(family);
     else errors.invalid(`spec.clusterIPs[${i}]`, ips, `${family} is not configured on this cluster`);
   }

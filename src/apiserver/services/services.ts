@@ -1,10 +1,13 @@
 // The write hook that allocates a Service's cluster IPs and node ports before the Service is stored.
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { internalError } from "../../api/status.ts";
+import { internalError, invalid } from "../../api/status.ts";
+import { Errors } from "../../api/validation/errors.ts";
 import { logger } from "../../platform/log.ts";
 import type { AllocationHook, Reservation } from "../registry/hook.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
 import { type ClusterIpOptions, ClusterIps, throwInvalidField } from "./cluster-ips.ts";
+import { initIPFamilies } from "./ip-families.ts";
 import { NodePorts } from "./node-ports.ts";
 import { allocateNodePorts, hasUnallocatedPorts, needsHealthCheckNodePort, nodePortsOf, PortUnavailableError } from "./port-plan.ts";
 
@@ -47,6 +50,14 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
     // The address and ports of a Service that cannot be decrypted would look leaked.
     if (this.#options.resources.mustFind("", "v1", "services").watchCache.undecrypted.size > 0) return;
     await Promise.all([this.#addresses.repair(), this.#ports.repair()]);
+  }
+
+  prepare({ metadata, spec }: core.Service, old: core.Service | undefined, gates: FeatureGates): void {
+    if (spec.type === "ExternalName") return;
+    const errors = new Errors(gates);
+    const clusterFamilies = this.#options.serviceCidrs.map(({ family }) => family);
+    initIPFamilies(spec, old?.spec, clusterFamilies, errors);
+    if (errors.list.length > 0) throw invalid({ kind: "Service" }, metadata.name ?? "", errors.list);
   }
 
   create(service: core.Service): Promise<Reservation> {

@@ -180,6 +180,22 @@ export function rareWrites(call: Call): void {
     expect(await patch(path, { spec: { ipFamilies: null } })).toEqual(before);
   });
 
+  test("a headless Service that omits its IP families in an update gets the default ones", async () => {
+    const path = await create(services, { spec: { clusterIP: "None", ipFamilyPolicy: "PreferDualStack", ipFamilies: ["IPv6"] } });
+    expect(await patch(path, { spec: { ipFamilies: null } })).toMatchObject({ spec: { ipFamilies: ["IPv4", "IPv6"] } });
+  });
+
+  test("the write that removes a deleted Service's last finalizer shows new node ports, and keeps none allocated", async () => {
+    const path = await create(services, { metadata: { finalizers: ["example.com/a"] }, spec: { ports: [{ port: 1 }] } });
+    await call("DELETE", path);
+    const fixedPort = { name: "a", port: 1, nodePort: 30_047 };
+    const spec = { type: "NodePort", ports: [fixedPort, { name: "b", port: 2 }] };
+    expect(await patch(path, { metadata: { finalizers: null }, spec })).toMatchObject({
+      spec: { ports: [fixedPort, { nodePort: expect.any(Number) }] },
+    });
+    await call("DELETE", await create(services, { spec }));
+  });
+
   test("a write to the status of a deleted Service fails on its UID", async () => {
     expect((await call("PUT", `${services}/a/status`, { metadata: { name: "a", uid: "a" } })).code).toBe(409);
   });

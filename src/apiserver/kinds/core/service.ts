@@ -17,8 +17,6 @@ function keepAllocated(spec: Spec, before: Spec): void {
     // An older client changed clusterIP without clusterIPs.
     if (spec.clusterIP && spec.clusterIP !== before.clusterIP && deepEqual(spec.clusterIPs, before.clusterIPs))
       spec.clusterIPs = [spec.clusterIP];
-    spec.ipFamilies ??= before.ipFamilies;
-    spec.ipFamilyPolicy ??= before.ipFamilyPolicy;
   }
   const ports = spec.ports ?? [];
   const oldPorts = before.ports ?? [];
