@@ -14,6 +14,7 @@ function unaccepted(kind: string, ours: Body, upstream: Body, version: string): 
     subresource: "",
     hasStatus: false,
     hasEmpty: true,
+    hasListAsString: false,
     isRejected: "code" in ours,
     isUnchanged: false,
   };
