@@ -5,7 +5,7 @@ import { checkCommandSupportsOs } from "../cluster/model/needs-linux.ts";
 import { SpecError } from "../cluster/model/spec-error.ts";
 import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
 import { guardOutput } from "../platform/output.ts";
-import { restoreJitAfter } from "../platform/runtime/jit.ts";
+import { deferJitWhileIdle, restoreJitAfter } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
@@ -85,7 +85,10 @@ async function run(words: readonly string[]): Promise<number> {
   checkCommandSupportsOs(row.name);
   if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
   restoreJitAfter();
-  if (row.releasesMemoryWhenIdle) shrinkWhenIdle();
+  if (row.releasesMemoryWhenIdle) {
+    shrinkWhenIdle();
+    deferJitWhileIdle();
+  }
   const work = () => command.run(parsed.values, parsed.args, parsed.given);
   return (await (command.progressMessage ? withProgressMessages(command.progressMessage, work) : work())) ?? 0;
 }

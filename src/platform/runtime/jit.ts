@@ -1,25 +1,67 @@
-// Delays JIT compilation during startup.
+// Delays JIT compilation during startup and while the process is idle.
 
-/** Multiplies the JIT's thresholds during startup. */
-const STARTUP_JIT_FACTOR = 30;
+/** Multiplies the JIT's thresholds while compilation is deferred. */
+const DEFERRED_JIT_FACTOR = 30;
 /** Milliseconds until the thresholds are restored: after a command starts, or after it reports readiness. */
 const STARTUP_TIME = 1000;
 const AFTER_READY = 500;
+/** Milliseconds between samples of CPU usage. */
+const SAMPLE_PERIOD = 1000;
+/** The share of one CPU above which a sample is busy. Periodic work, such as collecting a node's statistics, stays below it. */
+const BUSY_CPU_SHARE = 0.1;
+/** How many consecutive samples must not be busy, so that a short pause in the load does not count as idle. */
+const IDLE_SAMPLES = 5;
 
+/** Decides by which factor the JIT's thresholds are multiplied. */
+export class JitPolicy {
+  isStarting = false;
+  #idleSamples = 0;
+
+  /** @param share the share of one CPU that the process used since the last sample */
+  recordCpuShare(share: number): void {
+    this.#idleSamples = share > BUSY_CPU_SHARE ? 0 : this.#idleSamples + 1;
+  }
+
+  get factor(): number {
+    return this.isStarting || this.#idleSamples >= IDLE_SAMPLES ? DEFERRED_JIT_FACTOR : 1;
+  }
+}
+
+const policy = new JitPolicy();
 let timer: ReturnType<typeof setTimeout> | undefined;
 
 // Avoids importing `isBun`, to keep the entry point small.
-const setPolicy = (factor: number): void => void ("Bun" in globalThis && Bun.unsafe.setJITPolicy(factor));
+const applyPolicy = (): void => void ("Bun" in globalThis && Bun.unsafe.setJITPolicy(policy.factor));
+
+function setStarting(isStarting: boolean): void {
+  policy.isStarting = isStarting;
+  applyPolicy();
+}
 
 /** Raises the JIT's thresholds. Most startup code never runs again, and compiling it would take a third of startup's CPU time. */
-export const deferJit = (): void => setPolicy(STARTUP_JIT_FACTOR);
+export const deferJit = (): void => setStarting(true);
 
 /** Restores the JIT's thresholds after a delay. */
 export function restoreJitAfter(milliseconds: number = STARTUP_TIME): void {
   clearTimeout(timer);
-  if ("Bun" in globalThis) timer = setTimeout(() => setPolicy(1), milliseconds).unref();
+  if ("Bun" in globalThis) timer = setTimeout(() => setStarting(false), milliseconds).unref();
 }
 
 /** Keeps the raised thresholds until `markReady`. Optimizing startup code would permanently cost up to 10 MiB. */
 export const deferJitUntilReady = (): void => clearTimeout(timer);
 export const markReady = (): void => restoreJitAfter(AFTER_READY);
+
+/**
+ * Raises the JIT's thresholds whenever the process is idle. Lease renewals and status updates would otherwise reach them
+ * within minutes, and compiling that code costs a cluster about 10 MiB without saving CPU time.
+ */
+export function deferJitWhileIdle(): void {
+  let before = process.cpuUsage();
+  setInterval(() => {
+    const { user, system } = process.cpuUsage(before);
+    before = process.cpuUsage();
+    const previousFactor = policy.factor;
+    policy.recordCpuShare((user + system) / 1000 / SAMPLE_PERIOD);
+    if (policy.factor !== previousFactor) applyPolicy();
+  }, SAMPLE_PERIOD).unref();
+}
