@@ -35,9 +35,13 @@ function read(): { minutes: number; seed: number; flags: string[] } {
 const options = read();
 await new ExecutableCache(join(import.meta.dirname, "..")).build();
 const log = (line: string) => console.log(`${new Date().toISOString().slice(11, 23)}  ${line}`);
+// Exiting at once would leave the cluster running and its disk mounted, and perhaps frozen.
+const interrupted = new AbortController();
+interrupted.signal.addEventListener("abort", () => log("interrupted: removing the cluster after the current fault"));
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interrupted.abort());
 try {
-  await soak({ ...options, log });
+  await soak({ ...options, signal: interrupted.signal, log });
 } catch (error) {
-  log(`found with seed ${options.seed}: ${(error as Error).stack}`);
+  if (!interrupted.signal.aborted) log(`found with seed ${options.seed}: ${(error as Error).stack}`);
   process.exit(1);
 }

@@ -26,6 +26,8 @@ export interface SoakOptions {
   seed: number;
   /** Extra flags for `up`. Any flag disables the upgrade from an earlier release. */
   flags?: readonly string[];
+  /** Ends the run after the current fault is undone. */
+  signal?: AbortSignal;
   log(line: string): void;
 }
 
@@ -155,7 +157,7 @@ export async function soak(options: SoakOptions): Promise<void> {
   }
 }
 
-async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed, log }: SoakOptions): Promise<void> {
+async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed, signal, log }: SoakOptions): Promise<void> {
   const { cluster } = parts;
   // A generator each, so that faults don't depend on how many calls the clients make.
   const [random, calls, acts] = [seeded(seed), seeded(seed + 1e6), seeded(seed + 2e6)];
@@ -194,6 +196,7 @@ async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed
   log("taken over by this version");
   const context: FaultContext = { ...parts, pick: picker(random) };
   for (const fault of rounds(Object.keys(faults), random)) {
+    signal?.throwIfAborted();
     if (Date.now() > end) break;
     const { target, undo } = await faults[fault]!(context);
     log(`${fault}: ${target}`);
