@@ -124,17 +124,18 @@ function read(socket: Duplex, before: Uint8Array, enough: (bytes: Buffer) => boo
   const data = (chunk: Uint8Array) => {
     bytes = Buffer.concat([bytes, chunk]);
     try {
-      if (enough(bytes)) resolve(bytes);
+      if (!enough(bytes)) return;
+      // Pause at once: a chunk that is emitted before the listener is removed would be lost.
+      socket.pause();
+      resolve(bytes);
     } catch (error) {
       reject(error);
     }
   };
   const ended = () => reject(Object.assign(new Error("the server closed the connection"), { bytes }));
-  socket.on("data", data).on("error", reject).on("end", ended).on("close", ended);
-  return promise.finally(() => {
-    socket.pause();
-    socket.off("data", data).off("error", reject).off("end", ended).off("close", ended);
-  });
+  // A new listener does not resume a socket that the previous read paused.
+  socket.on("data", data).on("error", reject).on("end", ended).on("close", ended).resume();
+  return promise.finally(() => socket.off("data", data).off("error", reject).off("end", ended).off("close", ended));
 }
 
 async function readHead(socket: Duplex): Promise<{ head: UpgradeResponseHead; rest: Uint8Array }> {

@@ -1,5 +1,6 @@
 // The protocol of exec, attach and port-forward (k8s.io/apimachinery/pkg/util/remotecommand, KEP-4006).
 
+import { goJson } from "../../api/codec/go-json.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 
@@ -83,7 +84,7 @@ export function exitCode(status: Status): number | undefined {
 /** Encodes a status for the error stream: JSON since v4, and only a failure's message before that. */
 export function encodeStatus(protocol: string, status: Status): Uint8Array {
   const json = /^v[45]\./.test(protocol);
-  return new TextEncoder().encode(json ? JSON.stringify(status) : status.status === "Success" ? "" : (status.message ?? "failed"));
+  return new TextEncoder().encode(json ? goJson(status) : status.status === "Success" ? "" : (status.message ?? "failed"));
 }
 
 function decodeStatus(protocol: string, text: string): Status {

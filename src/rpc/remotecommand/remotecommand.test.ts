@@ -22,6 +22,7 @@ import {
   type Upgrade,
   UpgradeRefused,
 } from "./mod.ts";
+import { encodeStatus } from "./protocol.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const text = async (readable: AsyncIterable<Uint8Array>) => {
@@ -275,6 +276,25 @@ describe("our client", () => {
     expect(dialExec({ url: `http://127.0.0.1:${port}/` }, streams)).rejects.toThrow("not an HTTP/1.1 response");
     other.close();
   });
+
+  test("reads the body of an error response that arrives after its header", async () => {
+    const slow = createServer(async (socket) => {
+      for (const part of ["HTTP/1.1 500 Internal Server Error\r\nContent-Length: 9\r\n\r\n", "not ", "found"]) {
+        socket.write(part);
+        await Bun.sleep(50);
+      }
+      socket.destroy();
+    }).listen(0, "127.0.0.1");
+    await new Promise((resolve) => slow.once("listening", resolve));
+    const refused = await dialUpgrade({ url: `http://127.0.0.1:${(slow.address() as AddressInfo).port}/` }, []).catch((error) => error);
+    slow.close();
+    expect(Buffer.from(refused.body).toString()).toBe("not found");
+  });
+});
+
+test("a status is escaped as Go escapes JSON", () => {
+  const encoded = encodeStatus("v4.channel.k8s.io", { metadata: {}, message: "echo >&2" });
+  expect(Buffer.from(encoded).toString()).toBe('{"metadata":{},"message":"echo \\u003e\\u00262"}');
 });
 
 test.each(["ports", "port"])(
