@@ -442,6 +442,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream's has no body.",
   },
   {
+    difference: "Over WebSocket subprotocols before v5, an exec with a TTY and without stdin delivers its output.",
+    reason: "Upstream with containerd 1.7 loses the output in most calls, but not in all.",
+  },
+  {
     difference: "`HEAD` is answered as `GET`, `Accept: application/*` gets JSON, and media types are case-insensitive.",
     reason: "HTTP defines them so. Upstream answers with 405, 406 or 415.",
   },

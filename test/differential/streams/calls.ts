@@ -1,6 +1,6 @@
 // Generated calls of exec, attach, port-forward and logs, and the pod that they go to.
 import { IMAGE } from "../../../src/kubelet/testing/node.ts";
-import { EXEC_V5, portForwardChannelProtocols, websocketExecProtocols } from "../../../src/rpc/remotecommand/protocol.ts";
+import { EXEC_V5, execStreams, portForwardChannelProtocols, websocketExecProtocols } from "../../../src/rpc/remotecommand/protocol.ts";
 import type { Random } from "../api/edits.ts";
 
 export interface Call {
@@ -36,7 +36,8 @@ function exec(random: Random): Call {
   const { transport, protocols } = transportOf(websocketExecProtocols, random);
   const input = random.pick([0, 0, 5, 300_000]);
   // Older WebSocket protocols cannot close stdin.
-  const read = transport === "spdy" || protocols!.includes(EXEC_V5) ? "cat" : `head -c ${input}`;
+  const canCloseStdin = transport === "spdy" || protocols!.includes(EXEC_V5);
+  const read = canCloseStdin ? "cat" : `head -c ${input}`;
   const script = [
     input ? `${read} | busybox wc -c` : ":",
     random.pick([":", "echo a", "seq 50000"]),
@@ -45,6 +46,8 @@ function exec(random: Random): Call {
   ];
   const streams = { stdin: flag(input > 0, random), stdout: flag(true, random), stderr: flag(random.chance(0.7), random) };
   const query = new URLSearchParams({ container: containerOf(random), ...streams, tty: flag(!input && random.chance(0.2), random) });
+  // See the accepted differences.
+  if (execStreams(query).tty && !canCloseStdin) query.set("stdin", "true");
   for (const word of ["sh", "-c", script.join("; ")]) query.append("command", word);
   return { path: `exec?${query}`, transport, protocols, input };
 }
