@@ -29,6 +29,8 @@ test("RFC 7386's examples merge as the RFC says", () => {
     [{ a: "foo" }, null, null],
     [[1, 2], { a: "b", c: null }, { a: "b" }],
     [{}, { a: { bb: { ccc: null } } }, { a: { bb: {} } }],
+    [{ a: [1] }, { a: [{ b: null, c: [{ d: null }] }, null] }, { a: [{ c: [{}] }, null] }],
+    [{ a: {} }, { a: [{ b: null }] }, { a: [{ b: null }] }],
   ];
   for (const [original, patch, want] of cases) expect(applyMergePatch(deepFreeze(original), patch)).toEqual(want);
 });
