@@ -124,6 +124,8 @@ test("invalid list and watch options are rejected", async () => {
     ["resourceVersionMatch=Foo&resourceVersion=1", `${invalid}resourceVersionMatch: Unsupported value: "Foo"`],
     ["resourceVersionMatch=NotOlderThan&resourceVersion=1&continue=x", `${invalid}resourceVersionMatch: Forbidden`],
     ["timeoutSeconds=x", '400 strconv.ParseInt: parsing "x": invalid syntax'],
+    ["resourceVersionMatch=Exact&fieldSelector=metadata.name", "400 invalid selector"],
+    ["watch=1&resourceVersionMatch=Exact&labelSelector=a+in", "400 unable to parse requirement"],
     ["limit=x", "400 strconv.ParseInt"],
     ["watch=1&timeoutSeconds=x", "400 strconv.ParseInt"],
     ["watch=1&sendInitialEvents=true", `${invalid}resourceVersionMatch: Forbidden: sendInitialEvents requires`],

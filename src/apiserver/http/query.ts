@@ -2,6 +2,7 @@
 // .../internalversion/validation). Malformed options get 400, and invalid ones 422.
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
+import { parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
@@ -10,6 +11,7 @@ import { Buffer } from "../../platform/buffer.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Body } from "../registry/body.ts";
 import { checkDryRun, type DeleteOptions } from "../registry/delete.ts";
+import { parseSelector } from "../registry/select.ts";
 
 function throwIfInvalid(kind: string, errors: Errors): void {
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind }, "", errors.list);
@@ -24,6 +26,15 @@ const MATCH_FIELD = "resourceVersionMatch";
 const selection = ["labelSelector", "fieldSelector", "shardSelector", "resourceVersion"] as const;
 const listing = ["allowWatchBookmarks", MATCH_FIELD, "timeoutSeconds", "limit", "continue", "sendInitialEvents"] as const;
 
+/** A malformed selector takes precedence, because upstream parses selectors before it validates the options. */
+function throwIfInvalidList(q: URLSearchParams, errors: Errors): void {
+  if (errors.list.length === 0) return;
+  const { labelSelector = "", fieldSelector = "" } = decodeParameters(q, selection);
+  parseSelector(parseLabelSelector, labelSelector);
+  parseSelector(parseFieldSelector, fieldSelector);
+  throwIfInvalid("ListOptions", errors);
+}
+
 export function listOptions(q: URLSearchParams): ListOptions {
   if (q.size === 0) return {};
   const errors = new Errors();
@@ -37,7 +48,7 @@ export function listOptions(q: URLSearchParams): ListOptions {
       errors.forbidden(MATCH_FIELD, 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   }
   if (sendInitialEvents !== undefined) errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list");
-  throwIfInvalid("ListOptions", errors);
+  throwIfInvalidList(q, errors);
   return {
     ...selected,
     ...(match && { resourceVersionMatch: match as ListOptions["resourceVersionMatch"] }),
@@ -57,7 +68,7 @@ export function watchOptions(q: URLSearchParams): WatchOptions {
     if (match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [NOT_OLDER]);
     if (token) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
   }
-  throwIfInvalid("ListOptions", errors);
+  throwIfInvalidList(q, errors);
   return { ...decodeParameters(q, selection), ...options, ...(match && { resourceVersionMatch: NOT_OLDER }) };
 }
 
