@@ -6,6 +6,7 @@ import { checkSchema } from "../schema/check.ts";
 import { checkEmbedded } from "../schema/embedded.ts";
 import { itemsOf, type Json, prune } from "../schema/fields.ts";
 import { checkRules, compileRules } from "../schema/rules.ts";
+import { someSchema } from "./walk.ts";
 
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);
 
@@ -45,12 +46,23 @@ function check(schema: JSONSchemaProps, errors: Errors, at: string, options: Def
   }
 }
 
+/** Upstream does not enforce x-kubernetes-int-or-string in a default, but only in the objects that get it. */
+function withoutIntOrString(schema: JSONSchemaProps): JSONSchemaProps {
+  if (!someSchema(schema, (nested) => nested["x-kubernetes-int-or-string"] === true)) return schema;
+  const relaxed = copy(schema);
+  someSchema(relaxed, (nested) => {
+    delete nested["x-kubernetes-int-or-string"];
+    return false;
+  });
+  return relaxed;
+}
+
 /** Validates a default in three stages: embedded resources, the schema, then CEL rules. Stops at the first stage that has errors. */
 function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean, isNew: boolean): void {
   const valueErrors = new Errors(errors.gates);
   checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, valueErrors, "");
   const hasValidMetadata = valueErrors.list.length === 0;
-  if (hasValidMetadata) checkSchema(value, schema, valueErrors);
+  if (hasValidMetadata) checkSchema(value, withoutIntOrString(schema), valueErrors);
   // In schema errors, upstream puts a dot even before a list index: "default.[0]".
   const indexSeparator = hasValidMetadata && valueErrors.list.length > 0 ? "." : "";
   if (valueErrors.list.length === 0) {

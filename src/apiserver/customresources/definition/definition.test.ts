@@ -94,6 +94,7 @@ test.each<[JSONSchemaProps, string[]]>([
     { type: "object", properties: { a: text }, default: { b: 1 } },
     [`${WITHIN}.default: Invalid value: {"b":1}: must not have unknown fields`],
   ],
+  [{ type: "object", properties: { a: { "x-kubernetes-int-or-string": true, default: 0.5 } }, default: { a: true } }, []],
   [{ type: "integer", minimum: 3, default: 1 }, [`${WITHIN}.default: Invalid value: 1:  in body should be greater than or equal to 3`]],
   [
     { type: "string", "x-kubernetes-validations": [{ rule: "self.size() > 1" }, { rule: "self" }] },
