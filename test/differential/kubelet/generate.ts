@@ -419,9 +419,13 @@ class Generator {
     // Upstream's runtime keeps the init containers that it purges (see keepsSandboxes), so it would skip the second.
     const cut: Change = { type: spec.initContainers!.length > 1 ? "nothing" : "power cut" };
     const outage = this.#pick<Change>(exit, cut, cut, { type: "deletion" }, { type: "nothing" });
-    // Before 1.37, the API server rejects the resize of a pod with claims.
+    const subresource = change?.type === "patch" ? change.subresource : undefined;
     const skipsChange =
-      fault?.method === "StartContainer" || (spec.resourceClaims && change?.type === "patch" && change.subresource === "resize");
+      fault?.method === "StartContainer" ||
+      // Both containers are stopped at once, so either call could be the one that fails.
+      (fault?.method === "StopContainer" && subresource === "ephemeralcontainers") ||
+      // Before 1.37, the API server rejects the resize of a pod with claims.
+      (spec.resourceClaims && subresource === "resize");
     const pod: core.Pod = { apiVersion: "v1", kind: "Pod", metadata, spec };
     return { pod, ...storage, devices, fault, outage, change: skipsChange ? undefined : change };
   }
