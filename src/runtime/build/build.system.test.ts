@@ -250,6 +250,8 @@ test.each<[string[], string, boolean]>([
   [["../a"], "a", false],
   [["**/*.md", "!src"], "src/a.md", true],
   [["*", "!src/**/*.go"], "src/a/b.go", false],
+  [["*", "!**/*.json", "secrets"], "secrets/a/key.json", true],
+  [["*", "!**/*.json", "secrets", "!secrets/a"], "secrets/a/key.json", false],
 ])("with the rules %j, Docker ignores %s: %p", (lines, path, isIgnored) => {
   expect(path.split("/").reduce((at, name) => at.child(name), IgnoreMatcher.of(lines)).isIgnored).toBe(isIgnored);
 });

@@ -46,16 +46,22 @@ export class IgnoreMatcher {
   readonly #path: string;
   /** For each rule, whether it applied to the path or to a parent. */
   readonly #applied: boolean[] = [];
+  /** The index of the last rule that matches the path or a parent, whether or not it applied. */
+  readonly #lastMatch: number = -1;
 
   private constructor(rules: readonly Rule[], path: string, parent?: IgnoreMatcher) {
     this.#rules = rules;
     this.#path = path;
     if (parent === undefined) return;
     for (const [i, { isException, pattern }] of rules.entries()) {
+      const matches = pattern.test(path);
+      if (matches || i === parent.#lastMatch) this.#lastMatch = i;
       // Docker does not try a rule that would change nothing, so an exception for a directory that is not ignored has no effect.
-      this.#applied[i] = parent.#applied[i] || (isException === this.isIgnored && pattern.test(path));
+      this.#applied[i] = parent.#applied[i] || (isException === this.isIgnored && matches);
       if (this.#applied[i]) this.isIgnored = !isException;
     }
+    // Docker checks every rule again when it reads a file, and withholds the content if the last match excludes it.
+    if (rules[this.#lastMatch]?.isException === false) this.isIgnored = true;
   }
 
   /**

@@ -13,6 +13,8 @@ import { needsEngines, Workspace } from "./workspace.ts";
 
 /** BuildKit 0.13 fails if a wildcard matches a directory that contains a link to nothing. kubun copies the link, as for `COPY .`. */
 const DANGLING_LINK = /failed to calculate checksum .* "\/(docs\/nowhere|docs|notes.md)": not found/;
+/** It also fails if a wildcard matches nothing in a subdirectory. kubun copies nothing, as both do at the root of the context. */
+const NO_MATCH = /lstat \S+\/buildkit-mount\d+\/src(\/util)?: no such file or directory/;
 
 test.skipIf(lacks(...needsEngines("docker-26")))(
   "generated Dockerfiles give the image that Docker's BuildKit gives, or fail as they do there",
@@ -37,7 +39,7 @@ test.skipIf(lacks(...needsEngines("docker-26")))(
       if (upstream.code === 0) await docker.save("case:1", join(space.dir, "upstream.tar"));
       if (ours.code === 0 && upstream.code === 0)
         found = differences(await contentsOf(join(space.dir, "ours.tar")), await contentsOf(join(space.dir, "upstream.tar")));
-      else if (upstream.code === 0 || (ours.code === 0 && !DANGLING_LINK.test(upstream.stderr)))
+      else if (upstream.code === 0 || (ours.code === 0 && ![DANGLING_LINK, NO_MATCH].some((known) => known.test(upstream.stderr))))
         found = [{ path: "outcome", ours: outcome(ours), upstream: outcome(upstream) }];
       findings.add(`Case ${n}`, input, found);
       // The built-in builder shows no steps.

@@ -3,6 +3,7 @@
 import { chmodSync, lchownSync, linkSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { IgnoreMatcher } from "../../../src/runtime/build/patterns.ts";
 import { type RandomEntry, rawTar } from "../../../src/runtime/testing/random-layers.ts";
 import { seeded } from "../../../src/testing/seed.ts";
 
@@ -18,6 +19,14 @@ const files = [
   ...["src/main.go", "src/notes.md", "src/util/a.go", "src/util/a_test.go", "src/util/cache/b.log", "src/.env", join("docs/a/b", "c.md")],
 ];
 const links = { link: "app.js", "src/up": "../docs", "src/absolute": "/notes.md", "docs/dangling": "nowhere", linked: "src/util" };
+
+/** After such a rule, Docker copies the files of an earlier exception without their content. kubun leaves them out. */
+function excludesDirectoryAgain(earlier: readonly string[], rule: string): boolean {
+  const directories = files.flatMap((file) => file.split("/").map((_, depth, names) => names.slice(0, depth)));
+  const ignores = (rules: readonly string[], names: readonly string[]): boolean =>
+    names.reduce((at, name) => at.child(name), IgnoreMatcher.of(rules)).isIgnored;
+  return earlier.some((one) => one.startsWith("!")) && directories.some((names) => ignores(earlier, names) && ignores([rule], names));
+}
 
 const entry = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "file", content: Buffer.from(name), ...more });
 const directory = (name: string, mode: number, uid = 0): RandomEntry => ({ name, type: "directory", mode, uid });
@@ -195,7 +204,9 @@ export function generate(seed: number, dir: string): BuildCase {
     ...g.some(6, () => g.instruction()),
     g.pick(["COPY . /context", g.instruction()]),
   ];
-  const rules = g.chance(0.3) ? [] : g.some(7, () => (g.chance(0.35) ? `!${g.pick(exceptions)}` : g.pick(patterns)));
+  const drawn = g.chance(0.3) ? [] : g.some(7, () => (g.chance(0.35) ? `!${g.pick(exceptions)}` : g.pick(patterns)));
+  const rules: string[] = [];
+  for (const rule of drawn) if (!excludesDirectoryAgain(rules, rule)) rules.push(rule);
   const made: BuildCase = {
     dockerfile: lines.join("\n"),
     ignore: [g.chance(0.15) ? "Dockerfile.dockerignore" : ".dockerignore", rules],
