@@ -278,8 +278,12 @@ test("a member that was down for long gets a snapshot, and its watches miss noth
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 20 });
   await members.leader();
   const first = await put(members.get("a").client(), "k", "0");
+  const stopped = members.id("c");
   await members.stop("c");
-  const client = (await members.leader()).client();
+  const leader = await members.leader();
+  // The leader keeps its log for a follower that it still considers active.
+  await until("c is inactive", () => leader.member.consensus.followers.some(({ id, active }) => id === stopped && !active));
+  const client = leader.client();
   const value = "x".repeat(20_000);
   for (let i = 1; i <= 9000; i += 100) {
     await Promise.all(Array.from({ length: 100 }, (_, j) => put(client, `k${j}`, i === 8901 ? value : String(i + j))));

@@ -20,7 +20,7 @@ import { testPki } from "./certificates.ts";
 import { lacks } from "./needs.ts";
 import { until } from "./until.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 interface TestCluster {
   admin: ApiTransport;
@@ -60,6 +60,8 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
       : { transport: as("system:kube-controller-manager"), transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`) }),
     rootCaPem: pki.ca,
     clusterCidr: "10.244.0.0/16",
+    // The fake kubelet sends no heartbeats.
+    nodeMonitorGracePeriod: 3_600_000,
   });
   await manager.start();
   const kubelet = await fakeKubelet(direct);

@@ -15,7 +15,8 @@ export class Members implements AsyncDisposable {
   readonly #options: Partial<StoreOptions>;
 
   constructor(options: Partial<StoreOptions> = {}) {
-    this.#options = { heartbeatInterval: 20, electionTimeout: 200, ...options };
+    // With less than etcd's default election timeout, members on a busy machine lose their connections and their leader.
+    this.#options = { heartbeatInterval: 20, electionTimeout: 1000, ...options };
   }
 
   /** Starts a new cluster of members with these names. */
