@@ -140,17 +140,17 @@ test("a leftover process is adopted only if it runs the current code", async () 
       code: () => code,
     });
   execFileSync("mkfifo", [join(data, "never")]);
-  const left = group("old");
+  const [left, adopter] = [group("old"), group("old")];
   mkdirSync(join(data, "run"));
   const control = serveStatusSocket(join(data, "run"), () => [{ ...emptyRow, pid }]);
   try {
     await left.start(0);
     pid = Number(readFileSync(join(data, "pid"), "utf8"));
-    expect(await group("old").adopt(0)).toBe(true);
+    expect(await adopter.adopt(0)).toBe(true);
     expect(await group("new").adopt(0)).toBe(false);
     expect(identifyProcess(pid)).toBeUndefined();
   } finally {
-    await left.stop();
+    await Promise.all([left.stop(), adopter.stop()]);
     control.stop();
   }
 });
