@@ -13,7 +13,7 @@ import { Session } from "./session.ts";
 import { spellings } from "./spellings.ts";
 import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
 
-const generators = { customResources, convertedResources, celRules, validatingPolicies, mutatingPolicies, spellings };
+const generators = { convertedResources, customResources, celRules, validatingPolicies, mutatingPolicies, spellings };
 
 /** A case of each generator together is about 100 requests. */
 const count = Math.ceil(cases(400, 10_000) / 100);
@@ -33,7 +33,8 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   });
 
   for (const [name, generator] of Object.entries(generators))
-    test.concurrent.skipIf(lacks(["sockets", !(isWeb && generatorsNeedingSockets.includes(name))]))(
+    // The conversion webhook runs in this process. Beside the other cases it answers so late that upstream's requests time out.
+    test.concurrentIf(generator !== convertedResources).skipIf(lacks(["sockets", !(isWeb && generatorsNeedingSockets.includes(name))]))(
       name,
       async () => {
         const findings = new Findings();
