@@ -65,11 +65,11 @@ export const kubeletDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      ...differ(["status.initContainerStatuses[*].prunedLastState.terminated.*"], PRESENT, ABSENT, "1.34"),
-      ...differ(["status.initContainerStatuses[*].prunedLastState"], ABSENT, "{}", "1.34"),
+      ...differ(["status.*[*].prunedLastState.terminated.*"], PRESENT, ABSENT, "1.34"),
+      ...differ(["status.*[*].prunedLastState"], ABSENT, "{}", "1.34"),
     ],
-    difference: "An init container that was restarted and has ended again keeps the run before in `lastState`.",
-    reason: "Upstream keeps only one ended run of an init container, and loses the state when it removes the other.",
+    difference: "A container that was restarted and has ended again keeps the run before in `lastState`.",
+    reason: "Upstream keeps only one ended run of a container, and can lose the state when it removes the other.",
   },
   {
     accepts: differ(["container[*].mounts[*].subPathWithoutImage"], ABSENT, PRESENT, "1.35"),

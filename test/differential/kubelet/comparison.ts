@@ -11,7 +11,7 @@ import { type Circumstances, isAccepted } from "./accepted.ts";
 import type { Case, Change } from "./generate.ts";
 import type { Side } from "./kubelets.ts";
 import { createPod } from "./objects.ts";
-import { differences, observe, prunedInitContainers } from "./observe.ts";
+import { differences, observe, prunedContainers } from "./observe.ts";
 import { resourceOf } from "./recording-drivers.ts";
 
 // Time is counted in rounds, in each of which both kubelets list their containers. That takes a second, or longer on a busy machine.
@@ -177,7 +177,7 @@ export class Comparison implements AsyncDisposable {
       // A kubelet that has not reported yet is not done, however long it takes.
       if (state !== last || both.some(({ pod }) => !pod?.status?.startTime)) [quiet, last, found] = [0, state, undefined];
       if (quiet < EQUAL_AFTER) continue;
-      const pruned = found ? [] : prunedInitContainers(both[1]!.side, both[1]!.pod!);
+      const pruned = found ? [] : prunedContainers(both[1]!.side, both[1]!.pod!);
       const [ours, theirs] = found ? [] : both.map(({ side, pod }) => observe(side, pod!, pruned));
       found ??= differences(ours!, theirs!).filter((d) => !isAccepted(d, this.#circumstances(both[0]!.pod!)));
       if (found.length === 0 && (step === BLOCKED || !both.some(({ pod }) => isBusy(pod!)))) break;

@@ -96,15 +96,15 @@ function flattenCalls(calls: readonly Call[], into: Map<string, string>): void {
     all.forEach(({ request }, i) => flatten(request, `${method}[${i}]`, "", into));
 }
 
-/** The init containers whose latest run has ended, and whose run before it the kubelet has removed. */
-export function prunedInitContainers({ runtime }: Side, { metadata, status }: core.Pod): string[] {
+/** The containers whose latest run has ended, and whose run before it the kubelet has removed. */
+export function prunedContainers({ runtime }: Side, { metadata, status }: core.Pod): string[] {
   const runsOf = (name: string) => runtime.containersOf(metadata.uid!).filter(({ config }) => config.metadata!.name === name);
-  return (status?.initContainerStatuses ?? [])
+  return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
     .filter(({ name, state }) => state?.terminated && runsOf(name).at(-2)?.isRemoved)
     .map(({ name }) => name);
 }
 
-/** @param pruned init containers whose `lastState` gets a path of its own, so that no other is accepted with it */
+/** @param pruned containers whose `lastState` gets a path of its own, so that no other is accepted with it */
 export function observe({ name: side, runtime }: Side, pod: core.Pod, pruned: readonly string[]): Observation {
   const uid = pod.metadata.uid!;
   const values = new Map<string, string>();
@@ -119,13 +119,13 @@ export function observe({ name: side, runtime }: Side, pod: core.Pod, pruned: re
       flatten(containerRecord(run), `container[${name} ${i}]`, "", values);
     });
   }
-  const initContainerStatuses = pod.status?.initContainerStatuses?.map((status) =>
-    pruned.includes(status.name) ? { ...status, lastState: undefined, prunedLastState: status.lastState } : status,
-  );
+  const markPruned = (status: core.ContainerStatus): object =>
+    pruned.includes(status.name) ? { ...status, lastState: undefined, prunedLastState: status.lastState } : status;
   flatten(
     {
       ...pod.status,
-      initContainerStatuses,
+      initContainerStatuses: pod.status?.initContainerStatuses?.map(markPruned),
+      containerStatuses: pod.status?.containerStatuses?.map(markPruned),
       conditionOrder: pod.status?.conditions?.map(({ type }) => type).filter((type) => type !== "PodResizeInProgress"),
     },
     "status",
