@@ -32,8 +32,8 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
     await servers[Symbol.asyncDispose]();
   });
 
+  // The conversion webhook runs in this process. Beside the other cases it answers so late that upstream's requests time out.
   for (const [name, generator] of Object.entries(generators))
-    // The conversion webhook runs in this process. Beside the other cases it answers so late that upstream's requests time out.
     test.concurrentIf(generator !== convertedResources).skipIf(lacks(["sockets", !(isWeb && generatorsNeedingSockets.includes(name))]))(
       name,
       async () => {
