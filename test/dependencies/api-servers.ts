@@ -70,8 +70,6 @@ export const serveUpstream: Serve = async (etcd, { encryption, authentication })
 export function reloadEnds(server: Server, kind: string, status: "success" | "failure"): Promise<void> {
   const metrics = async (): Promise<string> => {
     await server.skip(10_000);
-    // Rendering them costs upstream much CPU.
-    await Bun.sleep(300);
     return (await server.send({ method: "GET", path: "/metrics" })).text.match(/^.*_reloads_total\{.*$/gm)?.join("\n") ?? "";
   };
   return settles("reload", metrics, new RegExp(`${kind}_config_controller_automatic_reloads_total.*"${status}"`));

@@ -1,8 +1,9 @@
 // The cases that every outside dependency goes through.
-import { expect, spyOn } from "bun:test";
+import { spyOn } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "../../src/testing/until.ts";
 import type { State } from "./link.ts";
 
 /** A test's temporary directory and resources. */
@@ -58,13 +59,12 @@ function shorten(timeouts: readonly number[] = []): Disposable {
 
 /** Waits for a result. Upstream takes up to two minutes to notice a change. */
 export async function settles(name: string, probe: () => Promise<string>, expected: Result): Promise<void> {
-  const deadline = performance.now() + 180_000;
-  for (;;) {
-    const result = await probe();
-    if (typeof expected === "string" ? result === expected : expected.test(result)) return;
-    if (performance.now() > deadline) expect(result, name).toBe(String(expected));
-    await Bun.sleep(100);
-  }
+  let result = "";
+  const isExpected = async (): Promise<boolean> => {
+    result = await probe();
+    return typeof expected === "string" ? result === expected : expected.test(result);
+  };
+  await until(`${name}: ${expected}`, isExpected, { productDelay: 120_000, details: () => result });
 }
 
 export async function runCases({ start, works, down, absent = down, hanging = down, rotated = works, timeouts }: Row): Promise<void> {

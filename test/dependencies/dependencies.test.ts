@@ -2,6 +2,7 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { startEtcd } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
+import { until } from "../../src/testing/until.ts";
 import { serveKubun } from "./api-servers.ts";
 import { Fixture, type Row, runCases, settles } from "./cases.ts";
 import { checkIssuerRules, Issuer, issuerRow, serveWith, whoIs } from "./issuer.ts";
@@ -107,11 +108,19 @@ describe.skipIf(lacks("root", "etcd"))("dependencies", () => {
   test("the start waits for a plugin that encrypts everything", async () => {
     await using fixture = new Fixture();
     const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
-    const status = { keyId: "" };
+    let keyId = "";
+    let probes = 0;
+    const status = {
+      get keyId(): string {
+        probes++;
+        return keyId;
+      },
+    };
     const { provider } = await startPlugin(fixture, "vault", { status });
     const started = serveKubun(etcd, { encryption: fixture.file("config", encryptionConfig([provider], ["*.*"])) });
-    expect(await Promise.race([started, Bun.sleep(1000)])).toBeUndefined();
-    status.keyId = "key-1";
+    await until("the plugin to be asked again", () => probes > 1);
+    expect(Bun.peek.status(started)).toBe("pending");
+    keyId = "key-1";
     expect(await createSecret(fixture.use(await started), "a")).toBe(201);
   });
 });

@@ -16,7 +16,7 @@ describe.skipIf(lacks("root", "minio"))("with an S3 bucket", () => {
     const settings = `MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CI_CD=on MINIO_ROOT_USER=kubun MINIO_ROOT_PASSWORD=${SECRET}`;
     await host.sh(`mkdir -p objects/backups; ${settings} minio server --address 127.0.0.1:9000 objects >minio.log 2>&1 &`);
     await until("MinIO", () => host.sh("sleep 0.2; curl -sf --noproxy '*' http://127.0.0.1:9000/minio/health/cluster; echo up"));
-  }, 120_000);
+  });
   afterAll(() => network?.[Symbol.asyncDispose]());
 
   const problems = async () =>
@@ -38,7 +38,7 @@ describe.skipIf(lacks("root", "minio"))("with an S3 bucket", () => {
     expect((await host.run(["grep", "-r", SECRET, "/var/lib/kubun"])).stdout).toBe("");
     await host.sh(`kubun restore s3://backups/api/${(await stored()).at(-1)} --s3-config s3.env --name copy`);
     await host.sh("kubun up --name copy --detach --backup-schedule off; kubectl get configmap precious; kubun down");
-  }, 300_000);
+  });
 
   test("a backup of several parts arrives whole, and one that fails leaves no object", async () => {
     const volume = "/var/lib/kubun/clusters/api/node/volumes/pvc-1";
@@ -55,5 +55,5 @@ describe.skipIf(lacks("root", "minio"))("with an S3 bucket", () => {
     expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining("has no etcd data")]);
     expect(await host.sh("ls objects/backups")).toBe("api\nlarge\n");
     expect((await host.run(["kubun", "restore", "s3://backups/failed", "--s3-config=s3.env"])).stderr).toContain("NoSuchKey");
-  }, 300_000);
+  });
 });

@@ -46,7 +46,7 @@ describe.skipIf(lacks(...containers))("a backup under write load", () => {
     acknowledged = lines(await one.sh("cat written"));
     expect(await one.sh("kubun backup shop.backup --volumes; touch stop")).toMatch(/^Saved \d+ objects and 1 volume to /);
     await writer;
-  }, 300_000);
+  });
   afterAll(() => network?.[Symbol.asyncDispose]());
 
   async function expectRestored(host: TestHost): Promise<void> {
@@ -67,7 +67,7 @@ describe.skipIf(lacks(...containers))("a backup under write load", () => {
     expect(await serviceIp(two)).toBe(before.ip);
     await two.sh("kubectl --kubeconfig old.config get namespace default");
     await two.sh("kubun down --name shop --purge --grace-period 0");
-  }, 300_000);
+  });
 
   test("is restored beside the original in other networks, and neither touches the other", async () => {
     const again = await one.run(["kubun", "restore", "shop.backup", "--name", "shop"]);
@@ -79,7 +79,7 @@ describe.skipIf(lacks(...containers))("a backup under write load", () => {
     await one.sh(`kubectl exec db-0 -- bun -e "await fetch('http://db.default.svc'); fs.writeFileSync('/data/id', 'changed')"`);
     await one.sh("kubun down --name copy --purge --grace-period 0; kubectl config use-context kubun-shop");
     expect(await askDatabase(one)).toBe(before.id);
-  }, 300_000);
+  });
 
   test("a clone of the same cluster has its images and volumes, and keeps them when that is deleted", async () => {
     await one.sh("mkdir -p image/bin && echo shared >image/file && kubun image build image -t local:1");
@@ -92,7 +92,7 @@ describe.skipIf(lacks(...containers))("a backup under write load", () => {
     expect(await one.sh("kubun image list --name twin")).toContain("local:1");
     expect(await one.sh("cat /var/lib/kubun/clusters/twin/node/runtime/images/layers/*/diff/file")).toBe("shared\n");
     await one.sh("kubun down --name twin --purge --grace-period 0");
-  }, 300_000);
+  });
 });
 
 test.skipIf(lacks(...containers, exhaustive))(

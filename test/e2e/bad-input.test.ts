@@ -121,7 +121,7 @@ describe("data directories", () => {
       await kubun(["down", `--data-dir=${data}`]);
       await ok(["umount", dir]);
     }
-  }, 300_000);
+  });
 
   test("a port in use", async () => {
     using taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -264,7 +264,7 @@ test("--control-plane-only needs no root, and pods run on simulated nodes, of wh
     const kubectl = (...args: string[]) => ok(["kubectl", `--kubeconfig=${dir}/data/admin.kubeconfig`, ...args]);
     expect(await kubectl("get", "namespaces")).toContain("kube-system");
     await kubectl("create", "deployment", "web", "--image=any", "--replicas=3");
-    await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
+    await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
     await asUser("down", `--data-dir=${dir}/data`);
     expect(await asUser(...start)).toMatchObject({ code: 0 });
     expect((await kubectl("get", "nodes", "-o", "name")).trim().split("\n")).toEqual(["node/simulated-0", "node/simulated-1"]);

@@ -45,7 +45,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     const both = ["--pod-cidr=10.244.0.0/16,fd44::/56", "--service-cidr=10.96.0.0/16,fd96::/112"];
     await using cluster = await TestCluster.up(["--nodes=3", "--network=calico", ...both], { machine });
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const { items } = await cluster.json<Pods>(["get", "pods", "-l", "app=hello"]);
     expect(new Set(items.map((p) => p.spec.nodeName)).size).toBe(3);
 

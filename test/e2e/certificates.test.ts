@@ -14,7 +14,6 @@ import { TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 
 const DAY = 86_400;
-const TIMEOUT = 300_000;
 
 const isRenewed = (cert: string): boolean => Date.parse(new X509Certificate(cert).validTo) > Date.now() + 800 * DAY * 1000;
 
@@ -41,50 +40,42 @@ async function useNodes(cluster: TestCluster): Promise<void> {
 }
 
 describe.skipIf(lacks(["libfaketime", fakeClocks.some(existsSync)]))("on day 800, without a restart", () => {
-  test(
-    "a cluster with a worker node serves kubectl, logs and exec, and its kubeconfigs are current",
-    async () => {
-      using clock = new Clock();
-      await using cluster = await TestCluster.up(["--nodes=2"]);
-      const merged = join(cluster.dir, "config");
-      expect((await cluster.kubun(["up", `--data-dir=${cluster.dataDir}`, `--kubeconfig=${merged}`])).code).toBe(0);
-      chownSync(merged, 4321, 4321);
-      allowUser(merged, 4322, 4);
-      const permissions = () => [statSync(merged).uid, statSync(merged).mode, getXattr(merged, "system.posix_acl_access")];
-      const given = permissions();
-      await buildBox(cluster);
-      const pids = async () => (await status(cluster)).components.map((c) => c.pid);
-      const before = await pids();
+  test("a cluster with a worker node serves kubectl, logs and exec, and its kubeconfigs are current", async () => {
+    using clock = new Clock();
+    await using cluster = await TestCluster.up(["--nodes=2"]);
+    const merged = join(cluster.dir, "config");
+    expect((await cluster.kubun(["up", `--data-dir=${cluster.dataDir}`, `--kubeconfig=${merged}`])).code).toBe(0);
+    chownSync(merged, 4321, 4321);
+    allowUser(merged, 4322, 4);
+    const permissions = () => [statSync(merged).uid, statSync(merged).mode, getXattr(merged, "system.posix_acl_access")];
+    const given = permissions();
+    await buildBox(cluster);
+    const pids = async () => (await status(cluster)).components.map((c) => c.pid);
+    const before = await pids();
 
-      clock.jump(800 * DAY);
-      await untilRenewed(cluster);
-      await useNodes(cluster);
-      await cluster.kubectl(["get", "nodes", `--kubeconfig=${merged}`]);
-      expect(permissions()).toEqual(given);
-      await until("a ready cluster", async () => (await status(cluster)).ready);
-      expect(await pids()).toEqual(before);
-    },
-    TIMEOUT,
-  );
+    clock.jump(800 * DAY);
+    await untilRenewed(cluster);
+    await useNodes(cluster);
+    await cluster.kubectl(["get", "nodes", `--kubeconfig=${merged}`]);
+    expect(permissions()).toEqual(given);
+    await until("a ready cluster", async () => (await status(cluster)).ready);
+    expect(await pids()).toEqual(before);
+  });
 
-  test(
-    "three control planes do too, and an etcd member that restarts reaches the others",
-    async () => {
-      using clock = new Clock();
-      await using cluster = await TestCluster.up(["--control-planes=3"]);
-      await buildBox(cluster);
+  test("three control planes do too, and an etcd member that restarts reaches the others", async () => {
+    using clock = new Clock();
+    await using cluster = await TestCluster.up(["--control-planes=3"]);
+    await buildBox(cluster);
 
-      clock.jump(800 * DAY);
-      await untilRenewed(cluster);
-      await useNodes(cluster);
-      const member = ({ components }: ClusterStatus) => components.find((c) => c.name === "etcd" && c.node === "control-plane-2")?.pid;
-      const pid = await until("the member's process", async () => member(await status(cluster)));
-      process.kill(pid, "SIGKILL");
-      await until("the member to be back", async () => {
-        const now = await status(cluster);
-        return now.ready && member(now) !== pid;
-      });
-    },
-    TIMEOUT,
-  );
+    clock.jump(800 * DAY);
+    await untilRenewed(cluster);
+    await useNodes(cluster);
+    const member = ({ components }: ClusterStatus) => components.find((c) => c.name === "etcd" && c.node === "control-plane-2")?.pid;
+    const pid = await until("the member's process", async () => member(await status(cluster)));
+    process.kill(pid, "SIGKILL");
+    await until("the member to be back", async () => {
+      const now = await status(cluster);
+      return now.ready && member(now) !== pid;
+    });
+  });
 });

@@ -54,7 +54,7 @@ test(
     await using cluster = await TestCluster.up(isExhaustive ? ["--nodes=2"] : []);
     await buildBox(cluster);
     for (let i = 0; i < rounds; i++) await round(cluster, `churn-${i}`, i % 3 === 1);
-    await until("all to be deleted", async () => !(await cluster.kubectl(["get", "namespaces,crds,pv"])).includes("churn"), 120_000);
+    await until("all to be deleted", async () => !(await cluster.kubectl(["get", "namespaces,crds,pv"])).includes("churn"));
 
     const dir = join(cluster.dataDir, "log");
     const lines = readdirSync(dir).flatMap((file) => readFileSync(join(dir, file), "utf8").split("\n"));

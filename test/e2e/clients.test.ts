@@ -32,7 +32,6 @@ for (const [part, title] of parts) {
   test.skipIf(lacks("node"))(`JavaScript: ${title}`, async () => {
     const r = await run([node!, join(import.meta.dirname, "support/client-node.mjs"), part], {
       env: { ...cluster.env(), BOX },
-      timeout: 60_000,
     });
     expect(r.code, r.stderr).toBe(0);
   });
@@ -48,14 +47,13 @@ for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
     const r = await run(["python3", join(import.meta.dirname, "support/client-python.py"), `Client.test_${part}`], {
       // The dynamic client caches discovery in the temporary directory.
       env: { ...cluster.env(), PYTHONPATH: pythonClient(), TMPDIR: cluster.dir },
-      timeout: 120_000,
     });
     expect(r.code, r.stderr).toBe(0);
   });
 
   for (const { language, buildTool, command } of compiled) {
     test.skipIf(lacks(exhaustive, buildTool))(`${language}, in test:all: ${part}`, async () => {
-      const r = await run([...command, part], { cwd: cluster.dir, env: cluster.env(), timeout: 120_000 });
+      const r = await run([...command, part], { cwd: cluster.dir, env: cluster.env() });
       expect(r.code, r.stderr).toBe(0);
     });
   }

@@ -42,12 +42,12 @@ beforeAll(async () => {
     { ...secrets, namespace: "default" },
     { metadata, type: "kubernetes.io/service-account-token", stringData: { own: "kept" } },
   );
-}, 120_000);
+});
 afterAll(async () => {
   for (const transport of transports) transport.close();
   for (const name of readdirSync(root)) if (name !== "home") await kubun(["down", "--purge", `--data-dir=${dirOf(name)}`], { env });
   rmSync(root, { recursive: true, force: true });
-}, 300_000);
+});
 
 test("the history survives kill -9, and a clone of an earlier time has its own credentials", async () => {
   const token = await tokenIn(source);
@@ -59,7 +59,7 @@ test("the history survives kill -9, and a clone of an earlier time has its own c
   const pid = () => JSON.parse(readFileSync(join(dirOf("source"), "cluster.json"), "utf8")).pid as number;
   const killed = pid();
   process.kill(killed, "SIGKILL");
-  await until("the restart", async () => pid() !== killed && (await source.list(maps)), 60_000);
+  await until("the restart", async () => pid() !== killed && (await source.list(maps)));
   expect(await run("history", "cm/m", `--data-dir=${dirOf("source")}`)).toMatch(
     /created by kubernetes-admin.*updated by kubernetes-admin.*\n- {3}a: "1"\n\+ {3}a: "2"\n.*deleted by kubernetes-admin/s,
   );
@@ -82,7 +82,7 @@ test("the history survives kill -9, and a clone of an earlier time has its own c
 
   await using inMemory = await Cluster.start({ from: dirOf("source") });
   expect((await inMemory.in("v1/Secret", "default").get("robot")).data?.own).toBe(btoa("kept"));
-}, 240_000);
+});
 
 async function expectIndependentClones(count: number, crds: number, objects: number): Promise<void> {
   const name = `large-${count}`;
@@ -104,11 +104,7 @@ async function expectIndependentClones(count: number, crds: number, objects: num
   }
 }
 
-test(
-  "two clones run side by side and outlive their source, and a write to one is in no other",
-  () => expectIndependentClones(2, 3, 20),
-  240_000,
-);
+test("two clones run side by side and outlive their source, and a write to one is in no other", () => expectIndependentClones(2, 3, 20));
 
 test.skipIf(lacks(exhaustive))(
   "20 clones with 300 CRDs and 5000 objects do the same",

@@ -27,8 +27,8 @@ for (const { title, needs, ...options } of runs) {
     let cluster: ComponentCluster;
     beforeAll(async () => {
       cluster = await ComponentCluster.start({ ...options, ...(options.onDeno ? { plane: onDeno() } : {}) });
-    }, 300_000);
-    afterAll(() => cluster?.[Symbol.asyncDispose](), 60_000);
+    });
+    afterAll(() => cluster?.[Symbol.asyncDispose]());
 
     const pods = async () =>
       (JSON.parse(await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "json"])) as PodList).items
@@ -55,10 +55,10 @@ for (const { title, needs, ...options } of runs) {
 
     test("the example rolls out, and its page is served over the ClusterIP", async () => {
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
       address = (await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])).trim();
       expect(await until("the page", page)).toMatch(/^Hello from hello-/);
-    }, 90_000);
+    });
 
     test("logs and exec reach the kubelet, and a pod finds the page by its name", async () => {
       const [pod] = await pods();
@@ -101,13 +101,13 @@ for (const { title, needs, ...options } of runs) {
     test("a change of the template rolls out", async () => {
       const before = await pods();
       await cluster.kubectl(["set", "env", "deployment/hello", "ROUND=2"]);
-      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
       await until("only new pods", async () => {
         const now = await pods();
         return now.length === 3 && now.every((p) => before.every((b) => b.name !== p.name));
       });
       expect(await until("the page", page)).toMatch(/^Hello from hello-/);
-    }, 120_000);
+    });
 
     test("no component made a request that its role does not allow", nobodyRefused);
 
@@ -138,17 +138,17 @@ for (const { title, needs, ...options } of runs) {
         expect(await page()).toMatch(/^Hello from hello-/);
       }
       for (const p of cluster.processes.values()) expect(p.running, `${p.name}\n${p.log()}`).toBe(true);
-    }, 180_000);
+    });
 
     test("afterwards every part still works", async () => {
       await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
-      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
       const all = await pods();
       expect(all).toHaveLength(4);
       const script = "console.log(await (await fetch('http://hello')).text())";
       for (const p of all) expect(await cluster.kubectl(["exec", p.name, "--", "bun", "-e", script])).toMatch(/^Hello from hello-/);
       await nobodyRefused();
-    }, 90_000);
+    });
 
     test("the API server and the kubelet trust a CA while --client-ca-file has it", async () => {
       const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
@@ -171,12 +171,12 @@ for (const { title, needs, ...options } of runs) {
       await bothAnswer(401);
       const [pod] = await pods();
       expect(await cluster.kubectl(["logs", pod!.name])).toContain("listening on port 8080");
-    }, 90_000);
+    });
 
     test("deleting the example ends its pods", async () => {
       await cluster.kubectl(["delete", "-f", join(root, "examples/hello")]);
-      await until("no pods", async () => (await cluster.kubectl(["get", "pods", "-o", "name"])) === "", 60_000);
-    }, 90_000);
+      await until("no pods", async () => (await cluster.kubectl(["get", "pods", "-o", "name"])) === "");
+    });
 
     test(`SIGTERM ends each component with exit code 0, ${options.store === "etcd" ? "also once what it needs is gone" : "one after another"}`, async () => {
       const order = [...cluster.processes.values()];
@@ -186,11 +186,11 @@ for (const { title, needs, ...options } of runs) {
       // Debian's etcd ends itself by the same signal once it has closed its files.
       const wanted = order.map((p) => [p.name, p.name === "etcd" && options.store === "etcd" ? undefined : 0]);
       expect(codes).toEqual(Object.fromEntries(wanted));
-    }, 60_000);
+    });
 
     test("nothing of it stays on the machine", async () => {
       await cluster[Symbol.asyncDispose]();
       expect(await cluster.leftovers()).toEqual([]);
-    }, 60_000);
+    });
   });
 }

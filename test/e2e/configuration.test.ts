@@ -102,7 +102,7 @@ test("an existing cluster gets audit, OIDC, encryption and another name from one
   await until("her request in the audit log", () =>
     readFileSync(join(dataDir, "log/audit.log"), "utf8").includes('"username":"oidc:jane"'),
   );
-}, 240_000);
+});
 
 const SPEC = `apiVersion: kubun.dev/v1alpha1
 kind: ClusterSpec
@@ -154,7 +154,7 @@ test("a ClusterSpec configures every node, which waits for the user's CNI plugin
   writeFileSync(join(dir, "manifests/pod.yaml"), POD);
   await until("the pod of the manifest", async () => (await cluster.tryKubectl(["get", "pod", "a"])).stdout.includes("Running"));
   await cluster.kubectl(["exec", "a", "--", "sh", "-c", "nc -w 5 $KUBERNETES_SERVICE_HOST 443 </dev/null"]);
-}, 240_000);
+});
 
 test.skipIf(lacks(exhaustive))(
   "in test:all, a worker machine gets the cluster's kubelet settings below its own, and reaches a first node with --node-ip",
@@ -178,5 +178,4 @@ test.skipIf(lacks(exhaustive))(
       ["one"],
     ]);
   },
-  300_000,
 );

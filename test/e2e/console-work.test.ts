@@ -1,5 +1,5 @@
 // Daily work in the console of `kubun console`, mostly with the keyboard. KUBUN_PICTURES=DIR keeps pictures at three widths.
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,8 +13,6 @@ import { root } from "./support/tools.ts";
 
 const pictures = process.env.KUBUN_PICTURES;
 const CTRL = 2;
-const TIMEOUT = 90_000;
-setDefaultTimeout(300_000);
 
 describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
   let cluster: TestCluster;
@@ -33,11 +31,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     served = await startConsoleCommand([...program, "console", "--name=shop"]);
     page = await openPage(served.signInUrl, ["--window-size=1366,768"]);
     user = userOf(page);
-    await until(
-      "the second start",
-      async () => (await cluster.kubectl(["logs", "deployment/storefront", "--tail=1"])) === "3000\n",
-      TIMEOUT,
-    );
+    await until("the second start", async () => (await cluster.kubectl(["logs", "deployment/storefront", "--tail=1"])) === "3000\n");
     pod = await cluster.kubectl(["get", "pods", "-l", "app=storefront", "-o", "jsonpath={.items[0].metadata.name}"]);
     await user.waitForLoad();
   }, 400_000);
@@ -45,8 +39,8 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
     for (const one of [page, served, cluster]) await one?.[Symbol.asyncDispose]();
   });
 
-  const shows = (text: string) => page.waitForText(text, TIMEOUT);
-  const holds = (expression: string) => page.until(expression, TIMEOUT);
+  const shows = (text: string) => page.waitForText(text);
+  const holds = (expression: string) => page.until(expression);
   const textOf = (selector: string) => `document.querySelector(${JSON.stringify(selector)})?.innerText`;
   const has = (selector: string, text: string) => holds(`${textOf(selector)}.includes(${JSON.stringify(text)})`);
   const names = (kind: string) => cluster.kubectl(["get", kind, "-o", "jsonpath={.items[*].metadata.name}"]);
@@ -96,11 +90,7 @@ describe.skipIf(lacks("chromium"))("in the console of the cluster shop", () => {
       await user.navigate(`#/ingresses.networking.k8s.io${hash}`);
       await holds(`document.querySelector('main a[href="http://site.localhost:8890/"]')`);
     }
-    await until(
-      "the Ingress",
-      async () => (await get("http://127.0.0.1:8890/", { host: "site.localhost" })).includes("storefront"),
-      TIMEOUT,
-    );
+    await until("the Ingress", async () => (await get("http://127.0.0.1:8890/", { host: "site.localhost" })).includes("storefront"));
   });
 
   test("the search finds an object by part of its name", async () => {

@@ -1,6 +1,6 @@
 // The console in Chromium, on a cluster with three control planes and two nodes. src/console
 // has what needs no containers. KUBUN_PICTURES=DIR keeps a picture of every view, to be looked at.
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type User, userOf } from "../../src/console/testing/user.ts";
@@ -11,7 +11,6 @@ import { buildBox } from "./support/images.ts";
 import { root } from "./support/tools.ts";
 
 const pictures = process.env.KUBUN_PICTURES;
-setDefaultTimeout(180_000);
 
 /** Each view, and a text that it has once it has loaded. A word in capitals stands for a name that the cluster chooses. */
 const views: readonly [name: string, hash: string, shows: string][] = [
@@ -98,7 +97,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       key: pki("admin.key"),
     });
     user = userOf(page);
-  }, 300_000);
+  });
   afterAll(async () => {
     command?.kill();
     await page?.[Symbol.asyncDispose]();
@@ -129,7 +128,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     const [browser, opened] = [join(cluster.dir, "browser"), join(cluster.dir, "opened")];
     writeFileSync(browser, `#!/bin/sh\necho "$1" > ${opened}\n`, { mode: 0o755 });
     command = Bun.spawn([...program, "console", dataDir], { env: { ...process.env, BROWSER: browser, SUDO_UID: "" }, stdout: "ignore" });
-    const url = await until("the browser to be started", () => existsSync(opened) && readFileSync(opened, "utf8").trim(), 60_000);
+    const url = await until("the browser to be started", () => existsSync(opened) && readFileSync(opened, "utf8").trim());
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/console\/#code=/);
     await page.send("Page.navigate", { url });
     await page.until("location.protocol === 'http:'");
@@ -144,17 +143,16 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
 
   test("nodes that share a machine count once, and pods have CPU and memory columns", async () => {
     const cores = Number(await field(".items[0].status.capacity.cpu", "nodes"));
-    await page.until(`document.querySelector(".tiles").innerText.includes("of ${cores}.0 cores")`, 90_000);
+    await page.until(`document.querySelector(".tiles").innerText.includes("of ${cores}.0 cores")`);
     await page.waitForText("Nodes that share a machine are counted once.");
     await go("#/pods?filter=postgres-0");
-    await page.until(String.raw`/\d+m\s+\d+Mi/.test(document.querySelector(".rows").innerText)`, 90_000);
+    await page.until(String.raw`/\d+m\s+\d+Mi/.test(document.querySelector(".rows").innerText)`);
   });
 
   test("a crashing pod shows its exit code and last log lines first, and is not green", async () => {
     await go("#/pods/shop/PAYMENTS");
     await page.until(
       `/Container api exited with code 3.*FATAL cannot connect.*BackOff/s.test(document.querySelector(".summary > :first-child").innerText)`,
-      90_000,
     );
     expect(await page.evaluate<number>("document.querySelectorAll('main .good').length")).toBe(0);
   });
@@ -163,7 +161,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await go("#/deployments.apps");
     await page.waitForText("2/2");
     await shop("scale", "deployment/web", "--replicas=3");
-    await page.waitForText("3/3", 60_000);
+    await page.waitForText("3/3");
     await shop("scale", "deployment/web", "--replicas=2");
     await page.waitForText("2/2");
   });
@@ -194,7 +192,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await go("#/cronjobs.batch/shop/backup");
     await user.clickAndConfirm("Trigger");
     await page.until("location.hash.startsWith('#/jobs.batch/shop/backup-manual-')");
-    await page.waitForText("1 succeeded", 60_000);
+    await page.waitForText("1 succeeded");
   });
 
   const keepPicture = async (name: string) => {
@@ -228,7 +226,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       for (const view of [...views, ...(screen === screens[0] || isThorough ? summaries : [])]) {
         const [name, hash, text] = view;
         await go(hash);
-        await page.until(`document.querySelector("main").innerText.includes(${JSON.stringify(text)})`, 60_000);
+        await page.until(`document.querySelector("main").innerText.includes(${JSON.stringify(text)})`);
         await inspect(name, views.includes(view) || isThorough);
       }
       for (const [hash, verb, text] of [
@@ -255,10 +253,10 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       await go(`#/${kind}/shop/${name}`);
       await user.clickAndConfirm("Restart");
       expect(await template()).toContain("kubectl.kubernetes.io/restartedAt");
-      await page.waitForText("2 (current)", 60_000);
+      await page.waitForText("2 (current)");
       await user.clickAndConfirm("Roll back");
       expect(await template()).toBe(before);
-      await page.waitForText("3 (current)", 60_000);
+      await page.waitForText("3 (current)");
     }
   });
 
@@ -266,7 +264,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await rolledOut("deployment/web");
     const node = await field(".items[0].spec.nodeName", ...queries.WEB!);
     await go(`#/nodes/-/${node}`);
-    await user.clickAndConfirm("Drain", 120_000);
+    await user.clickAndConfirm("Drain");
     await page.waitForText("Cordoned");
     expect(await field(".items[*].metadata.labels.app", "pods", `--field-selector=spec.nodeName=${node}`)).toBe("log-agent");
   });

@@ -36,4 +36,4 @@ test("kubectl works whatever the hostname, and commands follow its context's nam
   for (const line of ["kubectl get secrets", "history configmap/x", "reach web web:80"])
     expect((await kubun(line)).stderr, line).toContain("is forbidden");
   expect(await kubun("kubectl --name dev get secrets")).toMatchObject({ code: 0 });
-}, 120_000);
+});

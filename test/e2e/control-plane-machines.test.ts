@@ -8,7 +8,18 @@ import { expiryOf, Pki } from "../../src/cluster/certificates/pki.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { Clock } from "../soak/clock.ts";
 import { program, until } from "./support/cluster.ts";
-import { cutOff, killKubun, kubectl, Load, problemsOf, reconnect, SETTLE, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
+import {
+  cutOff,
+  FAILOVER,
+  killKubun,
+  kubectl,
+  Load,
+  problemsOf,
+  reconnect,
+  SETTLE,
+  statusOf,
+  untilHealthy,
+} from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
 
@@ -46,7 +57,7 @@ async function leadersAmong(planes: readonly TestHost[]): Promise<number[]> {
   );
 }
 
-const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, () => Bun.sleep(1000).then(probe), SETTLE);
+const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, probe, FAILOVER);
 
 /** The survivors take over: endpoints, DNS, leaders, and the heartbeats of their nodes. */
 async function expectTakeover(planes: readonly TestHost[], workers: readonly TestHost[]): Promise<void> {
@@ -183,7 +194,7 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
         await expectTakeover(others(host), [worker]);
         expect(await leadersAmong([host])).toEqual([0, 0]);
         expect(await problemsOf(host)).toContain("QuorumLost");
-        await until("its node to be NotReady", () => load.notReady.has(name), SETTLE);
+        await until("its node to be NotReady", () => load.notReady.has(name), FAILOVER);
         await reconnect(network, host);
         await untilHealthy([one, two, three]);
         await load.check(host);

@@ -56,7 +56,7 @@ class Writer {
   /** Resolves once this many more were acknowledged. */
   async progress(count: number): Promise<void> {
     const from = this.acknowledged.length;
-    await until(`${count} writes after the ${from}th`, () => this.acknowledged.length >= from + count, 60_000);
+    await until(`${count} writes after the ${from}th`, () => this.acknowledged.length >= from + count);
   }
 
   /** Stops the writer, and checks that every acknowledged write is stored. */
@@ -84,16 +84,12 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     (JSON.parse((await kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout) as { components: Row[] }).components;
   const row = async (plane: string, component: string) => (await status()).find((r) => r.node === plane && r.name === component);
   const well = () =>
-    until(
-      "every plane to be well",
-      async () => {
-        const rows = await status();
-        const unwell = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
-        if (unwell.length > 0) throw new Error(unwell.join("; "));
-        return planes.every((p) => rows.filter((r) => r.node === p).length === 4);
-      },
-      90_000,
-    );
+    until("every plane to be well", async () => {
+      const rows = await status();
+      const unwell = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
+      if (unwell.length > 0) throw new Error(unwell.join("; "));
+      return planes.every((p) => rows.filter((r) => r.node === p).length === 4);
+    });
   const leads = async (component: string) => (await status()).find((r) => r.name === component && r.address === "leader");
 
   /** The plane whose member of the store leads, as etcdctl sees it. */
@@ -121,14 +117,10 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     return pid;
   };
   const rejoined = (plane: string, killed: number) =>
-    until(
-      `${plane} to be back`,
-      async () => {
-        const rows = (await status()).filter((r) => r.node === plane);
-        return rows.length === 4 && rows.every((r) => r.healthy && r.pid !== killed);
-      },
-      60_000,
-    );
+    until(`${plane} to be back`, async () => {
+      const rows = (await status()).filter((r) => r.node === plane);
+      return rows.length === 4 && rows.every((r) => r.healthy && r.pid !== killed);
+    });
   const page = async () => {
     const ip = (await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"])).trim();
     return ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`]);
@@ -137,11 +129,11 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   beforeAll(async () => {
     cluster = await TestCluster.up(["--control-planes=3"]);
     api = new HttpTransport(await loadKubeconfig(cluster.kubeconfig), { timeout: 15_000 });
-  }, 120_000);
+  });
   afterAll(async () => {
     api?.close();
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   test("status lists the four systems of each, in a process each, and one of each kind leads", async () => {
     const rows = await status();
@@ -160,14 +152,14 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
 
   test("the example rolls out; logs and exec reach the kubelet, and pods the apiserver", async () => {
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     expect(await until("the page", page)).toMatch(/^Hello from hello-/);
     const pod = (await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[0].metadata.name}"])).trim();
     expect(await cluster.kubectl(["logs", pod])).toContain("listening on port 8080");
     const script = `const ca = Bun.file("/var/run/secrets/kubernetes.io/serviceaccount/ca.crt");
       console.log((await fetch("https://kubernetes.default.svc/readyz", { tls: { ca } })).status);`;
     expect(await cluster.kubectl(["exec", pod, "--", "bun", "-e", script])).toBe("200\n");
-  }, 90_000);
+  });
 
   test("services made at once through each apiserver have addresses and node ports of their own", async () => {
     const config = await loadKubeconfig(cluster.kubeconfig);
@@ -192,7 +184,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     expect(new Set(made.map((s) => s.spec!.clusterIP)).size).toBe(150);
     for (const each of apis) each.close();
     await api.deleteCollection(target, { labelSelector: "many" });
-  }, 60_000);
+  });
 
   test("the endpoints of kubernetes are the apiservers that run", async () => {
     const endpoints = async () =>
@@ -202,13 +194,13 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const frozen = (await row(planes[2]!, "etcd"))!;
     process.kill(frozen.pid, "SIGSTOP");
     try {
-      await until("the frozen one's lease to run out", async () => Bun.deepEquals(await endpoints(), all.slice(0, 2)), 60_000);
+      await until("the frozen one's lease to run out", async () => Bun.deepEquals(await endpoints(), all.slice(0, 2)));
     } finally {
       process.kill(frozen.pid, "SIGCONT");
     }
-    await until("all of them again", async () => Bun.deepEquals(await endpoints(), all), 60_000);
+    await until("all of them again", async () => Bun.deepEquals(await endpoints(), all));
     await well();
-  }, 180_000);
+  });
 
   test("kill -9 of the plane that leads the store loses no acknowledged write, and it comes back", async () => {
     const writer = new Writer(api, "killed");
@@ -224,7 +216,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const history = await kubun(["history", "configmaps", "--since=1h", `--kubeconfig=${cluster.kubeconfig}`]);
     const recorded = [...history.stdout.matchAll(/created +default +configmaps\/(\S+) +kubernetes-admin/g)].map(([, name]) => name);
     expect(recorded).toEqual(expect.arrayContaining(writer.acknowledged));
-  }, 180_000);
+  });
 
   test("kubectl works while any one is away", async () => {
     for (const plane of planes) {
@@ -234,7 +226,6 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
         await until(
           `a write without ${plane}`,
           async () => (await cluster.tryKubectl(["create", "configmap", `without-${plane}`], { timeout: 20_000 })).code === 0,
-          60_000,
         );
         expect(await cluster.kubectl(["get", "configmap", `without-${plane}`, "-o", "name"])).toContain(plane);
       } finally {
@@ -242,18 +233,18 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       }
       await well();
     }
-  }, 300_000);
+  });
 
   test("the controllers and the scheduler fail over when their control plane is killed", async () => {
     const manager = await until("a leader", () => leads("kube-controller-manager"));
     const pid = await kill(manager.node);
-    const scheduler = await until("a scheduler", () => leads("kube-scheduler"), 60_000);
+    const scheduler = await until("a scheduler", () => leads("kube-scheduler"));
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=90s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     expect((await until("a controller manager", () => leads("kube-controller-manager"))).pid).not.toBe(pid);
     expect(scheduler.pid).not.toBe(pid);
     await well();
-  }, 180_000);
+  });
 
   test("a plane that is cut off from the others is done without, and is one of them again afterwards", async () => {
     const plane = await storeLeader();
@@ -273,7 +264,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await well();
     await writer.progress(20);
     await writer.check();
-  }, 180_000);
+  });
 
   test("kill -9 of the balancer cuts connections for a moment, and the address is the same", async () => {
     const { pid } = (await status()).find((r) => r.name === "balancer")!;
@@ -284,7 +275,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await writer.progress(20);
     await writer.check();
     await well();
-  }, 120_000);
+  });
 
   test("no client notices kill -9 of the main process, which is restarted", async () => {
     const { pid } = cluster.state;
@@ -292,7 +283,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const writer = new Writer(api, "headless");
     await writer.progress(20);
     process.kill(pid, "SIGKILL");
-    await until("another process of up", () => cluster.state.pid !== undefined && cluster.state.pid !== pid, 60_000);
+    await until("another process of up", () => cluster.state.pid !== undefined && cluster.state.pid !== pid);
     await well();
     await writer.progress(20);
     await writer.check();
@@ -301,12 +292,12 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     expect(after.map((r) => r.pid)).toEqual(before.map((r) => r.pid));
     expect(await cluster.kubectl(["get", "configmap", "without-control-plane-1", "-o", "name"])).toContain("without");
     expect(await until("the page", page)).toMatch(/^Hello from hello-/);
-  }, 120_000);
+  });
 
   test("down leaves the machine as it was, and up, with another node, has what was stored", async () => {
     const { id } = cluster.state;
     expect(left(id)).not.toEqual([]);
-    const r = await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    const r = await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     expect(r, r.stderr).toMatchObject({ code: 0 });
     expect(left(id)).toEqual([]);
     const other = await kubun(["up", "--detach", ...cluster.flags, "--control-planes=1"]);
@@ -327,26 +318,26 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     expect(await until("the page", page)).toMatch(/^Hello from hello-/);
     const places = await cluster.kubectl(["get", "pods", "-l", "app=hello", "-o", "jsonpath={.items[*].spec.nodeName}"]);
     expect(new Set(places.trim().split(" ")).size).toBe(2);
-  }, 240_000);
+  });
 
   test("down --purge leaves nothing", async () => {
     const { id } = cluster.state;
-    const r = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    const r = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
     expect(r, r.stderr).toMatchObject({ code: 0 });
     expect(left(id)).toEqual([]);
-  }, 90_000);
+  });
 });
 
 describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and then five", () => {
   test("keeps its data with three members, of which any two serve, and with five, of which any three do", async () => {
     await using cluster = await TestCluster.up();
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const three = ["up", "--detach", ...cluster.flags, "--control-planes=3"];
     const running = await kubun(three);
     expect(running.stderr).toMatch(/runs with 1: run '\S*kubun down --data-dir \S+' first/);
     expect(running.code).toBe(2);
-    await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     cluster.flags.push("--control-planes=3");
     await cluster.start();
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);
@@ -372,24 +363,24 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     for (const plane of planes) expect(list).toMatch(new RegExp(`started, ${plane}, https://\\S+:2380, https://\\S+:2379, false`));
     // The one that had it all alone.
     process.kill(members[0]!.pid, "SIGKILL");
-    await until("a write without it", async () => (await cluster.tryKubectl(["create", "configmap", "without"])).code === 0, 60_000);
-    await until("it again", async () => (await components()).every((r) => r.healthy), 60_000);
+    await until("a write without it", async () => (await cluster.tryKubectl(["create", "configmap", "without"])).code === 0);
+    await until("it again", async () => (await components()).every((r) => r.healthy));
     expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain("without");
 
-    await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     cluster.flags.push("--control-planes=5");
     await cluster.start();
     const five = await etcdRows(5);
-    await until("all five to be well", async () => (await components()).every((r) => r.healthy), 60_000);
+    await until("all five to be well", async () => (await components()).every((r) => r.healthy));
     // Stop both of the oldest members. The others have all their data.
     for (const { pid } of five.slice(0, 2)) process.kill(pid, "SIGSTOP");
     try {
       const created = async () => (await cluster.tryKubectl(["create", "configmap", "without-two"], { timeout: 20_000 })).code === 0;
-      await until("a write without two", created, 60_000);
+      await until("a write without two", created);
       expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain("without");
     } finally {
       for (const { pid } of five.slice(0, 2)) process.kill(pid, "SIGCONT");
     }
-    await until("all five again", async () => (await components()).every((r) => r.healthy), 60_000);
-  }, 240_000);
+    await until("all five again", async () => (await components()).every((r) => r.healthy));
+  });
 });

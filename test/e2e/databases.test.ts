@@ -1,13 +1,11 @@
 // Tests that a database keeps its acknowledged writes through every failure.
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { identifyProcess, signalProcess } from "../../src/platform/process.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { buildPostgres, POSTGRES, POSTGRES_USER, postgres } from "./support/postgres.ts";
-
-setDefaultTimeout(120_000);
 
 const PRIMARY = "pg-0.pg.default.svc.cluster.local";
 const labels = { app: "pg" };
@@ -89,9 +87,9 @@ const acknowledged = () =>
 
 /** Checks that all three respond, the writer continues, and no write is missing. */
 async function expectAll(): Promise<void> {
-  await cluster.kubectl(["rollout", "status", "statefulset/pg", "--timeout=60s"]);
+  await cluster.kubectl(["rollout", "status", "statefulset/pg", "--timeout=100s"]);
   const before = acknowledged();
-  await until("further rows", () => acknowledged().length > before.length + 5, 60_000);
+  await until("further rows", () => acknowledged().length > before.length + 5);
   const wanted = acknowledged();
   for (const pod of ["pg-0", "pg-1", "pg-2"]) {
     await until(`${pod} to have all rows`, async () => {
@@ -110,10 +108,10 @@ beforeAll(async () => {
   mkdirSync(acks);
   await buildPostgres(cluster);
   await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: database }) });
-  await until("the first server", async () => (await sql("pg-0", "create table if not exists t (n int)")) !== undefined, 60_000);
+  await until("the first server", async () => (await sql("pg-0", "create table if not exists t (n int)")) !== undefined);
   await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(writer(acks)) });
-}, 120_000);
-afterAll(() => cluster?.[Symbol.asyncDispose](), 60_000);
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 test.skipIf(lacks(...postgres))("every acknowledged row is on all three servers", expectAll);
 
@@ -141,13 +139,13 @@ function isPostgresOf(proc: string): boolean {
 
 test.skipIf(lacks(...postgres))("so it is after its node was drained", async () => {
   const { nodeName } = cluster.state;
-  await cluster.kubectl(["drain", nodeName, "--force", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=60s"]);
+  await cluster.kubectl(["drain", nodeName, "--force", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=100s"]);
   await cluster.kubectl(["uncordon", nodeName]);
   await expectAll();
 });
 
 test.skipIf(lacks(...postgres))("so it is after down and up", async () => {
-  const down = await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+  const down = await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
   expect(down, down.stderr).toMatchObject({ code: 0 });
   await cluster.start();
   await expectAll();

@@ -14,7 +14,7 @@ const data = join(dir, "data");
 const env = { HOME: dir, KUBECONFIG: join(data, "admin.kubeconfig") };
 const kubectl = (...args: string[]) => ok([kubectlOnPath(), ...args], { env });
 const flags = ["--detach", "--port=0", `--data-dir=${data}`];
-const up = (on: readonly string[]) => ok([...on, "up", "--control-plane-only", ...flags], { env, timeout: 60_000 });
+const up = (on: readonly string[]) => ok([...on, "up", "--control-plane-only", ...flags], { env });
 
 let deno: string[];
 beforeAll(() => {
@@ -26,7 +26,7 @@ afterAll(async () => {
 });
 
 test("'deno task up' starts a control plane, and kubectl works with it", async () => {
-  expect(await ok([deno[0]!, "task", "up", ...flags], { env, timeout: 60_000 })).not.toContain("console");
+  expect(await ok([deno[0]!, "task", "up", ...flags], { env })).not.toContain("console");
   await kubectl("create", "deployment", "web", "--image=web", "--replicas=2");
   await until("two pods", async () => (await kubectl("get", "pods", "-o", "name")).trim().split("\n").length === 2);
   const status = await ok([...deno, "status", `--data-dir=${data}`], { env });

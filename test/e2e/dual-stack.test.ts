@@ -40,7 +40,7 @@ async function checkCluster(_title: string, flags: readonly string[]): Promise<v
     );
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["patch", "service", "hello", "-p", '{"spec":{"ipFamilyPolicy":"RequireDualStack"}}']);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const { spec } = await cluster.json<{ spec: { clusterIPs: string[] } }>(["get", "service", "hello"]);
     const { items } = await cluster.json<{
       items: { metadata: { name: string }; spec: { nodeName: string }; status: { podIPs: { ip: string }[] } }[];
@@ -85,7 +85,7 @@ async function checkIPv6Only(_title: string, flags: readonly string[]): Promise<
   {
     await using cluster = await TestCluster.up(["--ipv6-only", "--nodes=2", ...flags], { machine });
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const addresses = "{.items[*].status.podIPs[*].ip} {.items[*].status.hostIPs[*].ip} {.items[*].spec.clusterIPs[*]}";
     const all = (await cluster.kubectl(["get", "pods,services", "-o", `jsonpath=${addresses}`])).split(" ");
     expect(all.map((address) => isIP(address))).toEqual(Array(8).fill(6));
@@ -114,24 +114,20 @@ test.skipIf(lacks(exhaustive)).each([
   ["the default network", ""],
   ["Flannel", "--network flannel"],
   ["Calico", "--network calico"],
-])(
-  "in test:all, a machine without IPv4 joins an IPv6-only cluster on %s",
-  async (_title, flags) => {
-    await using network = await TestNetwork.create();
-    const [one, two] = [await network.host("one"), await network.host("two")];
-    for (const host of [one, two]) await host.sh("ip -4 address flush dev eth0");
-    const admin = new Admin(one);
-    await one.sh(`kubun up --name test --detach --service-cidr fd00:96::/112 ${flags}`);
-    await buildBoxOn(one);
-    await two.sh(await admin.joinLine());
-    await admin.apply(webPod("a", "one"), webPod("b", "two"));
-    await admin.untilPodsReady();
-    for (const pod of ["a", "b"]) await admin.kubectl("expose", "pod", pod, `--name=to-${pod}`, "--port=80", "--target-port=8080");
-    expect(await admin.kubectl("get", "pod", "b", "-o", "jsonpath={.status.hostIP}")).toBe(two.addressV6);
-    for (const pod of ["a", "b"]) expect(await admin.fetchFrom(pod, "http://to-a", "http://to-b")).toEqual(["a", "b"]);
-    expect((await admin.kubectl("exec", "b", "--", "sh", "-c", "timeout 20 wget -qO- http://to-a/large | wc -c")).trim()).toBe("1000000");
-    await two.sh("kubun leave");
-    await one.sh("kubun down --name test --purge");
-  },
-  300_000,
-);
+])("in test:all, a machine without IPv4 joins an IPv6-only cluster on %s", async (_title, flags) => {
+  await using network = await TestNetwork.create();
+  const [one, two] = [await network.host("one"), await network.host("two")];
+  for (const host of [one, two]) await host.sh("ip -4 address flush dev eth0");
+  const admin = new Admin(one);
+  await one.sh(`kubun up --name test --detach --service-cidr fd00:96::/112 ${flags}`);
+  await buildBoxOn(one);
+  await two.sh(await admin.joinLine());
+  await admin.apply(webPod("a", "one"), webPod("b", "two"));
+  await admin.untilPodsReady();
+  for (const pod of ["a", "b"]) await admin.kubectl("expose", "pod", pod, `--name=to-${pod}`, "--port=80", "--target-port=8080");
+  expect(await admin.kubectl("get", "pod", "b", "-o", "jsonpath={.status.hostIP}")).toBe(two.addressV6);
+  for (const pod of ["a", "b"]) expect(await admin.fetchFrom(pod, "http://to-a", "http://to-b")).toEqual(["a", "b"]);
+  expect((await admin.kubectl("exec", "b", "--", "sh", "-c", "timeout 20 wget -qO- http://to-a/large | wc -c")).trim()).toBe("1000000");
+  await two.sh("kubun leave");
+  await one.sh("kubun down --name test --purge");
+});

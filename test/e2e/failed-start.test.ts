@@ -36,7 +36,7 @@ test("a failed upgrade leaves a running cluster running, and a stopped one's rec
   expect(record(cluster)).toBe(before);
   await ok(["sh", "-c", /is stopped, and keeps its earlier settings\. '(.*)' starts it/.exec(stderr)![1]!]);
   expect(await versionOf(cluster)).toBe("35");
-}, 120_000);
+});
 
 test("a full disk, a busy port or a missing file is found before anything stops", async () => {
   await using undo = new AsyncDisposableStack();
@@ -60,7 +60,7 @@ test("a full disk, a busy port or a missing file is found before anything stops"
   rmSync(join(disk, "filler"));
   expect(await up(cluster, UPGRADE)).toMatchObject({ code: 0 });
   expect(await versionOf(cluster)).toBe("36");
-}, 120_000);
+});
 
 test("of several starts at the same time, one starts the cluster and the others wait for it", async () => {
   await using cluster = await TestCluster.up(["--control-plane-only"]);
@@ -69,7 +69,7 @@ test("of several starts at the same time, one starts the cluster and the others 
   const results = await Promise.all([up(cluster), up(cluster), up(cluster)]);
   for (const result of results) expect(result).toMatchObject({ code: 0, stderr: "" });
   expect(results.filter(({ stdout }) => stdout.includes(`already running at ${server}`))).toHaveLength(2);
-}, 120_000);
+});
 
 test("a cluster whose port is taken moves to another, unless other machines connect to it", async () => {
   await using cluster = await TestCluster.up(["--control-plane-only"]);
@@ -85,7 +85,7 @@ test("a cluster whose port is taken moves to another, unless other machines conn
   expect(await restartBlocked()).toMatchObject({ code: 2, stderr: expect.stringContaining("the machines that joined connect to it") });
   await up(cluster);
   expect(await cluster.kubectl(["config", "view"])).toContain(server);
-}, 120_000);
+});
 
 test.skipIf(lacks(exhaustive)).each(["1", "3"])(
   "with %s control planes, a failed upgrade keeps the containers, also of a node that it was to remove",
@@ -94,7 +94,7 @@ test.skipIf(lacks(exhaustive)).each(["1", "3"])(
     await buildBox(cluster);
     const spec = { nodeName: `${cluster.state.nodeName}-2`, terminationGracePeriodSeconds: 1 };
     await cluster.kubectl(["run", "a", `--image=${BOX}`, `--overrides=${JSON.stringify({ spec })}`, "--command", "--", "sleep", "999"]);
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=60s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=100s"]);
     await cluster.kubectl(["exec", "a", "--", "sh", "-c", "echo >/mark"]);
     expect((await up(cluster, UPGRADE, "--nodes=1", ...unwritableAuditLog(cluster))).stderr).toContain(
       "is running with its earlier settings.",

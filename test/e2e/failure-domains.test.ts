@@ -86,7 +86,6 @@ test("an idle cluster stays within its memory budget", async () => {
   const pids = Object.values(processes()).flat();
   expect(pids).toHaveLength(4);
   const total = await until("the memory to be within the budget", async () => {
-    await Bun.sleep(500);
     const total = memoryAlone(pids);
     if (total > MEMORY_BUDGET) throw new Error(`${total.toFixed(1)} MiB`);
     return total;
@@ -99,7 +98,7 @@ describe("with pods", () => {
   let running: string;
   beforeAll(async () => {
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     [hello, running] = [await resolve("hello"), await containers()];
   });
 
@@ -167,17 +166,13 @@ describe("with pods", () => {
     await recovered();
   });
 
-  test.skipIf(lacks(exhaustive))(
-    "processes that hang for two minutes are restarted",
-    async () => {
-      const hung = [pidOf("main"), pidOf("node"), pidOf("dns")];
-      for (const pid of hung) process.kill(pid, "SIGSTOP");
-      await until("the watchdogs", () => !processes().main.includes(hung[0]!), 150_000);
-      await recovered(...hung);
-      expect(await containers()).toBe(running);
-    },
-    240_000,
-  );
+  test.skipIf(lacks(exhaustive))("processes that hang for two minutes are restarted", async () => {
+    const hung = [pidOf("main"), pidOf("node"), pidOf("dns")];
+    for (const pid of hung) process.kill(pid, "SIGSTOP");
+    await until("the watchdogs", () => !processes().main.includes(hung[0]!), { productDelay: 50_000 });
+    await recovered(...hung);
+    expect(await containers()).toBe(running);
+  });
 
   test("SIGTERM stops every process without a restart, and no container", async () => {
     process.kill(pidOf("main"), "SIGTERM");

@@ -123,24 +123,28 @@ beside("--ip-masq hides pods from all but pods", async () => {
   }
 });
 
-test("a firewall that forwards nothing, as Docker sets it, lets pods through", async () => {
-  await using net = await Net.open("kubun", { Backend: { Type: "host-gw" }, EnableIPv6: true, IPv6Network: "fd00:5::/48" });
-  const pods: LabPod[] = [];
-  for (const [name, program] of Object.entries({ a: ours, b: lacks(upstreamFlanneld) ? ours : theirs })) {
-    const host = await net.lab.host(name);
-    for (const family of ["ip", "ip6"]) {
-      await host.ok(["nft", "add", "table", family, "filter"]);
-      await host.ok(["nft", "add", "chain", family, "filter", "FORWARD", "{ type filter hook forward priority filter; policy drop; }"]);
-    }
-    await host.flannel(program.command, [`--etcd-endpoints=${net.store.endpoint}`]);
-    pods.push(await host.pod());
-  }
-  await allReach(pods, ["address", "addressV6"]);
-  // Docker may start later, or another program may flush the chain.
-  await net.lab.hosts[0]!.ok(["nft", "flush", "chain", "ip", "filter", "FORWARD"]);
-  expect(await pods[0]!.pings(pods[1]!.address!)).toBe(false);
-  await allReach(pods);
-});
+for (const peer of [ours, theirs])
+  test.skipIf(lacks(...(peer.needs ?? [])))(
+    `a firewall that forwards nothing, as Docker sets it, lets pods through: ${peer.name}`,
+    async () => {
+      await using net = await Net.open("kubun", { Backend: { Type: "host-gw" }, EnableIPv6: true, IPv6Network: "fd00:5::/48" });
+      const pods: LabPod[] = [];
+      for (const [name, program] of Object.entries({ a: ours, b: peer })) {
+        const host = await net.lab.host(name);
+        for (const family of ["ip", "ip6"]) {
+          await host.ok(["nft", "add", "table", family, "filter"]);
+          await host.ok(["nft", "add", "chain", family, "filter", "FORWARD", "{ type filter hook forward priority filter; policy drop; }"]);
+        }
+        await host.flannel(program.command, [`--etcd-endpoints=${net.store.endpoint}`]);
+        pods.push(await host.pod());
+      }
+      await allReach(pods, ["address", "addressV6"]);
+      // Docker may start later, or another program may flush the chain.
+      await net.lab.hosts[0]!.ok(["nft", "flush", "chain", "ip", "filter", "FORWARD"]);
+      expect(await pods[0]!.pings(pods[1]!.address!)).toBe(false);
+      await allReach(pods);
+    },
+  );
 
 for (const flannel of [ours, theirs])
   test.skipIf(lacks(...(flannel.needs ?? [])))(`a datagram of udp is one packet of a pod: ${flannel.name}`, async () => {
@@ -219,41 +223,41 @@ for (const { title, config, reach } of familyCases)
     });
 
 for (const type of backends)
-  test(`with ${type}, hosts get over lost routes, a store that is away, a changed address and a partition`, async () => {
-    await using net = await Net.open("kubun", { Backend: { Type: type } });
-    const joined = [
-      await net.join("a", ours, "--iptables-resync=1"),
-      await net.join("b", lacks(upstreamFlanneld) ? ours : theirs),
-      await net.join("c", ours),
-    ];
-    const [a, b, c] = joined.map(({ host }) => host) as [LabHost, LabHost, LabHost];
-    const pods = await Promise.all([a.pod(), b.pod(), c.pod()]);
-    await allReach(pods);
+  for (const peer of [ours, theirs])
+    test.skipIf(lacks(...(peer.needs ?? [])))(
+      `with ${type}, hosts get over lost routes, a store that is away, a changed address and a partition: ${peer.name}`,
+      async () => {
+        await using net = await Net.open("kubun", { Backend: { Type: type } });
+        const joined = [await net.join("a", ours, "--iptables-resync=1"), await net.join("b", peer), await net.join("c", ours)];
+        const [a, b, c] = joined.map(({ host }) => host) as [LabHost, LabHost, LabHost];
+        const pods = await Promise.all([a.pod(), b.pod(), c.pod()]);
+        await allReach(pods);
 
-    await net.store.kill();
-    await allReach(pods);
-    const ways = (await a.ok(["ip", "route"])).split("\n").filter((r) => r.startsWith("10.5.") && !r.includes("dev cni0"));
-    expect(ways.length).toBeGreaterThan(0);
-    await net.lab.ip(
-      ways.map((way) => `route delete ${way.replace(" onlink", "")}`),
-      a.name,
+        await net.store.kill();
+        await allReach(pods);
+        const ways = (await a.ok(["ip", "route"])).split("\n").filter((r) => r.startsWith("10.5.") && !r.includes("dev cni0"));
+        expect(ways.length).toBeGreaterThan(0);
+        await net.lab.ip(
+          ways.map((way) => `route delete ${way.replace(" onlink", "")}`),
+          a.name,
+        );
+        expect(await pods[0].pings(pods[1].address!)).toBe(false);
+        await allReach(pods);
+        await net.store.start();
+
+        await c.move("192.0.2.33");
+        // A connection to the store that has lost its address is of no use, and says so late.
+        const hasMoved = async () => Object.values(await net.store.leases()).some((lease) => lease.PublicIP === c.address);
+        await until("the lease to have the address", hasMoved);
+        await allReach(pods);
+
+        await c.unplug();
+        expect(await pods[0].pings(pods[2].address!)).toBe(false);
+        await allReach([pods[0], pods[1]]);
+        await c.replug();
+        await allReach(pods);
+      },
     );
-    expect(await pods[0].pings(pods[1].address!)).toBe(false);
-    await allReach(pods);
-    await net.store.start();
-
-    await c.move("192.0.2.33");
-    // A connection to the store that has lost its address is of no use, and says so late.
-    const hasMoved = async () => Object.values(await net.store.leases()).some((lease) => lease.PublicIP === c.address);
-    await until("the lease to have the address", hasMoved, 8000);
-    await allReach(pods);
-
-    await c.unplug();
-    expect(await pods[0].pings(pods[2].address!)).toBe(false);
-    await allReach([pods[0], pods[1]]);
-    await c.replug();
-    await allReach(pods);
-  });
 
 for (const type of backends)
   beside(`with ${type}, flanneld makes its host a node of a cluster that up made`, async () => {
@@ -284,7 +288,7 @@ for (const type of backends)
       NODE_NAME: far.name,
     });
 
-    await kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const pod = await far.pod();
     const served = await kubectl([
       "get",

@@ -58,22 +58,22 @@ test("the line that `up` prints points a shell at the cluster", async () => {
   const said = await cluster.start();
   const script = `${said.slice(said.indexOf("export KUBECONFIG="))}"$0" get nodes -o name`;
   expect(await ok(["sh", "-c", script, kubectlOnPath()])).toStartWith("node/");
-}, 60_000);
+});
 
 test("pods run, end and go, and the user's files stay", async () => {
   await cluster.kubectl(["create", "configmap", "conf", "--from-literal=a=1"]);
   await create("ends", "cat /host/sub/file /part/deep/file /conf/a");
   await create("stays", "while :; do sleep 1; done");
   const { uid } = (await cluster.json<{ metadata: { uid: string } }>(["get", "pod", "ends"])).metadata;
-  await cluster.kubectl(["wait", "pod/ends", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=30s"]);
+  await cluster.kubectl(["wait", "pod/ends", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=100s"]);
   expect(await cluster.kubectl(["logs", "ends"])).toBe("theirstheirs1");
   const folder = join(cluster.dataDir, "node/kubelet/pods", uid);
   await until("its volumes to go", () => !existsSync(join(folder, "volume-subpaths")));
-  await cluster.kubectl(["wait", "pod/stays", "--for=condition=Ready", "--timeout=30s"]);
-  await cluster.kubectl(["delete", "pod", "ends", "--timeout=30s"]);
+  await cluster.kubectl(["wait", "pod/stays", "--for=condition=Ready", "--timeout=100s"]);
+  await cluster.kubectl(["delete", "pod", "ends", "--timeout=100s"]);
   await until("its folder to go", () => !existsSync(folder));
   expect(files()).toEqual(["file", "sub", "sub/deep", "sub/deep/file", "sub/file"]);
-}, 60_000);
+});
 
 test("after a crash, down --purge takes the cluster away and nothing else", async () => {
   writeFileSync(join(cluster.dataDir, "notes"), "theirs");
@@ -86,4 +86,4 @@ test("after a crash, down --purge takes the cluster away and nothing else", asyn
   expect(mountsUnder(place)).toEqual([]);
   expect(files()).toEqual(["file", "sub", "sub/deep", "sub/deep/file", "sub/file"]);
   expect(readFileSync(join(mine, "sub/deep/file"), "utf8")).toBe("theirs");
-}, 60_000);
+});

@@ -58,7 +58,7 @@ test.skipIf(lacks(exhaustive))(
       });
 
     for (let i = 0; i < PODS; i++) await createPod(api, `pod-${i}`);
-    await until("all pods to be ready", () => ready().length === PODS, TIMEOUT);
+    await until("all pods to be ready", () => ready().length === PODS, { productDelay: TIMEOUT });
     const started = containerIds();
 
     const [node] = findProcesses((args) => (args.includes(`--data-dir=${cluster.dataDir}`) && args.includes("node") ? {} : undefined));
@@ -67,7 +67,7 @@ test.skipIf(lacks(exhaustive))(
     for (const value of ["listed", "watched"]) {
       for (const { metadata } of ready())
         await Promise.all(objectsOf(metadata.name!).map((o) => api.patch(o, "merge", dataOf(o.resource, value))));
-      await until(`all volumes to show "${value}"`, () => ready().every((pod) => shows(pod, value)), TIMEOUT);
+      await until(`all volumes to show "${value}"`, () => ready().every((pod) => shows(pod, value)), { productDelay: TIMEOUT });
     }
     const lease = async () =>
       (await api.get({ ...leases, namespace: "kube-node-lease", name: cluster.state.nodeName })).metadata.resourceVersion;
@@ -80,7 +80,9 @@ test.skipIf(lacks(exhaustive))(
     await cluster.start();
     const after = new HttpTransport(await loadKubeconfig(cluster.kubeconfig));
     const isNew = (pod: core.Pod): boolean => isReady(pod) && !started.has(pod.status!.containerStatuses![0]!.containerID);
-    await until("all pods to start again", async () => (await after.list<core.Pod>(pods)).items.filter(isNew).length === PODS, TIMEOUT);
+    await until("all pods to start again", async () => (await after.list<core.Pod>(pods)).items.filter(isNew).length === PODS, {
+      productDelay: TIMEOUT,
+    });
     expect((await after.list<core.Node>(nodes)).items.map(isReady)).toEqual([true]);
   },
   3 * TIMEOUT,

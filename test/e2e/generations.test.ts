@@ -4,7 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { GENERATED_MARKER } from "../../src/cluster/service/service.ts";
 import { shellQuote } from "../../src/platform/shell-word.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
-import { eventually } from "./support/commands/api.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { checkStatus } from "./support/commands/checks.ts";
 import { backUp, create, restore, start, stop, switchOff } from "./support/commands/cluster-actions.ts";
 import { join, leave, move, recover, remove, replace } from "./support/commands/machine-actions.ts";

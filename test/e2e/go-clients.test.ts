@@ -7,7 +7,6 @@ import { ok, TestCluster } from "./support/cluster.ts";
 import { clientDirectory } from "./support/go-clients.ts";
 import { BOX, buildBox } from "./support/images.ts";
 
-const TIMEOUT = 300_000;
 const SERVE = "echo -n hello >/tmp/index.html; echo serving; exec busybox httpd -f -p 8080 -h /tmp";
 
 for (const version of kubernetesVersions) {
@@ -27,49 +26,32 @@ for (const version of kubernetesVersions) {
       const spec = { terminationGracePeriodSeconds: 0, containers: [{ name: "web", image: BOX, command: ["sh", "-c", SERVE] }] };
       await kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "web" }, spec }));
       await kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]);
-    }, TIMEOUT);
-    afterAll(() => cluster?.[Symbol.asyncDispose](), TIMEOUT);
+    });
+    afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-    test(
-      "client-go discovers, writes, informs, applies and streams",
-      async () => {
-        expect((await ok([join(bin, "client-go")], { env: cluster.env() })).trim().split("\n")).toEqual([
-          `version: ${minorOf(version)}`,
-          "built-in resources without a type: []",
-          "create: POST application/vnd.kubernetes.protobuf",
-          "informer: before after by WATCHLIST application/vnd.kubernetes.protobuf;stream=watch",
-          "apply: map[key:1] conflict true",
-          "exec: WebSocket",
-          "exec: SPDY",
-          "port-forward: WebSocket hello",
-          "port-forward: SPDY hello",
-        ]);
-      },
-      TIMEOUT,
-    );
+    test("client-go discovers, writes, informs, applies and streams", async () => {
+      expect((await ok([join(bin, "client-go")], { env: cluster.env() })).trim().split("\n")).toEqual([
+        `version: ${minorOf(version)}`,
+        "built-in resources without a type: []",
+        "create: POST application/vnd.kubernetes.protobuf",
+        "informer: before after by WATCHLIST application/vnd.kubernetes.protobuf;stream=watch",
+        "apply: map[key:1] conflict true",
+        "exec: WebSocket",
+        "exec: SPDY",
+        "port-forward: WebSocket hello",
+        "port-forward: SPDY hello",
+      ]);
+    });
 
-    test(
-      "kubectl gets, describes, explains, applies, and reaches a container",
-      async () => {
-        expect(await kubectl(["version"])).toContain(`Client Version: ${releaseOf(version)}\n`);
-        expect(await kubectl(["get", "all", "-o", "wide"])).toMatch(/pod\/web +1\/1 +Running/);
-        expect(await kubectl(["describe", "nodes"])).toContain(releaseOf(version));
-        expect(await kubectl(["explain", "pod.spec.containers"])).toContain("imagePullPolicy");
-        const manifest = await kubectl([
-          "create",
-          "deployment",
-          "none",
-          `--image=${BOX}`,
-          "--replicas=0",
-          "--dry-run=client",
-          "-o",
-          "yaml",
-        ]);
-        expect(await kubectl(["apply", "--server-side", "-f", "-"], manifest)).toBe("deployment.apps/none serverside-applied\n");
-        expect(await kubectl(["logs", "web"])).toBe("serving\n");
-        expect(await kubectl(["exec", "-i", "web", "--", "cat"], "input")).toBe("input");
-      },
-      TIMEOUT,
-    );
+    test("kubectl gets, describes, explains, applies, and reaches a container", async () => {
+      expect(await kubectl(["version"])).toContain(`Client Version: ${releaseOf(version)}\n`);
+      expect(await kubectl(["get", "all", "-o", "wide"])).toMatch(/pod\/web +1\/1 +Running/);
+      expect(await kubectl(["describe", "nodes"])).toContain(releaseOf(version));
+      expect(await kubectl(["explain", "pod.spec.containers"])).toContain("imagePullPolicy");
+      const manifest = await kubectl(["create", "deployment", "none", `--image=${BOX}`, "--replicas=0", "--dry-run=client", "-o", "yaml"]);
+      expect(await kubectl(["apply", "--server-side", "-f", "-"], manifest)).toBe("deployment.apps/none serverside-applied\n");
+      expect(await kubectl(["logs", "web"])).toBe("serving\n");
+      expect(await kubectl(["exec", "-i", "web", "--", "cat"], "input")).toBe("input");
+    });
   });
 }

@@ -47,4 +47,4 @@ test("damage is reported with a code, and its remedy works", async () => {
   await cluster.kubun(["store", "snapshot", "restore", snapshot, `--data-dir=${store}`]);
   await cluster.start();
   expect(await status()).toEqual([0]);
-}, 300_000);
+});

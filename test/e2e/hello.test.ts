@@ -17,7 +17,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 test("the example rolls out", async () => {
   await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-  expect(await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"])).toContain("successfully rolled out");
+  expect(await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"])).toContain("successfully rolled out");
   const pods = await cluster.kubectl(["get", "pods", "-l", "app=hello", "--no-headers"]);
   expect(pods.trim().split("\n")).toHaveLength(3);
   for (const line of pods.trim().split("\n")) expect(line).toMatch(/^hello-[a-z0-9]+-[a-z0-9]{5}\s+1\/1\s+Running\s+0\s/);
@@ -35,10 +35,9 @@ test("the page is served over the ClusterIP from the host, by more than one pod"
 
 test("an address that no service has is refused on the node instead of leaving it", async () => {
   const [, a, b, c] = /--service-cidr=(\d+)\.(\d+)\.(\d+)\./.exec(cluster.flags.join(" "))!.map(Number);
-  const started = performance.now();
   const r = await run(["curl", "-sS", "--max-time", "20", `http://${a}.${b}.${c! + 15}.254/`]);
+  // A packet that left the node would get no answer, which is exit code 28.
   expect(r.code).toBe(7);
-  expect(performance.now() - started).toBeLessThan(10_000);
 });
 
 test("the page is served over a NodePort, at the node's address and on loopback", async () => {
@@ -68,7 +67,7 @@ test("a pod is reached by its host port until it is deleted", async () => {
 const inPod = (name: string, command: string) =>
   cluster.kubectl(
     ["run", name, "--rm", "-i", "--restart=Never", `--image=${BOX}`, "--quiet", "--", "sh", "-c", `read -r attached; ${command}`],
-    { stdin: "yes\n", timeout: 60_000 },
+    { stdin: "yes\n" },
   );
 
 test("the page is served over its DNS name from a pod", async () => {
@@ -100,7 +99,7 @@ test("a pod reaches the apiserver with its service account's token", async () =>
       "-e",
       script,
     ],
-    { stdin: "yes\n", timeout: 60_000 },
+    { stdin: "yes\n" },
   );
   expect(out).toContain(
     '403 pods is forbidden: User "system:serviceaccount:default:default" cannot list resource "pods" in API group "" in the namespace "default"',

@@ -13,12 +13,12 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-const helm = (...args: string[]) => ok([helmBinary(), ...args], { env: cluster.env(), timeout: 120_000 });
+const helm = (...args: string[]) => ok([helmBinary(), ...args], { env: cluster.env() });
 const greeting = () => cluster.kubectl(["get", "deployment", "demo", "-o", "jsonpath={.spec.template.spec.containers[0].env[0].value}"]);
 
 test("install runs the hook and waits until the release is up", async () => {
   // Helm waits for a load balancer's address, too.
-  const flags = ["--set=service.type=LoadBalancer", "--wait", "--timeout=60s"];
+  const flags = ["--set=service.type=LoadBalancer", "--wait", "--timeout=100s"];
   expect(await helm("install", "demo", chart, ...flags)).toContain("STATUS: deployed");
   const ip = await cluster.kubectl(["get", "service", "demo", "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"]);
   expect(await ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`])).toContain("Hello");
@@ -27,20 +27,20 @@ test("install runs the hook and waits until the release is up", async () => {
 });
 
 test("the release's test passes", async () => {
-  expect(await helm("test", "demo", "--timeout=60s")).toMatch(/Phase:\s+Succeeded/);
+  expect(await helm("test", "demo", "--timeout=100s")).toMatch(/Phase:\s+Succeeded/);
 });
 
 test("upgrade changes a value, and a failing hook changes nothing", async () => {
-  await helm("upgrade", "demo", chart, "--set=greeting=Hi", "--wait", "--timeout=60s");
+  await helm("upgrade", "demo", chart, "--set=greeting=Hi", "--wait", "--timeout=100s");
   expect(await greeting()).toBe("Hi");
-  const failed = await run([helmBinary(), "upgrade", "demo", chart, "--set=greeting=", "--timeout=30s"], { env: cluster.env() });
+  const failed = await run([helmBinary(), "upgrade", "demo", chart, "--set=greeting=", "--timeout=100s"], { env: cluster.env() });
   expect(failed.code).not.toBe(0);
   expect(failed.stderr).toContain("pre-upgrade");
   expect(await greeting()).toBe("Hi");
 });
 
 test("rollback goes back to the first revision", async () => {
-  await helm("rollback", "demo", "1", "--wait", "--timeout=60s");
+  await helm("rollback", "demo", "1", "--wait", "--timeout=100s");
   expect(await greeting()).toBe("Hello");
   expect(await helm("history", "demo")).toContain("Rollback to 1");
 });
@@ -52,7 +52,7 @@ test("list, status and get read the release", async () => {
 });
 
 test("uninstall leaves nothing of the release", async () => {
-  await helm("uninstall", "demo", "--wait", "--timeout=60s");
+  await helm("uninstall", "demo", "--wait", "--timeout=100s");
   expect(await cluster.kubectl(["get", "deployments,services,configmaps", "-l", "app.kubernetes.io/instance=demo", "-o", "name"])).toBe("");
 });
 

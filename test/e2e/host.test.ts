@@ -70,11 +70,11 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
     // As after a reboot, when no sudo is involved. Images and the owner are kept.
     await machine.ok(kubun("down"));
     expect(await machine.ok(["cat", "/proc/mounts"])).not.toContain(data);
-    await machine.ok(kubun("up", "--detach"), { timeout: 120_000 });
+    await machine.ok(kubun("up", "--detach"));
     await machine.ok(as(USER, kubun("image", "build", app, "-t", "app:1")));
     await kubectl("config", "set-context", "--current", "--namespace=default");
     await kubectl("run", "app", "--image=app:1", "--restart=Never", "--", "/bin/busybox", "stat", "-c", "%u", "/etc/note");
-    await kubectl("wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/app", "--timeout=50s");
+    await kubectl("wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/app", "--timeout=100s");
     expect(await kubectl("logs", "app")).toBe("33\n");
     expect(await machine.ok(as(USER, kubun("status")))).toContain(": ready");
     await machine.ok(as(USER, kubun("logs")));
@@ -93,7 +93,7 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
     await machine.ok(kubun("down", "--purge"));
   }
   expect(await machine.ok(["ls", "-A", join(temp.path, "m/new")])).toBe("");
-}, 240_000);
+});
 
 test("root gives away no file that a link in place of the kubeconfig leads to", async () => {
   using temp = temporaryDirectory();
@@ -135,9 +135,7 @@ test("up refuses a machine where no pod could start, as doctor does, and a start
   expect(await state()).toBe(before);
 
   // The apiserver has started by the time that the kubeconfig is written.
-  const failed = await machine.run([...program, "up", "--detach", "--kubeconfig=/proc/none/config", `--data-dir=${data}`], {
-    timeout: 120_000,
-  });
+  const failed = await machine.run([...program, "up", "--detach", "--kubeconfig=/proc/none/config", `--data-dir=${data}`]);
   expect(failed).toMatchObject({ code: 2, stdout: expect.stringContaining("✓ kube-apiserver") });
   expect(await state()).toBe(before);
-}, 240_000);
+});

@@ -46,13 +46,13 @@ beforeAll(async () => {
     printf 'FROM base:1\\nCOPY text /\\nCMD ["/busybox", "cat", "/text"]' >app/Dockerfile
     kubun image build base -t base:1`);
   await build("early", "-t app:1");
-}, 180_000);
+});
 afterAll(() => network?.[Symbol.asyncDispose]());
 
 test("a node that is added has the images that were imported before", async () => {
   await sh(`kubun down; ${up} --nodes 2 --registry`);
   expect(await printed("app:1", ["one-2"], "Never")).toEqual(["early"]);
-}, 180_000);
+});
 
 test("a registry of the user's on the machine's localhost works from every local node", async () => {
   await sh(`echo '{version: 0.1, storage: {inmemory: {}}, http: {addr: "127.0.0.1:5999"}}' >registry.yaml
@@ -60,7 +60,7 @@ test("a registry of the user's on the machine's localhost works from every local
   await build("theirs", "-t theirs:1 -o theirs.tar");
   await until("the push", () => sh(`${SKOPEO} copy --dest-tls-verify=false oci-archive:theirs.tar docker://localhost:5999/theirs:1`));
   expect(await printed("localhost:5999/theirs:1", allNodes.slice(0, 2), "Always")).toEqual(["theirs", "theirs"]);
-}, 180_000);
+});
 
 test("a machine that joins gets the imported images, not the pulled ones, and then every build", async () => {
   await two.sh(`${await sh("kubun token create 2>/dev/null")} --detach --runtime ${runtime}`);
@@ -70,7 +70,7 @@ test("a machine that joins gets the imported images, not the pulled ones, and th
   await build("rebuilt", "-t app:1");
   expect(await printed("app:1", allNodes, "Never")).toEqual(["rebuilt", "rebuilt", "rebuilt"]);
   expect(await sh("kubun image sync")).toBe("");
-}, 180_000);
+});
 
 test("the registry is announced, takes a push from skopeo, and serves every node under one name", async () => {
   const hosting = await sh("kubectl get configmap -n kube-public local-registry-hosting -o jsonpath='{.data.localRegistryHosting\\.v1}'");
@@ -78,14 +78,14 @@ test("the registry is announced, takes a push from skopeo, and serves every node
   await build("pushed", "-t pushed:1 -o pushed.tar");
   await sh(`${SKOPEO} copy --dest-tls-verify=false oci-archive:pushed.tar docker://localhost:5000/team/pushed:1`);
   expect(await printed("localhost:5000/team/pushed:1", allNodes, "Always")).toEqual(["pushed", "pushed", "pushed"]);
-}, 180_000);
+});
 
 test("the registry serves the imported images too, and not the pulled ones", async () => {
   await sh(`${SKOPEO} copy --src-tls-verify=false docker://localhost:5000/app:1 oci:layout:1; kubun image import layout -t again:1`);
   expect(await printed("again:1", ["two"], "Never")).toEqual(["rebuilt"]);
   const { repositories } = JSON.parse(await sh("curl -sS localhost:5000/v2/_catalog")) as { repositories: string[] };
   expect(repositories.filter((name) => !name.startsWith("kubun.dev/"))).toEqual(["again", "app", "base", "team/pushed"]);
-}, 180_000);
+});
 
 test("beyond localhost, only a node's agent may use the registry, and only to pull", async () => {
   const address = await sh("kubectl get node one -o jsonpath='{.status.addresses[0].address}'");

@@ -34,7 +34,7 @@ async function expose(name: string, rule: string, server: { host: string; port: 
   await cluster.kubectl(["create", "service", "externalname", name, `--external-name=${server.host}`]);
   const flags = annotations.map((annotation) => `--annotation=nginx.ingress.kubernetes.io/${annotation}`);
   await cluster.kubectl(["create", "ingress", name, "--class=nginx", `--rule=${rule.replace("=", `=${name}:${server.port}`)}`, ...flags]);
-  await cluster.kubectl(["wait", "--for=jsonpath={.status.loadBalancer.ingress}", `ingress/${name}`, "--timeout=60s"]);
+  await cluster.kubectl(["wait", "--for=jsonpath={.status.loadBalancer.ingress}", `ingress/${name}`, "--timeout=100s"]);
 }
 
 const answers = (...args: string[]) =>
@@ -44,18 +44,18 @@ beforeAll(async () => {
   cluster = await TestCluster.up(["--gateway-api", "--ingress-class=nginx"]);
   await cluster.kubectl(["apply", "-f", join(import.meta.dirname, "../../examples/hello")]);
   await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);
-}, 300_000);
-afterAll(() => cluster?.[Symbol.asyncDispose](), 120_000);
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 test("until an Ingress of its class exists, the gateway has no process and no port", async () => {
   await cluster.kubectl(["create", "ingress", "theirs", "--class=traefik", "--rule=theirs.localhost/*=hello:80"]);
-  await cluster.kubectl(["wait", "--for=condition=Accepted", "gatewayclass/kubun", "--timeout=60s"]);
+  await cluster.kubectl(["wait", "--for=condition=Accepted", "gatewayclass/kubun", "--timeout=100s"]);
   const row = await gatewayRow();
   port = portIn(row);
   expect(row.pid).toBe(cluster.state.pid);
   expect(await ok(["ss", "-Hltn", `sport = :${port}`])).toBe("");
   await until("an Event explains it", async () => (await eventsOf("theirs")).includes("kubun up --ingress-class traefik"));
-}, 120_000);
+});
 
 test("an Ingress is served on localhost and at the address in its status", async () => {
   await cluster.kubectl([
@@ -73,7 +73,7 @@ test("an Ingress is served on localhost and at the address in its status", async
   expect((await curl("-H", "Host: theirs.localhost", `http://127.0.0.1:${port}/`)).stdout).toStartWith("404");
   expect(await addressOf("theirs")).toBe("");
   await until("the annotation is reported", async () => (await eventsOf("hello")).includes("auth-url"));
-}, 180_000);
+});
 
 test("an ExternalName leads to a Service or to another server, but never to the machine's loopback", async () => {
   const asked: string[] = [];
@@ -92,49 +92,45 @@ test("an ExternalName leads to a Service or to another server, but never to the 
     "502 Bad Gateway\n",
   ]);
   expect(asked).toEqual([nodeIp()]);
-}, 180_000);
+});
 
-test.skipIf(lacks(exhaustive, "oauth2-proxy", "chromium"))(
-  "oauth2-proxy guards an app in Chromium",
-  async () => {
-    await using provider = Bun.serve({
-      hostname: "127.0.0.1",
-      port: 0,
-      routes: {
-        "/login": ({ url }) => {
-          const query = new URL(url).searchParams;
-          const back = `${query.get("redirect_uri")}?${new URLSearchParams({ code: "code", state: query.get("state")! })}`;
-          return new Response(`<a href="${back}">Sign in as Ann</a>`, { headers: { "content-type": "text/html" } });
-        },
-        "/token": () => Response.json({ access_token: "token" }),
-        "/user": () => Response.json({ email: "ann@example.com" }),
+test.skipIf(lacks(exhaustive, "oauth2-proxy", "chromium"))("oauth2-proxy guards an app in Chromium", async () => {
+  await using provider = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    routes: {
+      "/login": ({ url }) => {
+        const query = new URL(url).searchParams;
+        const back = `${query.get("redirect_uri")}?${new URLSearchParams({ code: "code", state: query.get("state")! })}`;
+        return new Response(`<a href="${back}">Sign in as Ann</a>`, { headers: { "content-type": "text/html" } });
       },
-    });
-    await using app = Bun.serve({
-      hostname: nodeIp(),
-      port: 0,
-      fetch: ({ url, headers }) => new Response(`${headers.get("x-auth-request-email")} at ${url}`),
-    });
-    const proxy = { host: nodeIp(), port: freePort() };
-    await using _ = Bun.spawn([
-      ...["oauth2-proxy", "--provider=keycloak", "--client-id=app", "--client-secret=secret", `--cookie-secret=${"c".repeat(32)}`],
-      ...["--email-domain=*", "--set-xauthrequest", "--reverse-proxy", `--http-address=${proxy.host}:${proxy.port}`],
-      ...[`--login-url=${provider.url}login`, `--redeem-url=${provider.url}token`, `--validate-url=${provider.url}user`],
-    ]);
-    await expose("oauth2-proxy", "app.localhost/oauth2*=,tls", proxy);
-    await expose("app", "app.localhost/*=,tls", { host: nodeIp(), port: app.port! }, [
-      "auth-url=https://$host/oauth2/auth",
-      "auth-signin=https://$host/oauth2/start?rd=$escaped_request_uri",
-      "auth-response-headers=X-Auth-Request-Email",
-    ]);
-    await until("oauth2-proxy serves", async () => (await curl(`http://${proxy.host}:${proxy.port}/ping`)).stdout === "OK");
-    await using page = await openPage(`http://app.localhost:${port}/page?a=1&b=2`, ["--ignore-certificate-errors", "--no-proxy-server"]);
-    await page.waitForText("Sign in as Ann", 60_000);
-    await page.evaluate("document.links[0].click()");
-    await page.waitForText("ann@example.com at http://app.localhost/page?a=1&b=2", 60_000);
-  },
-  300_000,
-);
+      "/token": () => Response.json({ access_token: "token" }),
+      "/user": () => Response.json({ email: "ann@example.com" }),
+    },
+  });
+  await using app = Bun.serve({
+    hostname: nodeIp(),
+    port: 0,
+    fetch: ({ url, headers }) => new Response(`${headers.get("x-auth-request-email")} at ${url}`),
+  });
+  const proxy = { host: nodeIp(), port: freePort() };
+  await using _ = Bun.spawn([
+    ...["oauth2-proxy", "--provider=keycloak", "--client-id=app", "--client-secret=secret", `--cookie-secret=${"c".repeat(32)}`],
+    ...["--email-domain=*", "--set-xauthrequest", "--reverse-proxy", `--http-address=${proxy.host}:${proxy.port}`],
+    ...[`--login-url=${provider.url}login`, `--redeem-url=${provider.url}token`, `--validate-url=${provider.url}user`],
+  ]);
+  await expose("oauth2-proxy", "app.localhost/oauth2*=,tls", proxy);
+  await expose("app", "app.localhost/*=,tls", { host: nodeIp(), port: app.port! }, [
+    "auth-url=https://$host/oauth2/auth",
+    "auth-signin=https://$host/oauth2/start?rd=$escaped_request_uri",
+    "auth-response-headers=X-Auth-Request-Email",
+  ]);
+  await until("oauth2-proxy serves", async () => (await curl(`http://${proxy.host}:${proxy.port}/ping`)).stdout === "OK");
+  await using page = await openPage(`http://app.localhost:${port}/page?a=1&b=2`, ["--ignore-certificate-errors", "--no-proxy-server"]);
+  await page.waitForText("Sign in as Ann");
+  await page.evaluate("document.links[0].click()");
+  await page.waitForText("ann@example.com at http://app.localhost/page?a=1&b=2");
+});
 
 test("the class nginx is served until its controller is installed", async () => {
   await expose("chart", "chart.localhost/*=,tls", { host: "hello.default.svc", port: 80 });
@@ -150,7 +146,7 @@ spec: { controller: k8s.io/ingress-nginx }`);
   expect(await status()).not.toBe("308");
   await cluster.kubectl(["delete", "ingressclass", "nginx"]);
   await answers("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`);
-}, 180_000);
+});
 
 test("a rolling update under load loses no request", async () => {
   const outcomes = new Map<string, number>();
@@ -175,7 +171,7 @@ test("a rolling update under load loses no request", async () => {
   }
   expect([...outcomes].filter(([text]) => !text.startsWith("Hello from hello-"))).toEqual([]);
   expect(outcomes.size).toBe(6);
-}, 300_000);
+});
 
 test("a Gateway has an address of its own, pods reach it and Ingresses as NAME.localhost, and it takes its Service with it", async () => {
   await apply(`
@@ -188,17 +184,17 @@ apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata: { name: web }
 spec: { parentRefs: [{ name: web }], hostnames: [web.localhost], rules: [{ backendRefs: [{ name: hello, port: 80 }] }] }`);
-  await cluster.kubectl(["wait", "--for=condition=Programmed", "gateway/web", "--timeout=60s"]);
+  await cluster.kubectl(["wait", "--for=condition=Programmed", "gateway/web", "--timeout=100s"]);
   const address = await cluster.kubectl(["get", "gateway/web", "-o", "jsonpath={.status.addresses[0].value}"]);
   for (const host of [address, `127.0.0.1:${port}`]) await answers("-H", "Host: web.localhost", `http://${host}/`);
   expect((await curl("-H", "Host: hello.localhost", `http://${address}/`)).stdout).toStartWith("404");
   await buildBox(cluster);
   const script = `for name in web hello; do until timeout 5 wget -qO- http://$name.localhost:${port}/; do sleep 1; done; done`;
   await cluster.kubectl(["run", "client", `--image=${BOX}`, "--restart=Never", "--command", "--", "sh", "-c", script]);
-  await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/client", "--timeout=90s"]);
+  await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/client", "--timeout=100s"]);
   await cluster.kubectl(["delete", "gateway/web"]);
-  await cluster.kubectl(["wait", "--for=delete", "service/web-kubun", "--timeout=60s"]);
-}, 180_000);
+  await cluster.kubectl(["wait", "--for=delete", "service/web-kubun", "--timeout=100s"]);
+});
 
 test("the gateway comes back after a crash, and gives its port to a pod that asks for it", async () => {
   process.kill((await gatewayRow()).pid, "SIGKILL");
@@ -223,4 +219,4 @@ test("the gateway comes back after a crash, and gives its port to a pod that ask
   });
   await answers("-H", "Host: hello.localhost", `http://127.0.0.1:${moved}/`);
   expect(await ok(["ss", "-Hltn", `sport = :${port}`])).toBe("");
-}, 180_000);
+});

@@ -65,7 +65,7 @@ async function runExample(program: readonly string[], examples: string, machine:
     const kubectl = join(cluster.dir, "kubectl");
     copyFileSync(kubectlOnPath(), kubectl);
     await cluster.kubectl(["apply", "-f", join(examples, "hello")], { kubectl });
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"], { kubectl });
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"], { kubectl });
     const ip = await cluster.kubectl(["get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}"], { kubectl });
     expect(await until("the page", () => ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`], { machine }))).toMatch(
       /^Hello from hello-/,

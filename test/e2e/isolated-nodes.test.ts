@@ -96,7 +96,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
     ["root", root, 8000],
     ["a user", user, 9000],
   ] as const;
-  const answer = (script: string) => until(script, () => host.sh(script), 180_000);
+  const answer = (script: string) => until(script, () => host.sh(script), { productDelay: 80_000 });
   const ask = (port: number | string, address = "127.0.0.1") => answer(`curl -fsS -m 5 http://${address}:${port}/`);
   const askNodes = (port: number) => Promise.all(names.map((_, index) => ask(port + index)));
 
@@ -157,7 +157,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
       async (_, sh, port) => {
         const starts = () => sh("kubun hosts exec second -- cat /etc/written");
         await sh(`kill -9 $(kubun status -o json | sed -n 's/.*"pid": \\([1-9][0-9]*\\).*/\\1/p' | sort -u)`);
-        await until("the restart", () => sh("kubun status; kubectl exec ds/writer -- bun --version"), 180_000);
+        await until("the restart", () => sh("kubun status; kubectl exec ds/writer -- bun --version"), { productDelay: 80_000 });
         expect(await askNodes(port)).toEqual(names);
         expect(await starts()).toBe("second\n");
 
@@ -173,7 +173,9 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
     test("a clone runs with the same CIDRs, and without the source's mounts and ports", async () => {
       const written = await root("cat shared/written");
       expect(await root("kubun clone .kubun ./copy")).toContain("none of the source's nodes.mounts");
-      await until("the clone's pod", () => root("kubun hosts exec --data-dir copy third -- cat /run/shared/written"), 180_000);
+      await until("the clone's pod", () => root("kubun hosts exec --data-dir copy third -- cat /run/shared/written"), {
+        productDelay: 80_000,
+      });
       expect(await root("kubun config --data-dir copy; kubun down --data-dir copy --purge")).toContain("podCIDR: 10.244.0.0/16");
       expect(await root("cat shared/written")).toBe(written);
     });

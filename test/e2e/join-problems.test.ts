@@ -1,5 +1,5 @@
 // Tests that a failed join names its cause, and that a machine behind NAT is still usable.
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { fakeClocks } from "../../scripts/debian.ts";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
@@ -7,8 +7,6 @@ import { lacks } from "../../src/testing/needs.ts";
 import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
-
-setDefaultTimeout(300_000);
 
 let network: TestNetwork;
 let first: TestHost;

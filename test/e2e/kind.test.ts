@@ -74,7 +74,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
     expect(await user("kind get kubeconfig -n ci >own; kubectl --kubeconfig own get --raw /version")).toContain("v1.36.");
     await user("test -s audit/log");
     expect(await user("kubectl api-versions")).not.toContain("metrics.k8s.io");
-  }, 180_000);
+  });
 
   test("a loaded image serves a mounted directory on a mapped port", async () => {
     await user(`mkdir box; cp $(command -v busybox) box; printf 'FROM scratch\\nCOPY busybox /' >box/Dockerfile
@@ -83,21 +83,21 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
     expect(await user("kind load image-archive box.tar -n ci --nodes ci-worker")).toBe('Image: "docker.io/library/box:1" loaded\n');
     await user(`echo hello >site/index.html; echo '${POD}' | kubectl create -f -; kubectl wait --for=condition=Ready --timeout=2m pod/web`);
     expect(await user("curl -s --retry 5 --retry-all-errors http://127.0.0.1")).toBe("hello\n");
-  }, 180_000);
+  });
 
   test("export logs saves those of components and pods", async () => {
     expect(await user("kind export logs saved -n ci 2>/dev/null")).toBe("saved\n");
     const files = (await user("cd saved; find * -type f -size +0")).split("\n");
     expect(files).toEqual(expect.arrayContaining(["logs/kubun.log", "pods/default_web_web.log", "events.txt"]));
     expect(files).not.toContain("errors.txt");
-  }, 180_000);
+  });
 
   test("a creation that fails leaves nothing, and spares an existing cluster", async () => {
     expect(await failure("kind create cluster -n ci")).toContain('node(s) already exist for a cluster with the name "ci"');
     expect(await failure(`echo '${CONFIG}' | kind create cluster -n second --config -`)).toContain("nodes[1].extraPortMappings[0]");
     expect(await failure("setpriv --no-new-privs kind create cluster")).toContain("run 'sudo -v' first");
     expect(await user("kind get clusters; kubectl config current-context")).toBe("ci\nkind-ci\n");
-  }, 180_000);
+  });
 
   test("delete removes the contexts, can be repeated, and spares kubun's own clusters", async () => {
     await user("kubun up --detach --control-plane-only --name kind; kind export kubeconfig -n ci --kubeconfig exported");
@@ -106,5 +106,5 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
       "No kind clusters found.\nkubun-kind\nhello\n",
     );
     await user("kubun status --name kind; kubun down --purge --name kind");
-  }, 180_000);
+  });
 });

@@ -45,9 +45,8 @@ const versions: [title: string, binary: () => string][] = [
 for (const [title, binary] of versions) {
   describe(title, () => {
     const ns = title.endsWith("1.35") ? "v135" : "path";
-    const k = (args: string[], stdin?: string) => cluster.kubectl(["-n", ns, ...args], { kubectl: binary(), stdin, timeout: 90_000 });
-    const attempt = (args: string[], stdin?: string) =>
-      cluster.tryKubectl(["-n", ns, ...args], { kubectl: binary(), stdin, timeout: 90_000 });
+    const k = (args: string[], stdin?: string) => cluster.kubectl(["-n", ns, ...args], { kubectl: binary(), stdin });
+    const attempt = (args: string[], stdin?: string) => cluster.tryKubectl(["-n", ns, ...args], { kubectl: binary(), stdin });
     /** One that is not about to go. */
     const podName = async (app: string) => {
       const { items } = JSON.parse(await k(["get", "pods", "-l", `app=${app}`, "-o", "json"])) as {
@@ -59,7 +58,7 @@ for (const [title, binary] of versions) {
     beforeAll(async () => {
       await k(["create", "namespace", ns]);
       await k(["apply", "-f", "-"], deployment("web", 2, "one"));
-      await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/web", "--timeout=100s"]);
     });
 
     test("apply reports its changes, or that nothing changed", async () => {
@@ -102,15 +101,19 @@ for (const [title, binary] of versions) {
     });
 
     test("get -w follows changes", async () => {
-      const watching = cluster.tryKubectl(["-n", ns, "get", "deployment", "web", "-w", "--output-watch-events", "--request-timeout=3s"], {
-        kubectl: binary(),
+      await using watch = Bun.spawn([binary(), "-n", ns, "get", "deployment", "web", "-w", "--output-watch-events"], {
+        env: { ...process.env, ...cluster.env() },
       });
-      await Bun.sleep(0);
-      await until(
-        "the annotation to be seen",
-        async () => (await attempt(["annotate", "deployment/web", "--overwrite", `seen=${Date.now()}`])).code === 0,
-      );
-      expect((await watching).stdout).toContain("ADDED");
+      const reader = watch.stdout.pipeThrough(new TextDecoderStream()).getReader();
+      let output = "";
+      const printed = (event: string) =>
+        until(event, async () => {
+          if (!output.includes(event)) output += (await reader.read()).value ?? "";
+          return output.includes(event);
+        });
+      await printed("ADDED");
+      await k(["annotate", "deployment/web", "--overwrite", "seen=yes"]);
+      await printed("MODIFIED");
     });
 
     test("describe shows containers, conditions and events", async () => {
@@ -168,21 +171,21 @@ for (const [title, binary] of versions) {
 
     test("scale, set env, rollout status, history, undo and restart", async () => {
       expect(await k(["scale", "deployment/web", "--replicas=3"])).toBe("deployment.apps/web scaled\n");
-      await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/web", "--timeout=100s"]);
       await k(["set", "env", "deployment/web", "TEXT=two"]);
-      await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/web", "--timeout=100s"]);
       expect(await k(["exec", await podName("web"), "--", "bun", "-e", "console.log(process.env.TEXT)"])).toBe("two\n");
       expect(await k(["rollout", "history", "deployment/web"])).toMatch(/REVISION\s+CHANGE-CAUSE\n1\s+<none>\n2\s+<none>\n/);
       expect(await k(["rollout", "undo", "deployment/web"])).toBe("deployment.apps/web rolled back\n");
-      await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/web", "--timeout=100s"]);
       expect(await k(["get", "deployment", "web", "-o", "jsonpath={.spec.template.spec.containers[0].env[0].value}"])).toBe("one");
       await k(["rollout", "restart", "deployment/web"]);
-      await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/web", "--timeout=100s"]);
     });
 
     test("set image to one that does not exist keeps the old pods and says why", async () => {
       await k(["apply", "-f", "-"], deployment("pull", 1, "x"));
-      await k(["rollout", "status", "deployment/pull", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/pull", "--timeout=100s"]);
       await k(["set", "image", "deployment/pull", "server=127.0.0.1:9/missing:v1"]);
       await until("the pull error", async () => /ErrImagePull|ImagePullBackOff/.test(await k(["get", "pods", "-l", "app=pull"])));
       expect(await k(["get", "deployment", "pull", "-o", "jsonpath={.status.availableReplicas}"])).toBe("1");
@@ -215,14 +218,14 @@ for (const [title, binary] of versions) {
       const d = JSON.parse(await k(["get", "deployment", "web", "-o", "json"]));
       expect(d.metadata.labels.tier).toBeUndefined();
       expect(d.spec.template.spec.containers[0].env.map((e: { name: string }) => e.name).sort()).toEqual(["EXTRA", "TEXT"]);
-      await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
+      await k(["rollout", "status", "deployment/web", "--timeout=100s"]);
     });
 
     test("cp copies into a container and out of it", async () => {
       const rootfs = join(cluster.dir, `in-${ns}.txt`);
       writeFileSync(rootfs, "there and back\n");
       await k(["run", "box", `--image=${BOX}`, "--restart=Never", "--", "sleep", "600"]);
-      await k(["wait", "--for=condition=Ready", "pod/box", "--timeout=30s"]);
+      await k(["wait", "--for=condition=Ready", "pod/box", "--timeout=100s"]);
       await k(["cp", rootfs, `${ns}/box:/tmp/copied.txt`]);
       await k(["cp", `${ns}/box:/tmp/copied.txt`, `${rootfs}.out`]);
       expect(readFileSync(`${rootfs}.out`, "utf8")).toBe("there and back\n");
@@ -250,9 +253,9 @@ for (const [title, binary] of versions) {
     });
 
     test("wait and delete", async () => {
-      await k(["wait", "--for=condition=Available", "deployment/web", "--timeout=30s"]);
+      await k(["wait", "--for=condition=Available", "deployment/web", "--timeout=100s"]);
       expect(await k(["delete", "deployment", "web"])).toContain('deployment.apps "web" deleted');
-      expect(await k(["wait", "--for=delete", "pod", "-l", "app=web", "--timeout=60s"])).not.toContain("error");
+      expect(await k(["wait", "--for=delete", "pod", "-l", "app=web", "--timeout=100s"])).not.toContain("error");
       await until("the replica sets to be collected", async () => (await k(["get", "rs,pods", "-l", "app=web", "-o", "name"])) === "");
       expect(await k(["delete", "namespace", ns])).toContain("deleted");
       expect((await attempt(["get", "namespace", ns])).stderr).toContain("NotFound");

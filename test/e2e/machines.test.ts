@@ -53,7 +53,7 @@ describe("machines", () => {
     expect(serviceCidr).toBe("172.16.0.0/20");
     await buildBox(cluster);
     await cluster.kubectl(["run", "a", `--image=${BOX}`, "--", "sleep", "1000"]);
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=30s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=100s"]);
 
     // Nothing but the default route leads there yet.
     expect((await page(machine, "172.16.9.9")).code).toBe(7);
@@ -79,7 +79,7 @@ describe("machines", () => {
       await buildBox(cluster);
       await cluster.kubectl(["create", "service", "clusterip", `only${i}`, "--tcp=80"]);
       await cluster.kubectl(["run", "a", `--image=${BOX}`, "--", "sleep", "1000"]);
-      await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=30s"]);
+      await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=100s"]);
     }
     const look = (cluster: TestCluster, name: string) =>
       cluster.tryKubectl(["exec", "a", "--", "nslookup", `${name}.default.svc.cluster.local`]);
@@ -102,10 +102,10 @@ describe("machines", () => {
     const image = `--image=${BOX}`;
     await cluster.kubectl(["run", "web", image, "--port=80", "--expose", "--", "nc", "-ll", "-p", "80", "-e", "echo", "served"]);
     await cluster.kubectl(["run", "client", image, "--", "sleep", "1000"]);
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "pod/client", "--timeout=30s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "pod/client", "--timeout=100s"]);
     const address = await cluster.kubectl(["get", "service", "web", "-o", "jsonpath={.spec.clusterIP}"]);
     const ask = () => cluster.tryKubectl(["exec", "client", "--", "nc", "-w", "2", address, "80"]);
-    const served = () => until("the service", async () => (await ask()).stdout === "served\n", 20_000);
+    const served = () => until("the service", async () => (await ask()).stdout === "served\n");
     await served();
     // The name server is a process of the machine.
     await cluster.kubectl(["exec", "client", "--", "nslookup", "web.default.svc.cluster.local"]);
@@ -185,7 +185,7 @@ describe("machines", () => {
     await buildBox(cluster);
     const web = ["--", "nc", "-ll", "-p", "80", "-e", "echo", "served"];
     await cluster.kubectl(["run", "web", `--image=${BOX}`, "--port=80", "--expose", ...web]);
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=30s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]);
     const address = await cluster.kubectl(["get", "service", "web", "-o", "jsonpath={.spec.clusterIP}"]);
     const started = await cluster.kubectl(["get", "pod", "web", "-o", "jsonpath={.status.containerStatuses[0].containerID}"]);
     const works = async () => {
@@ -203,7 +203,7 @@ describe("machines", () => {
     const settings = "/proc/sys/net/ipv4/ip_forward /proc/sys/net/bridge/bridge-nf-call-iptables";
     await machine.ok(["sh", "-c", `echo 0 | tee ${settings}; ip addr flush dev kb-${cluster.state.id}`]);
     const ask = () => cluster.tryKubectl(["exec", "web", "--", "nc", "-w", "2", address, "80"]);
-    await until("the cluster's network", async () => (await ask()).stdout === "served\n", 30_000);
+    await until("the cluster's network", async () => (await ask()).stdout === "served\n");
     // The Service can answer before the periodic check has restored the bridge's sysctl.
     await until("both sysctls", async () => (await machine.ok(["sh", "-c", `cat ${settings}`])) === "1\n1\n");
     await works();

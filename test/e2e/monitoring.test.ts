@@ -25,7 +25,7 @@ beforeAll(async () => {
   await cluster.kubectl(["create", "clusterrole", "prometheus", "--verb=get", "--non-resource-url=/metrics,/metrics/slis"]);
   await cluster.kubectl(["create", "clusterrolebinding", "prometheus", "--clusterrole=prometheus", "--serviceaccount=default:prometheus"]);
   token = (await cluster.kubectl(["create", "token", "prometheus"])).trim();
-  await cluster.kubectl(["wait", "--for=condition=Ready", "pod/p", "--timeout=60s"]);
+  await cluster.kubectl(["wait", "--for=condition=Ready", "pod/p", "--timeout=100s"]);
   node = (await cluster.json<coreV1.NodeList>(["get", "nodes"])).items[0]!;
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());

@@ -25,13 +25,13 @@ describe.skipIf(lacks("etcd", "etcdctl", ["a cluster with its own store", storeK
       for (const p of processes) p.kill("SIGKILL");
       await Promise.all(processes.map((p) => p.exited));
       rmSync(dir, { recursive: true, force: true });
-    }, 60_000);
+    });
 
     test("has every object as it was, runs its pods again, and goes on from there", async () => {
       await using cluster = await TestCluster.up();
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
       await cluster.kubectl(["create", "secret", "generic", "kept", "--from-literal=a=b"]);
-      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
       const before = (await cluster.json<{ items: KubeObject[] }>(["get", KINDS])).items;
       await ok([executable, "down", `--data-dir=${cluster.dataDir}`]);
 
@@ -57,16 +57,10 @@ describe.skipIf(lacks("etcd", "etcdctl", ["a cluster with its own store", storeK
         processes.push(Bun.spawn(command, { stdout: "ignore", stderr: "ignore" }));
       }
       const servers = members.map((m) => m.client);
-      await until(
-        "the etcds to serve",
-        async () => (await Promise.all(servers.map((s) => fetch(`${s}/health`)))).every((r) => r.ok),
-        60_000,
-      );
+      await until("the etcds to serve", async () => (await Promise.all(servers.map((s) => fetch(`${s}/health`)))).every((r) => r.ok));
 
       const others = cluster.flags.filter((f) => !f.startsWith("--data-dir="));
-      const up = await kubun(["up", "--detach", ...others, `--data-dir=${moved}`, `--etcd-servers=${servers.join(",")}`], {
-        timeout: 60_000,
-      });
+      const up = await kubun(["up", "--detach", ...others, `--data-dir=${moved}`, `--etcd-servers=${servers.join(",")}`]);
       expect(up, up.stderr).toMatchObject({ code: 0 });
       const kubectl = (...args: string[]) => ok([kubectlOnPath(), `--kubeconfig=${join(moved, "admin.kubeconfig")}`, ...args]);
       const list = async () => (JSON.parse(await kubectl("get", KINDS, "-o", "json")) as { items: KubeObject[] }).items;
@@ -82,13 +76,13 @@ describe.skipIf(lacks("etcd", "etcdctl", ["a cluster with its own store", storeK
       const newest = Math.max(...before.map((o) => Number(o.metadata.resourceVersion)));
       expect(version(await list(), "later")).toBeGreaterThan(newest);
 
-      await kubectl("rollout", "status", "deployment/hello", "--timeout=90s");
+      await kubectl("rollout", "status", "deployment/hello", "--timeout=100s");
       const address = (await kubectl("get", "service", "hello", "-o", "jsonpath={.spec.clusterIP}")).trim();
       const page = () => ok(["curl", "-sS", "--max-time", "5", `http://${address}/`]);
-      await until("the page", async () => (await page()).startsWith("Hello from hello-"), 60_000);
+      await until("the page", async () => (await page()).startsWith("Hello from hello-"));
       await kubectl("scale", "deployment/hello", "--replicas=4");
-      await kubectl("rollout", "status", "deployment/hello", "--timeout=90s");
+      await kubectl("rollout", "status", "deployment/hello", "--timeout=100s");
       expect(await kubectl("get", "secret", "kept", "-o", "jsonpath={.data.a}")).toBe(btoa("b"));
-    }, 240_000);
+    });
   },
 );

@@ -61,7 +61,7 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
     await sudo("kubun down --name dev --purge");
     expect(readFileSync(config, "utf8")).toBe(`${OTHERS}users: []\ncontexts: []\ncurrent-context: ""\n`);
     expect(await host.sh(`ls -A /var/lib ${home}/.local/share`)).not.toContain("\nkubun");
-  }, 300_000);
+  });
 
   test("a moved data directory keeps its volumes, and a deleted one can still be stopped", async () => {
     await host.sh("git init -q project; cd project; kubun up --detach --kubeconfig ~/.kube/config");
@@ -81,5 +81,5 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
     const leftovers =
       "set +e; ls -A renamed; ls /run | grep kubun; ls /sys/class/net; nft list tables; grep -c renamed /proc/mounts; ps -eo stat,args | grep -E '^[^Z].*(conmon|[B]un.serve|src/mai[n])' | grep -v grep; true";
     expect(await host.sh(leftovers)).toBe(".git\neth0\nlo\n0\n");
-  }, 300_000);
+  });
 });

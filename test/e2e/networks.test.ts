@@ -81,7 +81,7 @@ describe.each(["vxlan", "host-gw", "udp"] as const)("flannel over %s", (backend)
     {
       await using cluster = await TestCluster.up(["--nodes=3", "--network=flannel", `--flannel-backend=${backend}`], { machine });
       await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+      await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
       const { items } = await cluster.json<Pods>(["get", "pods", "-l", "app=hello"]);
       expect(new Set(items.map((p) => p.spec.nodeName)).size).toBe(3);
       // Red Hat's distributions use strict reverse path filtering, which drops asymmetric traffic.

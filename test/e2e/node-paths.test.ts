@@ -51,7 +51,7 @@ async function start(name: string, nodeName: string, mounts: Mount[] = []): Prom
   const volumes = mounts.map(({ path }, i) => ({ name: `v${i}`, hostPath: { path, type: "Directory" } }));
   const spec = { nodeName, terminationGracePeriodSeconds: 0, containers: [container], volumes };
   await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec }) });
-  await cluster.kubectl(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=60s"]);
+  await cluster.kubectl(["wait", `pod/${name}`, "--for=condition=Ready", "--timeout=100s"]);
 }
 
 const inPod = async (pod: string, script: string) => (await cluster.kubectl(["exec", pod, "--", "sh", "-c", script])).trim();

@@ -68,7 +68,6 @@ const ready = (count: number) =>
   until(
     `${count} ready pods`,
     async () => (await cluster.kubectl(["get", "deployment", "hello", "-o", "jsonpath={.status.readyReplicas}"])) === String(count),
-    60_000,
   );
 const nodesReady = () => until("every node to be ready", async () => (await nodes()).every((n) => n.ready));
 const portOf = async (service: string) =>
@@ -92,7 +91,7 @@ test("every node is ready, with an address and a pod network of its own", async 
 test("six pods spread over all nodes, and have addresses of their node's network", async () => {
   await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
   await cluster.kubectl(["scale", "deployment/hello", "--replicas=6"]);
-  await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+  await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
   const networks = new Map((await nodes()).map((n) => [n.name, n.podCidr.replace(/0\/24$/, "")]));
   const running = await pods();
   expect(running).toHaveLength(6);
@@ -112,7 +111,7 @@ test("an image that was built is on every node", async () => {
     },
   }));
   await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: clients }) });
-  await cluster.kubectl(["wait", "--for=condition=Ready", "pod", "-l", "app=client", "--timeout=60s"]);
+  await cluster.kubectl(["wait", "--for=condition=Ready", "pod", "-l", "app=client", "--timeout=100s"]);
   const listed = JSON.parse((await kubun(["image", "list", "-o", "json", `--data-dir=${cluster.dataDir}`])).stdout) as {
     names: string[];
     nodes: string[];
@@ -232,7 +231,7 @@ test("status shows the components of every node, with the process and memory of 
 describe("maintenance", () => {
   test("a drained node has no pods left of a deployment, and an uncordoned one gets pods again", async () => {
     const [, node] = await nodes();
-    const drained = await cluster.kubectl(["drain", node!.name, "--ignore-daemonsets", "--force", "--timeout=60s"], { timeout: 90_000 });
+    const drained = await cluster.kubectl(["drain", node!.name, "--ignore-daemonsets", "--force", "--timeout=100s"]);
     expect(drained).toContain(`node/${node!.name} drained`);
     await ready(6);
     expect((await pods()).filter((p) => p.node === node!.name)).toEqual([]);
@@ -260,7 +259,7 @@ describe("maintenance", () => {
     const uid = () => cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.metadata.uid}"]);
     const old = await uid();
     await cluster.kubectl(["delete", "node", node!.name]);
-    await until("the node", async () => (await uid()) !== old, 60_000);
+    await until("the node", async () => (await uid()) !== old);
     await nodesReady();
     await ready(6);
   });
@@ -318,7 +317,7 @@ describe("crashes", () => {
     const pid = await processOf(node!.name);
     process.kill(pid, "SIGSTOP");
     try {
-      await until("the node to be lost", async () => !(await nodes()).find((n) => n.name === node!.name)!.ready, 90_000);
+      await until("the node to be lost", async () => !(await nodes()).find((n) => n.name === node!.name)!.ready);
       expect(await cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.spec.taints[*].key}"])).toContain(
         "node.kubernetes.io/unreachable",
       );
@@ -342,7 +341,7 @@ describe("another number of nodes", () => {
     const kept = (await containers()).filter((c) => !c.includes(` ${last.name} `));
     process.kill(cluster.state.pid, "SIGTERM");
     await until("the process to end", () => !identifyProcess(cluster.state.pid));
-    const r = await kubun(["up", "--detach", ...cluster.flags, "--nodes=2"], { timeout: 60_000 });
+    const r = await kubun(["up", "--detach", ...cluster.flags, "--nodes=2"]);
     expect(r, r.stderr).toMatchObject({ code: 0 });
     expect((await nodes()).map((n) => n.name)).toEqual(all.slice(0, 2).map((n) => n.name));
     await ready(6);
@@ -376,10 +375,10 @@ describe("another number of nodes", () => {
 describe("down", () => {
   test("after kill -9 it leaves the machine as it was, and running it twice is fine", async () => {
     process.kill(cluster.state.pid, "SIGKILL");
-    const first = await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    const first = await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     expect(first, first.stderr).toMatchObject({ code: 0 });
     expect(machineState()).toEqual(before);
-    const second = await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    const second = await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     expect(second, second.stderr).toMatchObject({ code: 0 });
     expect(machineState()).toEqual(before);
   });
@@ -390,7 +389,7 @@ describe("down", () => {
     const node = (await nodes()).find((n) => n.name.endsWith("-2"))!;
     // A process that was stopped must not keep down from ending it.
     process.kill(await processOf(node.name), "SIGSTOP");
-    const r = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    const r = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
     expect(r, r.stderr).toMatchObject({ code: 0 });
     expect(machineState()).toEqual(before);
     expect(existsSync(cluster.dataDir)).toBe(false);

@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-const helm = (...args: string[]) => ok([helmBinary(), ...args], { env: cluster.env(), timeout: 120_000 });
+const helm = (...args: string[]) => ok([helmBinary(), ...args], { env: cluster.env() });
 const field = (what: string[], path: string) => cluster.kubectl(["get", ...what, "-o", `jsonpath={${path}}`]);
 
 test("an operator on kubun/client is built into an image, installed by Helm, and serves its objects", async () => {
@@ -27,7 +27,7 @@ test("an operator on kubun/client is built into an image, installed by Helm, and
   ]);
   const built = await cluster.kubun(["image", "build", example, "-t", "website-operator:1", `--data-dir=${cluster.dataDir}`]);
   expect(built.stderr).toBe("");
-  await helm("install", "websites", join(example, "chart"), "--wait", "--timeout=60s");
+  await helm("install", "websites", join(example, "chart"), "--wait", "--timeout=100s");
   await cluster.kubectl(["apply", "-f", join(example, "website.yaml")]);
   const address = await until(
     "the website",
@@ -47,7 +47,7 @@ test("an operator on kubun/client is built into an image, installed by Helm, and
 });
 
 test("a chart with definitions, webhooks and a controller gives teams their namespaces", async () => {
-  await helm("install", "teams", join(root, "examples/teams"), "--wait", "--timeout=60s");
+  await helm("install", "teams", join(root, "examples/teams"), "--wait", "--timeout=100s");
   const old = { apiVersion: "example.com/v1alpha1", kind: "Team", metadata: { name: "blue" }, spec: { owner: "ann", pods: 1 } };
   await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(old) });
   await until("its namespace", async () => (await field(["team", "blue"], ".status.namespace")) === "blue");
@@ -76,5 +76,5 @@ test("a chart with definitions, webhooks and a controller gives teams their name
   expect((await cluster.tryKubectl(["delete", "team", "blue", "--as=bob"])).stderr).toContain("only its members may delete it: ann");
   await cluster.kubectl(["delete", "team", "blue"]);
   await until("its namespace to go", async () => (await cluster.tryKubectl(["get", "namespace", "blue"])).code !== 0);
-  await helm("uninstall", "teams", "--wait", "--timeout=60s");
+  await helm("uninstall", "teams", "--wait", "--timeout=100s");
 });

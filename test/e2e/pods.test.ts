@@ -39,7 +39,7 @@ const pod = (name: string) => cluster.json<Pod>(["get", "pod", name]);
 const log = (name: string, ...more: string[]) => cluster.kubectl(["logs", name, ...more]);
 const ended = (name: string, phase = "Succeeded") =>
   until(`pod ${name} to be ${phase}`, async () => (await pod(name)).status.phase === phase && (await pod(name)));
-const ready = (name: string) => cluster.kubectl(["wait", "--for=condition=Ready", `pod/${name}`, "--timeout=30s"]);
+const ready = (name: string) => cluster.kubectl(["wait", "--for=condition=Ready", `pod/${name}`, "--timeout=100s"]);
 const events = (name: string) => cluster.kubectl(["get", "events", `--field-selector=involvedObject.name=${name}`]);
 
 describe("configuration", () => {
@@ -137,7 +137,7 @@ describe("configuration", () => {
     expect(await sh("busybox mount | busybox grep ' /memory '")).toContain("tmpfs");
     expect(await sh("busybox stat -c '%g' /empty")).toBe("2000\n");
     await cluster.kubectl(["patch", "configmap", "live", "-p", '{"data":{"word":"new"}}']);
-    await until("the new word", async () => (await sh("cat /config/word")) === "new", 90_000);
+    await until("the new word", async () => (await sh("cat /config/word")) === "new");
     expect(await sh("cat /one/word")).toBe("old");
   });
 
@@ -152,7 +152,6 @@ describe("configuration", () => {
     await until(
       "it to run",
       async () => (await pod("missing")).status.containerStatuses?.[0]?.state.waiting?.reason !== "CreateContainerConfigError",
-      60_000,
     );
   });
 
@@ -275,7 +274,8 @@ describe("life of a pod", () => {
 
   test("hooks run after the start and before the stop, and termination waits for its grace", async () => {
     await create("hooks", {
-      terminationGracePeriodSeconds: 20,
+      // A deletion that waited for the whole grace period would outlast the test.
+      terminationGracePeriodSeconds: 3600,
       volumes: [{ name: "v", hostPath: { path: cluster.dir } }],
       containers: [
         box("trap 'echo term >> /v/hooks; exit 0' TERM; while true; do sleep 0.1; done", {
@@ -288,16 +288,14 @@ describe("life of a pod", () => {
       ],
     });
     await ready("hooks");
-    const started = performance.now();
     await cluster.kubectl(["delete", "pod", "hooks"]);
     expect(await Bun.file(`${cluster.dir}/hooks`).text()).toBe("post\npre\nterm\n");
-    expect(performance.now() - started).toBeLessThan(15_000);
   });
 
   test("a pod that ignores SIGTERM is killed after its grace", async () => {
     await create("stubborn", { terminationGracePeriodSeconds: 1, containers: [box("trap '' TERM; while true; do sleep 0.1; done")] });
     await ready("stubborn");
-    await cluster.kubectl(["delete", "pod", "stubborn", "--timeout=20s"]);
+    await cluster.kubectl(["delete", "pod", "stubborn", "--timeout=100s"]);
   });
 
   test("a termination message is read from its file", async () => {

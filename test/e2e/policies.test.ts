@@ -203,17 +203,13 @@ test.each(rows)(
       let found: string[] = [];
       // Policies take time to apply, and a loaded machine responds late, so each attempt has a longer timeout.
       let patience = 300;
-      await until(
-        "pods to get through where they may",
-        async () => {
-          found = (
-            await Promise.all(all.map(async (from) => (await ask(from, patience)).map((says, i) => wordsOf(attemptsOf(from)[i]!, says))))
-          ).flat();
-          patience *= 2;
-          return found.join() === expected.join();
-        },
-        30_000,
-      ).catch((error: Error) => {
+      await until("pods to get through where they may", async () => {
+        found = (
+          await Promise.all(all.map(async (from) => (await ask(from, patience)).map((says, i) => wordsOf(attemptsOf(from)[i]!, says))))
+        ).flat();
+        patience *= 2;
+        return found.join() === expected.join();
+      }).catch((error: Error) => {
         console.error(error.message);
         expect({ seed, policies, found: found.filter((f, i) => f !== expected[i]) }).toEqual({ seed, policies, found: [] });
       });

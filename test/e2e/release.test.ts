@@ -91,7 +91,7 @@ test.skipIf(lacks(exhaustive, "root", "buildah", "podman", ["a Debian 13 image i
       await podman("run", "-d", "--name=kubun", "--network=host", `--privileged=${privileged}`, image);
       await using _container = { [Symbol.asyncDispose]: async () => void (await podman("rm", "--force", "--volumes", "kubun")) };
       const isReady = async () => (await run(["podman", ...store, "exec", "kubun", "kubun", "status"], { machine })).code === 0;
-      await until("the cluster", isReady, 240_000);
+      await until("the cluster", isReady, { productDelay: 140_000 });
       writeFileSync(join(out, "kubeconfig"), await podman("exec", "kubun", "kubun", "kubeconfig"));
       expect(await kubectl("get", "nodes", "-o", "name")).toMatch(privileged ? /^node\/\S+\n$/ : /^$/);
       if (!privileged) continue;

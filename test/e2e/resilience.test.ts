@@ -12,7 +12,7 @@ const before = await settledMachine();
 beforeAll(async () => {
   cluster = await TestCluster.up();
   await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
-  await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+  await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
@@ -108,7 +108,7 @@ require("node:fs").writeFileSync("/saved/up", "");`;
   await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(pod) });
   await until("the program to run", () => existsSync(join(saved, "up")));
   process.kill(cluster.state.pid, "SIGKILL");
-  const first = await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+  const first = await kubun(["down", `--data-dir=${cluster.dataDir}`]);
   expect(first, first.stderr).toMatchObject({ code: 0 });
   expect(existsSync(join(saved, "work"))).toBe(true);
   expect(machineState()).toEqual(before);
@@ -122,13 +122,12 @@ test("up after down starts the stored pods again", async () => {
   await until(
     "the pods",
     async () => (await cluster.kubectl(["get", "deployment", "hello", "-o", "jsonpath={.status.readyReplicas}"])) === "3",
-    60_000,
   );
   expect(await until("the page", page)).toMatch(/^Hello from hello-/);
 });
 
 test("down --purge deletes the data", async () => {
-  const r = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+  const r = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
   expect(r, r.stderr).toMatchObject({ code: 0 });
   expect(existsSync(cluster.dataDir)).toBe(false);
   expect(machineState()).toEqual(before);

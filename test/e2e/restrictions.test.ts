@@ -43,7 +43,7 @@ describe.skipIf(lacks("root", "openssl", "curl"))("a hardened cluster", () => {
       `kubun up --name a --detach --node-name n --kubernetes-version 1.37 --feature-gates VolumeBindMountOptions=true ${flags.join(" ")}`,
     );
     kubelet = `${await host.sh("kubectl get node n -o jsonpath='{.status.addresses[0].address}'")}:10250`;
-  }, 240_000);
+  });
   afterAll(() => network?.[Symbol.asyncDispose]());
 
   const curl = (options: string, shown = "http_code"): Promise<string> =>

@@ -112,7 +112,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
     const { rootless } = JSON.parse(await user("cat .kubun/cluster.json")) as { rootless: { holder: { pid: number } } };
     await user(`kill -9 ${rootless.holder.pid}`);
     const foreground = user("echo $$ >pid; exec kubun up >output");
-    await until("the start", () => user("grep Ctrl-C output && kubectl get nodes"), 180_000);
+    await until("the start", () => user("grep Ctrl-C output && kubectl get nodes"), { productDelay: 80_000 });
     await user("kill -INT $(cat pid)");
     await foreground;
     await until("the machine to be as before", async () => expect(await state()).toBe(before) ?? true);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { certificatesIn } from "../../src/platform/crypto/certificate.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { until } from "./support/cluster.ts";
-import { killKubun, problemsOf, SETTLE, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
+import { FAILOVER, killKubun, problemsOf, SETTLE, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
 
@@ -14,7 +14,7 @@ const ROTATE = "kubun rotate --grace-period 1s";
 const PKI = "/var/lib/kubun/clusters/dev/pki";
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, () => Bun.sleep(500).then(probe), SETTLE);
+const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, probe, FAILOVER);
 const rotate = (host: TestHost, flags = ""): Promise<string> => host.sh(`${ROTATE} ${flags}`, { timeout: TIMEOUT / 2 });
 
 async function refusal(host: TestHost, script: string): Promise<string> {
@@ -147,7 +147,7 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "curl", "nft"))("a rot
         await untilHealthy(planes);
         const rotation = two.sh(`${ROTATE} >out`, { timeout: TIMEOUT / 2 });
         const isRetiring = () => readFileSync(join(two.home, "out"), "utf8").includes("removing the old keys on one");
-        await Promise.race([rotation, until("the last stage", isRetiring, TIMEOUT / 2)]);
+        await Promise.race([rotation, until("the last stage", isRetiring, { productDelay: TIMEOUT / 2 })]);
         await killKubun(worker);
         await serve(worker, workerLine);
         await rotation;

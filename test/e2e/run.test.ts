@@ -119,8 +119,8 @@ test("with KUBUN_ENVTEST=full, a pod with a PVC becomes ready", async () => {
   const pods = (await startEnvtest("full", programs)).in(builtin("v1/Pod"), "default");
   const volumeClaimTemplate = { spec: { accessModes: ["ReadWriteOnce" as const], resources: { requests: { storage: "1Gi" } } } };
   const spec = { containers: [{ name: "a", image: "a" }], volumes: [{ name: "data", ephemeral: { volumeClaimTemplate } }] };
-  await until("the API server", () => pods.create({ metadata: { name: "db" }, spec }), 120_000);
-  await until("the pod is ready", async () => isReady(await pods.get("db")), 120_000);
+  await until("the API server", () => pods.create({ metadata: { name: "db" }, spec }));
+  await until("the pod is ready", async () => isReady(await pods.get("db")));
 });
 
 test("envtest's API server deletes namespaces with KUBUN_ENVTEST=gc, and runs no workloads", async () => {

@@ -89,14 +89,14 @@ beforeAll(async () => {
   await buildBox(cluster);
   await kubectl("create", "ingress", "web", "--rule=/*=web:80");
   await kubectl("wait", "--for=jsonpath={.status.loadBalancer.ingress}", "ingress/web", "--timeout=120s");
-}, 300_000);
+});
 
 afterAll(async () => {
   clearInterval(sampler);
   await run([...program, "down", "--purge", `--data-dir=${dir}/clone`]);
   await cluster?.[Symbol.asyncDispose]();
   fs.rmSync(dir, { recursive: true, force: true });
-}, 180_000);
+});
 
 test("the cluster opens exactly the ports of the first table", async () => {
   // The runtime opens its streaming port on first use.
@@ -171,7 +171,7 @@ test("pods, requests and malformed Secrets leave no value in Events, statuses or
     expect([response.status, marksIn(await response.text())], url).toEqual([200, []]);
   }
   await kubectl("get", "events,pods,nodes,configmaps", "-A", "-o", "json");
-}, 300_000);
+});
 
 test("commands print no value, and the history only on request and until it is erased", async () => {
   const joinLine = await ok([...program, "token", "create", `--data-dir=${cluster.dataDir}`]);
@@ -186,7 +186,7 @@ test("commands print no value, and the history only on request and until it is e
   expect(onDisk()).toEqual(["registry password", "binary variable", "join token"]);
   await kubun("history", "forget", "namespace/default");
   expect(onDisk()).toEqual(["join token"]);
-}, 300_000);
+});
 
 test("a backup is private, a clone has other keys, and failure artifacts have a Secret's keys only", async () => {
   await kubun("backup", join(project, "saved"));
@@ -213,7 +213,7 @@ test("the built-in builder copies no ignored file, key or backup, with or withou
   write("project/.dockerignore", ".env\n");
   await expectCleanImage(undefined);
   await expectCleanImage("FROM scratch\nCOPY . /a\nCOPY deep/* /b/\n");
-}, 300_000);
+});
 
 test.skipIf(lacks("buildah"))(
   "nor does Buildah",
@@ -253,4 +253,4 @@ test("no command line had a value, and only the documented copies do, which are 
   const files = [dir, "/run"].flatMap((top) => filesIn(top));
   expect(files.flatMap(({ found }) => found)).toContainValues(["data", "ca.key", "pod token"]);
   expect(files.filter(({ path, isPublic }) => isPublic || !copies.some((copy) => copy.test(relative(dir, path))))).toEqual([]);
-}, 300_000);
+});

@@ -70,7 +70,7 @@ test("a node's services leave nothing behind when they are uninstalled", async (
       return code === 0;
     });
     await kubectl("expose", "pod", "web", "--port=80");
-    await kubectl("wait", "--for=condition=Ready", "pod/web", "--timeout=60s");
+    await kubectl("wait", "--for=condition=Ready", "pod/web", "--timeout=100s");
     const address = await kubectl("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}");
     await until("the page", async () => (await machine.run(["curl", "-sS", "--max-time", "3", `http://${address}/`])).stdout === "page");
     expect(await kubun("uninstall")).toContain("uninstalled: kubun-kubelet, kubun-cri, kubun-proxy");
@@ -81,7 +81,7 @@ test("a node's services leave nothing behind when they are uninstalled", async (
     await kubun("down", "--purge", "--data-dir=/run/cluster");
   }
   expect((await state()).filter(isShared)).toEqual(before.filter(isShared));
-}, 180_000);
+});
 
 test("install adopts a named cluster with its pods, refuses what up refuses, and rolls back a service that fails", async () => {
   await using machine = await bootWithOpenRc();

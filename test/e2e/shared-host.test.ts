@@ -46,9 +46,8 @@ describe.skipIf(lacks("root", "curl", "ping"))("two clusters on a machine whose 
   let second: TestCluster;
 
   const get = (port: number) => machine.ok(["curl", "-sS", "--max-time", "2", `http://${machine.address}:${port}/`]);
-  const answers = (port: number, text: string) => until(`port ${port} to answer "${text}"`, async () => (await get(port)) === text, 60_000);
-  const hasEvent = (text: string) =>
-    until(`the event "${text}"`, async () => (await second.kubectl(["get", "events"])).includes(text), 60_000);
+  const answers = (port: number, text: string) => until(`port ${port} to answer "${text}"`, async () => (await get(port)) === text);
+  const hasEvent = (text: string) => until(`the event "${text}"`, async () => (await second.kubectl(["get", "events"])).includes(text));
 
   beforeAll(async () => {
     machine = undo.use(await OwnMachine.boot());
@@ -72,7 +71,7 @@ describe.skipIf(lacks("root", "curl", "ping"))("two clusters on a machine whose 
     const conflict = `Node port ${NODE_PORT}/tcp is in use by the kubun cluster in ${first.dataDir}`;
     await hasEvent(conflict);
     await hasEvent(`host port ${HOST_PORT}/tcp is in use by the kubun cluster in ${first.dataDir}`);
-    await second.kubectl(["wait", "--for=condition=Ready", "pod/second", "--timeout=60s"]);
+    await second.kubectl(["wait", "--for=condition=Ready", "pod/second", "--timeout=100s"]);
     expect(await Bun.file(`${second.dataDir}/log/kubun.log`).text()).toContain(conflict);
     expect([await get(NODE_PORT), await get(HOST_PORT)]).toEqual(["first 1400", "first-host 1400"]);
   });

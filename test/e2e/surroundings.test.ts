@@ -61,7 +61,7 @@ describe("surroundings", () => {
     const httpGet = { path: "/", port: 8080 };
     const probes = { readinessProbe: { httpGet, periodSeconds: 1 }, livenessProbe: { httpGet } };
     await cluster.kubectl(["create", "-f", "-"], { stdin: pod("web", { ...probes, lifecycle: { postStart: { httpGet } } }) });
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=30s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]);
     expect(await cluster.kubectl(["logs", "web"])).toBe("here\n");
     expect(await cluster.kubectl(["exec", "web", "--", "bun", "-e", "console.log('ran')"])).toBe("ran\n");
     expect(await cluster.kubectl(["get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"])).toBe("page");
@@ -73,7 +73,7 @@ describe("surroundings", () => {
     await until("all pulls to fail", async () => (await cluster.kubectl(waiting)).split(" ").filter((r) => /Pull/.test(r)).length === 3);
     const asked = (await machine.ok(["cat", "/run/proxy.log"])).trim().split("\n");
     expect(new Set(asked)).toEqual(new Set(["CONNECT registry.test:443 HTTP/1.1"]));
-  }, 90_000);
+  });
 
   test("pods get answers from whatever resolvers the machine has at the time", async () => {
     await using machine = await OwnMachine.boot();
@@ -86,7 +86,7 @@ describe("surroundings", () => {
     await shell("touch /run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf");
     await using cluster = await TestCluster.up([], { machine });
     await cluster.kubectl(["create", "-f", "-"], { stdin: pod("client") });
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/client", "--timeout=30s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/client", "--timeout=100s"]);
     const lookUp = "console.log(await require('node:dns').promises.resolve4('www.example.test').catch((e) => e.code))";
     const answer = () => cluster.kubectl(["exec", "client", "--", "bun", "-e", lookUp]);
     expect(await answer()).toContain("SERVFAIL");
@@ -98,7 +98,7 @@ describe("surroundings", () => {
       await shell(`printf 'nameserver %s\\n' ${servers} > /etc/resolv.conf`);
       await until(`the answer of ${servers}`, async () => (await answer()).includes(address));
     }
-  }, 90_000);
+  });
 
   test("clusters stand beside others in a kubeconfig, and leave it when they are deleted", async () => {
     await using machine = await OwnMachine.boot();
@@ -128,5 +128,5 @@ describe("surroundings", () => {
     } finally {
       rmSync(dir, { recursive: true, force: true });
     }
-  }, 90_000);
+  });
 });

@@ -7,7 +7,7 @@ import { kubernetesVersions, releaseOf } from "../../src/api/version.ts";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { ok, program, run, TestCluster, until } from "./support/cluster.ts";
-import { kubectl, problemsOf, SETTLE, untilHealthy } from "./support/control-plane-hosts.ts";
+import { FAILOVER, kubectl, problemsOf, untilHealthy } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { machineState } from "./support/machine.ts";
@@ -124,9 +124,9 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     if (released === releases.first) await cluster.kubectl(["create", "-f", "-"], { stdin: REFUSED_NOW });
     await cluster.kubectl(["create", "-f", "-"], { stdin: PODS });
     await cluster.kubectl(["create", "-f", join(root, "examples/hello")]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
-    await cluster.kubectl(["wait", "--for=condition=Complete", "job/done", "--timeout=60s"]);
-    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/bare", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
+    await cluster.kubectl(["wait", "--for=condition=Complete", "job/done", "--timeout=100s"]);
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/bare", "--timeout=100s"]);
     expect(await until("the page", page)).toEqual(greetings);
 
     const names = async (namespaced: boolean) =>
@@ -142,12 +142,12 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     await until("the released version to end", () => !identifyProcess(pid));
     cluster.program = program;
     await cluster.start();
-  }, 300_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
     await release?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   async function expectEveryObject(): Promise<void> {
     expect(objects.length).toBeGreaterThan(40);
@@ -194,20 +194,20 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     expect(await cluster.kubectl(["logs", "bare"])).toBe("started\n");
     expect(await cluster.kubectl(["logs", "job/done"])).toBe("result\n");
     await cluster.kubectl(["run", "new", `--image=${BOX}`, "--image-pull-policy=Never", "--restart=Never", "--", "true"]);
-    await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/new", "--timeout=30s"]);
+    await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/new", "--timeout=100s"]);
   });
 
   test("controllers continue with the existing objects", async () => {
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
-    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     const now = (await running()).filter(({ name }) => name.startsWith("hello-"));
     expect(now).toHaveLength(4);
-    await cluster.kubectl(["delete", "namespace", "release", "--timeout=60s"], { timeout: 70_000 });
+    await cluster.kubectl(["delete", "namespace", "release", "--timeout=100s"]);
   });
 
   test("down --purge leaves nothing", async () => {
     const { id } = cluster.state;
-    const r = await cluster.kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
+    const r = await cluster.kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
     expect(r, r.stderr).toMatchObject({ code: 0 });
     expect(existsSync(cluster.dataDir)).toBe(false);
     expect(
@@ -259,13 +259,13 @@ describe.skipIf(lacks(await releaseInHistory(releases.latest), ...containers, ..
         };
         await kubectl(one, `run ${name} --image ${BOX} --overrides '${JSON.stringify({ spec })}'`);
       }
-      await until("the pods", () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"), SETTLE);
+      await until("the pods", () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"), FAILOVER);
       await kubectl(one, "exec one -- /bin/busybox sh -c 'echo kept >/v/word'");
       before = await podStates();
       for (const host of planes.slice(0, 2)) await host.sh("kubun backup saved.backup --volumes");
     }, 900_000);
 
-    afterAll(() => undo.disposeAsync(), 120_000);
+    afterAll(() => undo.disposeAsync());
 
     test("go to this version one at a time, with their settings and the same containers", async () => {
       for (const host of [...planes, worker]) {
@@ -289,31 +289,27 @@ describe.skipIf(lacks(await releaseInHistory(releases.latest), ...containers, ..
       expect((await worker.run([...earlier.program, "up", "--detach", `--data-dir=${dirOf(worker)}`])).stderr).toContain(
         "written by a newer version of kubun",
       );
-    }, 120_000);
+    });
 
     test("without a quorum, an upgrade is refused before anything stops", async () => {
       const [one, ...others] = planes as [TestHost, ...TestHost[]];
       for (const host of others) await host[Symbol.asyncDispose]();
-      await until("the lost quorum", async () => (await problemsOf(one)).includes("QuorumLost"), SETTLE);
+      await until("the lost quorum", async () => (await problemsOf(one)).includes("QuorumLost"), FAILOVER);
       const { stderr } = await one.run(["kubun", "up", "--name=ha", "--detach", "--kubernetes-version=1.37"]);
       expect(stderr).toMatch(/QuorumLost.*is still running/s);
-    }, 300_000);
+    });
 
-    test.each([0, 1])(
-      "that release's backup of control plane %d restores on another machine",
-      async (index) => {
-        await Promise.all([...planes, worker].map((host) => host[Symbol.asyncDispose]()));
-        await using host = await network.host(`new${index}`);
-        await host.sh(`kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`);
-        expect(await password(host)).toBe("kept");
-        expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe("one three two worker");
-        expect(JSON.parse(await host.sh("kubun config -o json")).apiServer).toMatchObject({
-          secretsEncryption: true,
-          tlsSANs: ["api.test"],
-        });
-        if (index === 0) expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe("kept\n");
-      },
-      300_000,
-    );
+    test.each([0, 1])("that release's backup of control plane %d restores on another machine", async (index) => {
+      await Promise.all([...planes, worker].map((host) => host[Symbol.asyncDispose]()));
+      await using host = await network.host(`new${index}`);
+      await host.sh(`kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`);
+      expect(await password(host)).toBe("kept");
+      expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe("one three two worker");
+      expect(JSON.parse(await host.sh("kubun config -o json")).apiServer).toMatchObject({
+        secretsEncryption: true,
+        tlsSANs: ["api.test"],
+      });
+      if (index === 0) expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe("kept\n");
+    });
   },
 );

@@ -31,13 +31,13 @@ describe.skipIf(lacks(["KUBUN_UPSTREAM, or npm run test:all", isExhaustive || Bo
     let cluster: ComponentCluster;
     beforeAll(async () => {
       cluster = await ComponentCluster.start({ store: "kubun", kubeletCertificate: false });
-    }, 120_000);
-    afterAll(() => cluster?.[Symbol.asyncDispose](), 120_000);
+    });
+    afterAll(() => cluster?.[Symbol.asyncDispose]());
 
     test("kubun's components do the work, each controller with no more permissions than upstream's", async () => {
       await runMix(cluster, "mix");
       expect(/^.*forbidden.*$/im.exec(cluster.process("kube-controller-manager").log())?.[0]).toBeUndefined();
-    }, 120_000);
+    });
 
     for (const [i, { title, component, flags }] of rows.entries())
       test(`${title} does the same`, async () => {
@@ -50,6 +50,6 @@ describe.skipIf(lacks(["KUBUN_UPSTREAM, or npm run test:all", isExhaustive || Bo
         } finally {
           await cluster.restore(component);
         }
-      }, 180_000);
+      });
   },
 );

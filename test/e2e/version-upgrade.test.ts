@@ -3,10 +3,10 @@ import { expect, test } from "bun:test";
 import { releaseOf } from "../../src/api/version.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { until } from "./support/cluster.ts";
-import { kubectl, SETTLE, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
+import { FAILOVER, kubectl, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 
-const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, () => Bun.sleep(1000).then(probe), SETTLE);
+const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, probe, FAILOVER);
 
 const minorAt = async (host: TestHost): Promise<string> => JSON.parse(await kubectl(host, "get --raw /version")).minor;
 

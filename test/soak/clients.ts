@@ -98,10 +98,10 @@ export class Clients implements AsyncDisposable {
   }
 
   /** Waits for this many more acknowledged writes. */
-  async progress(writes: number, milliseconds = 60_000): Promise<void> {
+  async progress(writes: number): Promise<void> {
     const goal = this.acknowledged + writes;
     const done = () => this.#failure !== undefined || this.acknowledged >= goal;
-    await until(`${writes} more writes of ${this.#registers.kind}`, done, milliseconds);
+    await until(`${writes} more writes of ${this.#registers.kind}`, done);
     if (this.#failure) throw this.#failure;
   }
 
@@ -113,7 +113,7 @@ export class Clients implements AsyncDisposable {
     this.#stopped = true;
     await Promise.all(this.#running);
     if (this.#failure) throw this.#failure;
-    const last = await until("a last write", () => this.create(-1, this.#transports[0]!, `${NAME_PREFIX}end`), 60_000);
+    const last = await until("a last write", () => this.create(-1, this.#transports[0]!, `${NAME_PREFIX}end`));
     await Promise.all([this.#history, ...this.#watches].map((w) => w.reached(last)));
     const history = this.#history.changes;
     const { kind } = this.#registers;
@@ -337,7 +337,7 @@ class ResumingWatch {
   }
 
   reached(revision: number): Promise<true> {
-    return until(`a watch of ${this.#registers.kind} to reach ${revision}`, () => this.#last >= revision, 60_000);
+    return until(`a watch of ${this.#registers.kind} to reach ${revision}`, () => this.#last >= revision);
   }
 
   async stop(): Promise<void> {

@@ -78,16 +78,12 @@ const components = async (cluster: TestCluster): Promise<ComponentRow[]> =>
   JSON.parse((await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout).components;
 
 async function waitUntilHealthy(cluster: TestCluster): Promise<ComponentRow[]> {
-  return until(
-    "every component to be well",
-    async () => {
-      const rows = await components(cluster);
-      const unhealthy = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
-      if (unhealthy.length > 0) throw new Error(unhealthy.join("; "));
-      return rows;
-    },
-    120_000,
-  );
+  return until("every component to be well", async () => {
+    const rows = await components(cluster);
+    const unhealthy = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
+    if (unhealthy.length > 0) throw new Error(unhealthy.join("; "));
+    return rows;
+  });
 }
 
 const picker =
@@ -232,15 +228,11 @@ async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed
     const { code, stdout } = await run(["nft", "--stateless", "list", "ruleset"]);
     return code === 0 && !stdout.includes(`${NAMESPACE}/`);
   });
-  await until(
-    "the machine to lose all that deleted pods had",
-    async () => {
-      const left = [...(await podResources(cluster))].filter((held) => !before.has(held));
-      if (left.length > 0) throw new Error(left.join("\n"));
-      return true;
-    },
-    60_000,
-  );
+  await until("the machine to lose all that deleted pods had", async () => {
+    const left = [...(await podResources(cluster))].filter((held) => !before.has(held));
+    if (left.length > 0) throw new Error(left.join("\n"));
+    return true;
+  });
   await checkUsage(cluster, log);
 }
 

@@ -70,7 +70,7 @@ export class StoreHistory<T> {
   }
 
   async reached(revision: number): Promise<void> {
-    await until(`the store to tell of revision ${revision}`, () => this.#failure !== undefined || this.#last >= revision, 60_000);
+    await until(`the store to tell of revision ${revision}`, () => this.#failure !== undefined || this.#last >= revision);
     if (this.#failure !== undefined) throw new Error(`the store's history ends at revision ${this.#last}: ${this.#failure}`);
   }
 

@@ -166,7 +166,7 @@ export class Workload {
   }
 
   /** Waits until all replicas are ready and every Job is complete. */
-  async settled(milliseconds = 180_000): Promise<void> {
+  async settled(): Promise<void> {
     await until(
       "all that was asked for to be there",
       async () => {
@@ -192,7 +192,8 @@ export class Workload {
         if (pending.length > 0) throw new Error(pending.join("; "));
         return true;
       },
-      milliseconds,
+      // Restarts back off.
+      { productDelay: 80_000 },
     );
   }
 

@@ -54,10 +54,9 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
     await until(
       "both versions of the custom resource",
       async () => (await creatableKinds(servers.both[1])).filter((kind) => kind.endsWith("/Widget")).length === 2,
-      60_000,
     );
     [ours, theirs] = await Promise.all([creatableKinds(servers.both[0]), creatableKinds(servers.both[1])]);
-  }, 300_000);
+  });
 
   afterAll(async () => {
     console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}: ${found.size} distinct differences.`);

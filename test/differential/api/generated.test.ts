@@ -25,7 +25,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
 
   beforeAll(async () => {
     servers = await startServers({ hasPolicies: true });
-  }, 300_000);
+  });
 
   afterAll(async () => {
     console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);

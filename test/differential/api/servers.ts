@@ -98,9 +98,9 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
       if (child.exitCode !== null) throw new Error(`kube-apiserver exited:\n${await Bun.file(pki("upstream.log")).text()}`);
       return (await send(server, { method: "GET", path }).catch(() => undefined))?.code === 200;
     };
-    await until("the API server", serves("/api/v1/namespaces/default/services/kubernetes"), 180_000);
+    await until("the API server", serves("/api/v1/namespaces/default/services/kubernetes"), { productDelay: 80_000 });
     await send(server, { method: "POST", path: "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", body: definition });
-    await until("the custom resource", serves("/apis/example.com/v2/widgets"), 60_000);
+    await until("the custom resource", serves("/apis/example.com/v2/widgets"));
   }
   const both = [resources.use(new Client(servers[0])), resources.use(new Client(servers[1]))] as const;
   const owned = resources.move();

@@ -53,10 +53,7 @@ export class Session {
 
   /** Repeats a request until both responses have the text. */
   async waitFor(request: RawRequest, text: string): Promise<void> {
-    const isReady = async (): Promise<boolean> => {
-      await Bun.sleep(300);
-      return (await this.send(request)).every((response) => response.text.includes(text));
-    };
-    await until(`${text} from ${request.path}`, isReady, 120_000);
+    const isReady = async (): Promise<boolean> => (await this.send(request)).every((response) => response.text.includes(text));
+    await until(`${text} from ${request.path}`, isReady);
   }
 }

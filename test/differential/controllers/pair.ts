@@ -161,11 +161,10 @@ export class Pair implements AsyncDisposable {
     const bothWork = async (): Promise<boolean> => {
       const { program } = children.find(({ child }) => child.exitCode !== null) ?? {};
       if (program) throw new Error(`${program} exited:\n${(await Bun.file(file(`${program}.log`)).text()).slice(-4000)}`);
-      await Bun.sleep(200);
       if (!(await budgets.get("probe")).status?.observedGeneration || (await volumes.get("probe")).status?.phase !== "Available")
         return false;
       return (await cluster.in("v1/Pod", "default").list()).items.some((pod) => pod.status?.conditions?.length);
     };
-    await until("upstream's controller manager and scheduler", bothWork, 180_000);
+    await until("upstream's controller manager and scheduler", bothWork, { productDelay: 80_000 });
   }
 }

@@ -8,8 +8,6 @@ import { type Contents, contentsOf } from "./contents.ts";
 import { startDocker } from "./docker-daemon.ts";
 import { needsEngines, Workspace } from "./workspace.ts";
 
-const TIMEOUT = 300_000;
-
 const filesBelow = (contents: Contents, dir: string): string[] =>
   [...contents].flatMap(([path, what]) => (path.startsWith(dir) && what.startsWith("file") ? [path.slice(dir.length)] : [])).sort();
 
@@ -28,8 +26,8 @@ for (const name of engineNames)
         kubun image build base -t acme/base:1
         cd app; touch .env src/deep/a.go 'src/[b].txt' state/.kubun/key.go
         printf '%s\\n' '*' '!**/*.go' >.dockerignore`);
-    }, TIMEOUT);
-    afterAll(() => stack.disposeAsync(), TIMEOUT);
+    });
+    afterAll(() => stack.disposeAsync());
 
     /** The test's daemon has no network of its own for RUN. */
     const command = "kubun image build app -t app:1 -o app.tar -f Dockerfile --network host";
@@ -40,76 +38,60 @@ for (const name of engineNames)
       return await contentsOf(join(space.dir, "app.tar"));
     }
 
-    test(
-      "builds on the cluster's image, from exactly the files of the context, with Docker's flags",
-      async () => {
-        const dockerfile = `FROM acme/base:1 AS first
+    test("builds on the cluster's image, from exactly the files of the context, with Docker's flags", async () => {
+      const dockerfile = `FROM acme/base:1 AS first
         RUN --mount=type=bind,target=/bind cp -r /bind /bound
         RUN --mount=type=secret,id=word grep -q Dockerfile /run/secrets/word && grep -q '192.0.2.1.*extra' /etc/hosts
         FROM scratch
         COPY --from=first /bound /bound
         COPY --from=acme/base:1 /bin/busybox /tool/
         COPY --link . /copied`;
-        const flags = `--builder ${program} --add-host extra=192.0.2.1 --secret id=word,source=secret --label a=b`;
-        await space.must("echo Dockerfile >secret");
-        const image = await build(dockerfile, flags);
-        expect(["/bound/", "/copied/", "/tool/"].map((dir) => filesBelow(image, dir))).toEqual([
-          ["src/deep/a.go"],
-          ["src/deep/a.go"],
-          ["busybox"],
-        ]);
-        expect(image.get("config.Labels")).toContain('["a","b"]');
-        // No ignore file can name this one.
-        await space.must("touch 'app/src/line\nbreak'");
-        expect(filesBelow(await build("FROM scratch\nCOPY . /copied", `--builder ${program}`), "/copied/")).toEqual(["src/deep/a.go"]);
-      },
-      TIMEOUT,
-    );
+      const flags = `--builder ${program} --add-host extra=192.0.2.1 --secret id=word,source=secret --label a=b`;
+      await space.must("echo Dockerfile >secret");
+      const image = await build(dockerfile, flags);
+      expect(["/bound/", "/copied/", "/tool/"].map((dir) => filesBelow(image, dir))).toEqual([
+        ["src/deep/a.go"],
+        ["src/deep/a.go"],
+        ["busybox"],
+      ]);
+      expect(image.get("config.Labels")).toContain('["a","b"]');
+      // No ignore file can name this one.
+      await space.must("touch 'app/src/line\nbreak'");
+      expect(filesBelow(await build("FROM scratch\nCOPY . /copied", `--builder ${program}`), "/copied/")).toEqual(["src/deep/a.go"]);
+    });
 
-    test(
-      "loads its images by name and by ID, and every builder finds them as base images",
-      async () => {
-        await space.must(`cd own; printf 'FROM scratch\\nCOPY Dockerfile /own/' >Dockerfile; ${program} build -q -t own -t own:2 .`);
-        for (const builder of ["builtin", program, "buildah"])
-          expect(filesBelow(await build("FROM own:2\nCOPY src /own/", `--network= --builder ${builder}`), "/own/")).toEqual([
-            "Dockerfile",
-            "deep/a.go",
-          ]);
-        expect(await space.must("kubun image load own")).toBe("docker.io/library/own:latest");
-        const loaded = await space.must(`id=$(${program} image inspect -f '{{.Id}}' own); id=\${id#sha256:}; kubun image load \${id:0:12}`);
-        const repository = name === "podman" ? "localhost/own" : "docker.io/library/own";
-        expect(loaded.split("\n").sort()).toEqual([`${repository}:2`, `${repository}:latest`]);
-        expect((await space.sh("kubun image load absent")).stderr).toContain(`cannot load absent:\n  `);
-      },
-      TIMEOUT,
-    );
+    test("loads its images by name and by ID, and every builder finds them as base images", async () => {
+      await space.must(`cd own; printf 'FROM scratch\\nCOPY Dockerfile /own/' >Dockerfile; ${program} build -q -t own -t own:2 .`);
+      for (const builder of ["builtin", program, "buildah"])
+        expect(filesBelow(await build("FROM own:2\nCOPY src /own/", `--network= --builder ${builder}`), "/own/")).toEqual([
+          "Dockerfile",
+          "deep/a.go",
+        ]);
+      expect(await space.must("kubun image load own")).toBe("docker.io/library/own:latest");
+      const loaded = await space.must(`id=$(${program} image inspect -f '{{.Id}}' own); id=\${id#sha256:}; kubun image load \${id:0:12}`);
+      const repository = name === "podman" ? "localhost/own" : "docker.io/library/own";
+      expect(loaded.split("\n").sort()).toEqual([`${repository}:2`, `${repository}:latest`]);
+      expect((await space.sh("kubun image load absent")).stderr).toContain(`cannot load absent:\n  `);
+    });
 
     if (name !== "podman")
-      test(
-        "is passed over for what it cannot build, and the error names every builder",
-        async () => {
-          const mounted = await build("FROM acme/base:1\nWORKDIR /app\nRUN --mount=type=bind,source=src,target=src cp -r src /bound");
-          expect(filesBelow(mounted, "/bound/")).toEqual(["deep/a.go"]);
-          // Docker 20 leaves this one to Buildah.
-          expect(filesBelow(await build("FROM scratch\nCOPY --from=more . /more", "--build-context more=app"), "/more/")).toEqual([
-            "src/deep/a.go",
-          ]);
-          const heredoc = build("FROM acme/base:1\nRUN <<END\ncp /bin/busybox /made\nEND");
-          if (name === "docker-26") expect((await heredoc).get("/made")).toStartWith("file");
-          else
-            await expect(heredoc).rejects.toThrow(
-              /line 2: Docker 20\S+ without buildx does not support here-documents.*\n.*line 2: Buildah 1/,
-            );
-        },
-        TIMEOUT,
-      );
+      test("is passed over for what it cannot build, and the error names every builder", async () => {
+        const mounted = await build("FROM acme/base:1\nWORKDIR /app\nRUN --mount=type=bind,source=src,target=src cp -r src /bound");
+        expect(filesBelow(mounted, "/bound/")).toEqual(["deep/a.go"]);
+        // Docker 20 leaves this one to Buildah.
+        expect(filesBelow(await build("FROM scratch\nCOPY --from=more . /more", "--build-context more=app"), "/more/")).toEqual([
+          "src/deep/a.go",
+        ]);
+        const heredoc = build("FROM acme/base:1\nRUN <<END\ncp /bin/busybox /made\nEND");
+        if (name === "docker-26") expect((await heredoc).get("/made")).toStartWith("file");
+        else
+          await expect(heredoc).rejects.toThrow(
+            /line 2: Docker 20\S+ without buildx does not support here-documents.*\n.*line 2: Buildah 1/,
+          );
+      });
 
-    test(
-      "keeps only the user's images after prune --build-cache",
-      async () => {
-        await space.must("kubun image prune --build-cache");
-        expect(await space.must(`${program} image ls --format '{{.Repository}}'`)).not.toContain("kubun");
-      },
-      TIMEOUT,
-    );
+    test("keeps only the user's images after prune --build-cache", async () => {
+      await space.must("kubun image prune --build-cache");
+      expect(await space.must(`${program} image ls --format '{{.Repository}}'`)).not.toContain("kubun");
+    });
   });

@@ -41,7 +41,7 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     await defineRuntimeClass(api);
     const withUpstreamLog = (cause: unknown): Promise<never> => Promise.reject(new Error(theirs.log().slice(-4000), { cause }));
     const isReady = ({ status }: core.Node) => status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
-    await until("both nodes are ready", async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2, 120_000).catch(
+    await until("both nodes are ready", async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2).catch(
       withUpstreamLog,
     );
 
@@ -53,7 +53,7 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     // Upstream backs off for minutes from a mount that came before the registration.
     const hasDriver = (node: storage.CSINode): boolean => Boolean(node.spec.drivers?.length);
     const isRegistered = async (): Promise<boolean> => (await api.list<storage.CSINode>(csiNodes)).items.filter(hasDriver).length === 2;
-    await until("both nodes have the CSI driver", isRegistered, 300_000).catch(withUpstreamLog);
+    await until("both nodes have the CSI driver", isRegistered, { productDelay: 200_000 }).catch(withUpstreamLog);
 
     const comparison = cleanUp.use(new Comparison(api, [ours, theirs], versions.upstream));
     const findings = new Findings();

@@ -178,11 +178,7 @@ test.skipIf(lacks("root")).each([DEFAULT_VERSION, kubernetesVersions.at(-1)!])(
     await Promise.all([defineRuntimeClass(api), defineCsiDriver(api)]);
     cleanUp.use(await real.drivers.serveCsi());
     cleanUp.use(await real.drivers.serveDra());
-    await until(
-      "the node has the CSI driver",
-      async () => (await api.list<storage.CSINode>(csiNodes)).items[0]?.spec.drivers?.length,
-      120_000,
-    );
+    await until("the node has the CSI driver", async () => (await api.list<storage.CSINode>(csiNodes)).items[0]?.spec.drivers?.length);
 
     const { capacity, allocatable } = (await api.get<core.Node>({ ...nodes, name: real.name })).status!;
     const annotations = { [FAKE_NODE_ANNOTATION]: "fake", [simulationAnnotationKey("simulate")]: "strict" };

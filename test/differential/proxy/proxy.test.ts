@@ -55,7 +55,7 @@ test.skipIf(lacks("nginx", "traefik"))(
       response: { statusLine: "HTTP/1.1 204 Reason", headers: [], body: "" },
     };
     for (const peer of [nginx, traefik])
-      await until("the peer serves", async () => (await backends.play(peer, probe)).status === "204", 300_000);
+      await until("the peer serves", async () => (await backends.play(peer, probe)).status === "204", { productDelay: 200_000 });
 
     const findings = new Findings();
     const counts = { agreed: 0, accepted: 0 };

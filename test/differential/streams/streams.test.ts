@@ -48,17 +48,15 @@ test.skipIf(lacks(exhaustive, ...containerdContainers, "etcd", upstreamProgram("
     const endpoints = [servers.ours, servers.upstream];
     await Promise.all(
       endpoints.map(async (endpoint, i) => {
-        const shows = (path: string, text: string) => async (): Promise<boolean> => {
-          await Bun.sleep(500);
-          return (await send(endpoint, { method: "GET", path })).text.includes(text);
-        };
+        const shows = (path: string, text: string) => async (): Promise<boolean> =>
+          (await send(endpoint, { method: "GET", path })).text.includes(text);
         await send(endpoint, {
           method: "POST",
           path: dirname(POD),
           body: { metadata: { name: "p" }, spec: { ...podSpec, nodeName: nodes[i] } },
         });
-        await until(`the pod on ${nodes[i]}`, shows(POD, "ErrImageNeverPull"), 180_000);
-        await until("its log", shows(`${POD}/log?container=main&tailLines=1`, "20000"), 60_000);
+        await until(`the pod on ${nodes[i]}`, shows(POD, "ErrImageNeverPull"), { productDelay: 80_000 });
+        await until("its log", shows(`${POD}/log?container=main&tailLines=1`, "20000"));
       }),
     );
     const findings = new Findings();

@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { executable } from "../../../src/testing/executable.ts";
+import { until as untilHolds } from "../../../src/testing/until.ts";
 import type { OwnMachine } from "./own-machine.ts";
 import type { OutsideStore } from "./stores.ts";
 import { kubectlOnPath, root } from "./tools.ts";
@@ -51,31 +52,9 @@ export async function ok(command: string[], options: RunOptions = {}): Promise<s
   return r.stdout;
 }
 
-/** Waits for a condition; throws with what it last saw, and how the clusters are. */
-export async function until<T>(
-  what: string,
-  probe: () => Promise<T | undefined | false> | T | undefined | false,
-  timeout = 60_000,
-): Promise<T> {
-  const began = Date.now();
-  const deadline = began + timeout;
-  let last: unknown;
-  for (;;) {
-    try {
-      const seen = await probe();
-      if (seen) return seen;
-      last = seen;
-    } catch (e) {
-      last = e;
-    }
-    if (Date.now() > deadline) {
-      const seen = last instanceof Error ? last.message : String(last);
-      throw new Error(`gave up after ${timeout} ms waiting for ${what}; last: ${seen}\n${await diagnoses()}`);
-    }
-    // Most probes start kubectl, and at a fixed pace would take half a CPU from what they wait for.
-    await Bun.sleep(Math.min(50 + (Date.now() - began) / 8, 750));
-  }
-}
+/** Waits for a condition through any error. A timeout reports the state of the clusters. */
+export const until: typeof untilHolds = (description, condition, options) =>
+  untilHolds(description, condition, { isRetriable: () => true, details: diagnoses, ...options });
 
 export const runtime = (process.env.KUBUN_E2E_RUNTIME ?? "embedded") as "embedded" | "containerd";
 
@@ -238,7 +217,7 @@ export class TestCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     clusters.delete(this);
-    const r = await this.kubun(["down", "--purge", `--data-dir=${this.dataDir}`], { timeout: 60_000 });
+    const r = await this.kubun(["down", "--purge", `--data-dir=${this.dataDir}`]);
     rmSync(this.dir, { recursive: true, force: true });
     await this.#store?.[Symbol.asyncDispose]();
     if (r.code !== 0) throw new Error(`down: exit code ${r.code}\n${r.stdout}${r.stderr}`);

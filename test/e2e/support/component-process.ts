@@ -1,5 +1,6 @@
 // One component of a cluster as a separate process, which can be started, probed, stopped or killed, and restarted with the same flags.
 import { closeSync, openSync, readFileSync } from "node:fs";
+import { DEADLINE } from "../../../src/testing/until.ts";
 import { until } from "./cluster.ts";
 
 export interface Probe {
@@ -59,17 +60,12 @@ export class ComponentProcess {
   async ready(): Promise<void> {
     const [first] = this.spec.probes;
     try {
-      await until(
-        `${this.name} to be ready`,
-        async () => {
-          if (this.#child!.exitCode !== null) return true;
-          if (this.spec.ready) return this.spec.ready();
-          await answerOf(first!);
-          return true;
-        },
-        // At its first start, Deno transpiles all of a component's sources.
-        120_000,
-      );
+      await until(`${this.name} to be ready`, async () => {
+        if (this.#child!.exitCode !== null) return true;
+        if (this.spec.ready) return this.spec.ready();
+        await answerOf(first!);
+        return true;
+      });
       if (this.#child!.exitCode !== null) throw new Error(`${this.name} ended with code ${this.#child!.exitCode}`);
     } catch (e) {
       throw new Error(`${(e as Error).message}\n${this.log().split("\n").slice(-20).join("\n")}`);
@@ -80,7 +76,7 @@ export class ComponentProcess {
   async end(signal: "SIGTERM" | "SIGKILL"): Promise<number | undefined> {
     const child = this.#child!;
     child.kill(signal);
-    const patience = setTimeout(() => child.kill("SIGKILL"), 15_000);
+    const patience = setTimeout(() => child.kill("SIGKILL"), DEADLINE);
     await child.exited;
     clearTimeout(patience);
     return child.signalCode === null ? child.exitCode! : undefined;

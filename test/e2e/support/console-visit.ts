@@ -7,7 +7,7 @@ await using page = await openPage(process.argv[2]!, ["--window-size=1280,800"]);
 const user = userOf(page);
 await user.waitForLoad();
 await user.navigate("#/pods");
-await page.waitForText("hello-", 60_000);
+await page.waitForText("hello-");
 // The editor is a script that the page loads on demand.
 await user.navigate("#/deployments.apps/default/hello/yaml");
-await page.waitForText("apiVersion: apps/v1", 60_000);
+await page.waitForText("apiVersion: apps/v1");

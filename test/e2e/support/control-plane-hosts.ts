@@ -5,12 +5,16 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { ClusterStatus } from "../../../src/cluster/processes/status-socket.ts";
+import type { WaitOptions } from "../../../src/testing/until.ts";
 import { until } from "./cluster.ts";
 import type { TestHost, TestNetwork } from "./hosts.ts";
 import type { LoadEvent } from "./load-client.ts";
 
 /** Milliseconds for anything that includes a lease's expiry and an election. */
 export const SETTLE = 150_000;
+
+/** For a wait that includes the expiry of leases and an election. */
+export const FAILOVER: WaitOptions = { productDelay: 50_000 };
 
 export const statusOf = async (host: TestHost): Promise<ClusterStatus> =>
   JSON.parse((await host.run(["kubun", "status", "-o", "json"])).stdout);
@@ -24,12 +28,11 @@ export const kubectl = (host: TestHost, args: string): Promise<string> =>
 export async function untilHealthy(hosts: readonly TestHost[]): Promise<void> {
   for (const host of hosts) {
     const isHealthy = async () => {
-      await Bun.sleep(500);
       const { ready, members = [], problems } = await statusOf(host);
       if (ready && members.length === hosts.length && members.every(({ healthy }) => healthy)) return true;
       throw new Error(JSON.stringify({ members, problems }));
     };
-    await until(`${host.name} to be healthy`, isHealthy, SETTLE);
+    await until(`${host.name} to be healthy`, isHealthy, FAILOVER);
   }
 }
 
@@ -79,7 +82,7 @@ export class Load implements AsyncDisposable {
   /** Resolves once this many more writes were acknowledged. */
   async progress(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count;
-    await until(`${count} more writes`, () => this.acknowledged.length >= wanted, SETTLE);
+    await until(`${count} more writes`, () => this.acknowledged.length >= wanted, FAILOVER);
   }
 
   /** Stops it, and checks through a control plane host that every acknowledged write is there. */

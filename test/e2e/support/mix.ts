@@ -58,7 +58,7 @@ export async function runMix(cluster: ComponentCluster, namespace: string): Prom
   const kubectl = (...args: string[]) => cluster.kubectl(["-n", namespace, ...args]);
   const value = async (what: string, path: string) => (await kubectl("get", what, "-o", `jsonpath={${path}}`)).trim();
   const comes = (what: string, path: string, wanted: string) =>
-    until(`${path} of ${what} to be ${wanted}`, async () => (await value(what, path)) === wanted, 60_000);
+    until(`${path} of ${what} to be ${wanted}`, async () => (await value(what, path)) === wanted);
   const request = {
     apiVersion: "certificates.k8s.io/v1",
     kind: "CertificateSigningRequest",
@@ -95,8 +95,8 @@ export async function runMix(cluster: ComponentCluster, namespace: string): Prom
   expect(await value("daemonset/every", ".status.collisionCount")).toBe("");
   expect((await kubectl("get", "controllerrevisions", "-l", "app=every", "-o", "name")).trim().split("\n")).toHaveLength(1);
 
-  await kubectl("delete", "statefulset", "db", "--cascade=foreground", "--timeout=60s");
+  await kubectl("delete", "statefulset", "db", "--cascade=foreground", "--timeout=100s");
   expect(await kubectl("get", "pods", "-l", "app=db", "-o", "name")).toBe("");
   await cluster.kubectl(["delete", "csr", namespace]);
-  await cluster.kubectl(["delete", "namespace", namespace, "--timeout=60s"]);
+  await cluster.kubectl(["delete", "namespace", namespace, "--timeout=100s"]);
 }

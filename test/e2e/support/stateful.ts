@@ -36,7 +36,7 @@ export async function applyDatabase(host: TestHost, node?: string): Promise<void
 export async function askDatabase(host: TestHost): Promise<string> {
   const ip = await host.sh("kubectl get service db -o jsonpath={.spec.clusterIP}");
   const ask = () => host.sh(`curl -sSf --noproxy '*' --max-time 2 http://${ip}/ || { sleep 0.3; exit 1; }`);
-  return until("the StatefulSet to answer", ask, 120_000).catch(async (error: Error) => {
+  return until("the StatefulSet to answer", ask).catch(async (error: Error) => {
     const { stdout } = await host.run([
       "sh",
       "-c",

@@ -83,7 +83,7 @@ export async function startStore(kind: Exclude<StoreKind, "embedded">): Promise<
     tls: { ca: await read(caFile), cert: await read(certFile), key: await read(keyFile) },
   });
   try {
-    await until("the store to serve", async () => (await client.range(Uint8Array.of(0))).count === 0, 60_000);
+    await until("the store to serve", async () => (await client.range(Uint8Array.of(0))).count === 0);
   } catch (e) {
     const logs = await Promise.all(members.map((m) => read(join(dir, `${m.name}.log`)).catch(() => "")));
     await dispose();

@@ -9,7 +9,6 @@ import { root } from "./tools.ts";
 
 const vite = ["node", "node_modules/vite/bin/vite.js"];
 const ONLY_LOOPBACK = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1";
-const LOAD_TIMEOUT = 120_000;
 
 const podsOf = (page: BrowserPage): Promise<string[]> =>
   page.evaluate(`cluster.in("v1/Pod").list().then(({ items }) =>
@@ -32,7 +31,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
   });
   await until("Vite", () => fetch(url));
   await using page = await openPage(url, [ONLY_LOOPBACK]);
-  await page.waitForText("runs on simulated-", LOAD_TIMEOUT);
+  await page.waitForText("runs on simulated-");
   const nodes = 'kubun.createApp(cluster, { token: false }).request("/api/v1/nodes").then((response) => response.json())';
   expect((await page.evaluate<{ items: object[] }>(nodes)).items).toHaveLength(3);
   if (command === "preview") {
@@ -52,7 +51,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
   expect(moved).toEqual(Array(3).fill(expect.stringMatching(/simulated-[12]$/)));
   await page.evaluate("delete globalThis.cluster");
   await page.send("Page.reload");
-  await page.until("globalThis.cluster", LOAD_TIMEOUT);
+  await page.until("globalThis.cluster");
   expect(await podsOf(page)).toEqual(moved);
 
   const startSecond = 'kubun.Cluster.start({ storage: kubun.indexedDbStorage("example") }).then(() => "started", ({ name }) => name)';

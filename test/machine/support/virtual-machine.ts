@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { mustRun, run } from "../../../src/platform/process.ts";
 import type { Need } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
+import { until } from "../../../src/testing/until.ts";
 import { baseImage, cacheDir } from "./image.ts";
 
 export const virtualMachines: readonly Need[] = [
@@ -127,10 +128,11 @@ export class VirtualMachine implements AsyncDisposable {
     const qemu = Bun.spawn(command, { cwd: this.dir, stdin: "ignore", stdout: "ignore", stderr: "inherit" });
     this.#qemu = qemu;
     // An ordinary user can log in only when the system has booted.
-    while ((await run([...this.ssh("user"), "true"])).code !== 0) {
+    const canLogIn = async (): Promise<boolean> => {
       if (qemu.exitCode !== null || qemu.signalCode !== null) throw new Error(`QEMU exited before SSH worked:\n${this.console}`);
-      await Bun.sleep(2000);
-    }
+      return (await run([...this.ssh("user"), "true"])).code === 0;
+    };
+    await until("the emulated machine to boot", canLogIn, { productDelay: TEST_TIMEOUT });
   }
 
   /** The command that logs in. Calls share a connection, because a login is slow under emulation. */

@@ -9,7 +9,8 @@ import { allocationsOf } from "../../../../src/calico/ipam/block.ts";
 import type { IpamBlock } from "../../../../src/calico/ipam/model/resources.ts";
 import { inNamespace } from "../../../../src/platform/linux/netns.ts";
 import { connectPeer } from "../../../../src/platform/linux/tcp-peers.ts";
-import { retry, waitAtMost } from "../../../../src/platform/time/wait.ts";
+import { waitAtMost } from "../../../../src/platform/time/wait.ts";
+import { eventually, type WaitOptions } from "../../../../src/testing/until.ts";
 import { ok } from "../cluster.ts";
 import { TestNetwork } from "../hosts.ts";
 import { BOX } from "../images.ts";
@@ -20,8 +21,6 @@ const names = ["one", "two", "three"];
 /** Only the pod `TRUSTED` may use the guarded port of the others. */
 export const ports = { open: 8080, guarded: 8081, host: 8000 } as const;
 const TRUSTED = "three";
-/** Milliseconds. */
-const HEALING_TIME = 60_000;
 
 export const serviceIp = (name: string): string => `10.96.1.${names.indexOf(name) + 1}`;
 
@@ -111,7 +110,7 @@ export class ChangingCluster implements AsyncDisposable {
     for (const host of hosts.slice(1)) await host.sh(`${line} ${joinFlags}`);
     await Promise.all([admin.host.sh(setup), ...hosts.map(buildBoxOn)]);
     await admin.apply(...workload);
-    await cluster.healed(3 * HEALING_TIME);
+    await cluster.healed({ productDelay: 80_000 });
     undo.move();
     return cluster;
   }
@@ -147,8 +146,8 @@ export class ChangingCluster implements AsyncDisposable {
   }
 
   /** Repeats a check until it passes. The error has the ends of the machines' logs. */
-  eventually<T>(check: () => Promise<T> | T, timeout = HEALING_TIME): Promise<T> {
-    return retry(check, { interval: 1000, timeout }).catch(({ message }: Error) => {
+  eventually<T>(check: () => Promise<T> | T, options?: WaitOptions): Promise<T> {
+    return eventually(check, options).catch(({ message }: Error) => {
       const logs = this.machines.map(
         ({ name, log }) =>
           `${name}:\n${log
@@ -162,7 +161,7 @@ export class ChangingCluster implements AsyncDisposable {
   }
 
   /** Resolves once everything holds at the same time. */
-  healed(timeout?: number): Promise<void> {
+  healed(options?: WaitOptions): Promise<void> {
     return this.eventually(async () => {
       await this.checkTraffic();
       for (const machine of this.machines) {
@@ -171,7 +170,7 @@ export class ChangingCluster implements AsyncDisposable {
       }
       await this.#checkObjects();
       await this.#checkDnsAndLogs();
-    }, timeout);
+    }, options);
   }
 
   /** From every pod to every pod, Service and host port. Needs no API server. */

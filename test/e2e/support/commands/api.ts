@@ -1,17 +1,9 @@
 // The requests of the test, with the kubeconfig of a data directory.
-import { retry } from "../../../../src/platform/time/wait.ts";
+
+import { eventually } from "../../../../src/testing/until.ts";
 import type { Place } from "./model.ts";
 
-/** Milliseconds for anything that includes a lease's expiry and an election. */
-const SETTLE = 100_000;
-
 export const DEFAULT = "/api/v1/namespaces/default";
-
-/** Repeats a check, less and less often, until it passes. */
-export function eventually<T>(check: () => T | Promise<T>): Promise<T> {
-  const started = performance.now();
-  return retry(check, { interval: () => 30 + (performance.now() - started) / 2, timeout: SETTLE });
-}
 
 export const where = ({ machine, dir }: Place): string => `${machine.name}:${dir}`;
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import type * as coordination from "../../../../src/api/gen/coordination/v1.ts";
 import type * as core from "../../../../src/api/gen/core/v1.ts";
 import type { ClusterStatus } from "../../../../src/cluster/processes/status-socket.ts";
-import { DEFAULT, eventually, get, kubeconfigOf, list, where } from "./api.ts";
+import { eventually } from "../../../../src/testing/until.ts";
+import { DEFAULT, get, kubeconfigOf, list, where } from "./api.ts";
 import type { Machine } from "./machine.ts";
 import type { Model, Part, Place } from "./model.ts";
 

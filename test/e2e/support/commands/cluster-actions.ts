@@ -1,7 +1,7 @@
 // The commands that one machine is enough for.
 import assert from "node:assert/strict";
 import { basename } from "node:path";
-import { eventually } from "./api.ts";
+import { eventually } from "../../../../src/testing/until.ts";
 import type { Machine } from "./machine.ts";
 import { type Contents, type Model, type Part, type Place, slots } from "./model.ts";
 import { type Action, action, remedyIn, type Step, type World } from "./step.ts";

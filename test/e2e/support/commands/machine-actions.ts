@@ -1,6 +1,6 @@
 // The commands that add machines to a cluster, take them out, and replace them.
 import assert from "node:assert/strict";
-import { eventually } from "./api.ts";
+import { eventually } from "../../../../src/testing/until.ts";
 import { backUp, restore, start, stop, switchOff } from "./cluster-actions.ts";
 import type { Machine } from "./machine.ts";
 import { type Model, type Part, slots } from "./model.ts";

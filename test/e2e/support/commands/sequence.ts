@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { eventually } from "../../../../src/testing/until.ts";
 import { TestNetwork } from "../hosts.ts";
 import { root } from "../tools.ts";
-import { eventually, where } from "./api.ts";
+import { where } from "./api.ts";
 import { checkClusters, checkKubectl, checkList, checkNodes, checkPodNetwork, checkStatus, checkVolumeData } from "./checks.ts";
 import { start, stop } from "./cluster-actions.ts";
 import { Machine } from "./machine.ts";

@@ -1,9 +1,10 @@
 // One step of a sequence: its choices, and the fault that its first command meets.
 import assert from "node:assert/strict";
 import { seeded } from "../../../../src/testing/seed.ts";
+import { eventually } from "../../../../src/testing/until.ts";
 import type { Result } from "../cluster.ts";
 import type { Kill } from "./agent.ts";
-import { eventually, where } from "./api.ts";
+import { where } from "./api.ts";
 import { checkClusters, recordOf } from "./checks.ts";
 import { type Machine, PROJECT } from "./machine.ts";
 import type { Model, Place } from "./model.ts";

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import type * as core from "../../../../src/api/gen/core/v1.ts";
-import { create, DEFAULT, eventually, get, remove, where } from "./api.ts";
+import { eventually } from "../../../../src/testing/until.ts";
+import { create, DEFAULT, get, remove, where } from "./api.ts";
 import type { Model, Part } from "./model.ts";
 
 const CLAIMS = `${DEFAULT}/persistentvolumeclaims`;

@@ -25,9 +25,9 @@ export class Daemon implements AsyncDisposable {
   }
 
   /** Throws with the log where the program ended or time is over. */
-  async until(what: string, probe: () => Promise<boolean>, timeout = 20_000): Promise<void> {
+  async until(what: string, probe: () => Promise<boolean>): Promise<void> {
     try {
-      await until(`${this.title}: ${what}`, async () => this.ended || (await probe()), timeout);
+      await until(`${this.title}: ${what}`, async () => this.ended || (await probe()));
       if (this.ended) throw new Error(`${this.title} ended with code ${this.#child.exitCode}`);
     } catch (error) {
       throw new Error(`${(error as Error).message}\n${this.log().split("\n").slice(-30).join("\n")}`);
@@ -35,8 +35,8 @@ export class Daemon implements AsyncDisposable {
   }
 
   /** Waits until it has ended by itself. */
-  async ends(timeout = 10_000): Promise<void> {
-    await until(`${this.title} to end`, () => this.ended, timeout);
+  async ends(): Promise<void> {
+    await until(`${this.title} to end`, () => this.ended);
   }
 
   /** Ends the program itself, and returns its exit code. */

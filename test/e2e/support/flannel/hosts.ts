@@ -241,13 +241,8 @@ export class LabPod {
   }
 
   /** Waits for answers, which the first packets may not get while routes are on their way. */
-  async reaches(address: string, timeout = 15_000): Promise<void> {
-    const what = `${this.name} to reach ${address}`;
-    try {
-      await until(what, () => this.pings(address), timeout);
-    } catch (error) {
-      throw new Error(`${(error as Error).message}\n${this.host.lab.logs()}`);
-    }
+  async reaches(address: string): Promise<void> {
+    await until(`${this.name} to reach ${address}`, () => this.pings(address), { details: () => this.host.lab.logs() });
   }
 
   /** The address that a server sees this pod's connections come from. */
