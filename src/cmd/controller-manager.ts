@@ -12,6 +12,7 @@ import { unusedManagerFlags } from "../cluster/components/upstream/controller-ma
 import { managerOptions } from "../controllers/framework/settings.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
+import { removeTree } from "../platform/remove-tree.ts";
 import { componentCommand } from "./component-command.ts";
 import { leaderFlags, runAsLeader } from "./leader-election.ts";
 import { bool, optionalText, UsageError, verbosity } from "./model/flags.ts";
@@ -64,6 +65,7 @@ export default componentCommand({
       controllers,
       rootCaPem: rootCaPem || config.ca,
       tokenKeyPem,
+      deleteHostPath: removeTree,
       signingCaOf: signerCaLookup(o),
       ...settings,
       clusterCidr: o["allocate-node-cidrs"] ? settings.clusterCidr : "",

@@ -94,6 +94,7 @@ export class ControllerManager implements Component {
       approvesNodeJoins,
       components,
       externalLoadBalancers,
+      deleteHostPath: this.#options.deleteHostPath,
     };
     const build = async (name: string) => {
       const descriptor = controllerDescriptors[name]!;

@@ -211,7 +211,7 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "persistentvolume-binder-controller": {
     serviceAccount: "persistent-volume-binder",
     aliases: ["persistentvolume-binder"],
-    create: async (ctx) => (await import("./persistentvolume/controller.ts")).persistentVolumeBinder(ctx),
+    create: async (ctx, settings) => (await import("./persistentvolume/controller.ts")).persistentVolumeBinder(ctx, settings),
   },
   "ephemeral-volume-controller": {
     serviceAccount: "ephemeral-volume-controller",

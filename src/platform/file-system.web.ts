@@ -3,7 +3,6 @@ import { unavailableOnWeb } from "./web-unavailable.ts";
 
 export const existsSync = (): boolean => false;
 export const rmSync = (): void => {};
-export const rm = (): Promise<void> => Promise.resolve();
 
 const unavailable = unavailableOnWeb("use files");
 

@@ -22,6 +22,7 @@ import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
 import type { ReplicaSettings } from "./high-availability.ts";
 import { replicaDir, replicaName, replicaRunDir } from "./high-availability.ts";
+import { deleteHostPath } from "./host-path.ts";
 import { addEtcdMembers, isEtcdScalingUp, joinStore } from "./store-growth.ts";
 
 const CLIENT_PORT = 2379;
@@ -155,6 +156,7 @@ export async function startReplica(
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       servesComponentMetrics: true,
+      controllerOptions: { deleteHostPath: (path) => deleteHostPath(dir, cluster, path) },
       electionIdentity: `${name}_${randomUUID()}`,
     });
     await Promise.race([membersAdded, stopRequested]);

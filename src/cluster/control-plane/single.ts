@@ -19,6 +19,7 @@ import { versionOf } from "../model/upgrade.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
+import { deleteHostPath } from "./host-path.ts";
 import { Fence } from "./machines/fence.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
 import { electionIdentity, readMembership } from "./machines/membership.ts";
@@ -118,6 +119,7 @@ export async function startControlPlane(
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
       servesComponentMetrics: true,
+      controllerOptions: { deleteHostPath: (path) => deleteHostPath(dir, cluster, path) },
       electionIdentity: membership && electionIdentity(memberOptions.name, membership),
     }).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);

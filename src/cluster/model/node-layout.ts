@@ -80,6 +80,9 @@ export function nodeHome(dir: Directory, cluster: Pick<ClusterFile, "id" | "runD
   return { index, ...dirs, runDir: join(cluster.runDir, `n${index + 1}`), cgroupRoot: `${root}/${name}` };
 }
 
+/** Holds an isolated node's own files. The node's mounts, such as the user's directories, are not visible in it. */
+export const rootDirOf = (home: NodeHome): string => join(home.runtimeDir, "root");
+
 export const cniConfDirOf = (home: NodeHome): string => join(home.dir, "cni/net.d");
 
 /** Lists the nodes by scanning the data directory, so that it also finds nodes that a crash left behind. */

@@ -15,7 +15,7 @@ import { netnsDir } from "../../runtime/model/layout.ts";
 import { hostNamespace } from "../hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { firstNodeAddress, type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
+import { firstNodeAddress, type NodeHome, nodeHome, nodeName, rootDirOf } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { machinePath } from "../rootless/namespaces.ts";
 import { type Bind, MountTree, makeDirectory } from "./mount-tree.ts";
@@ -127,7 +127,7 @@ export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: n
   mount(null, base, null, MountFlag.UNBINDABLE);
 
   const tree = new MountTree(join(base, "root"));
-  tree.bind({ source: makeDirectory(join(realPath(home.runtimeDir), "root")), path: "/", submounts: "omit" });
+  tree.bind({ source: makeDirectory(realPath(rootDirOf(home))), path: "/", submounts: "omit" });
   mountBasics(tree, netnsOf(cluster, index));
   await mountSystem(tree, join(home.runtimeDir, "overlays"), dir.path);
   for (const [path, text] of Object.entries(identityOf(cluster, name, address))) tree.replaceFile(path, text);

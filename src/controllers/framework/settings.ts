@@ -124,6 +124,8 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   /** Returns a signer's CA, and is called for each certificate. Without it, no CSR is signed. */
   readonly signingCaOf?: (signer: string) => KeyPair | undefined;
   readonly externalLoadBalancers?: ExternallyManagedServices;
+  /** Deletes the directory of a released hostPath PV on the controller manager's node. Without it, only the PV is deleted. */
+  readonly deleteHostPath?: (path: string) => Promise<void>;
   /** Whether to approve the certificates of `kubun join`. Default: false. */
   readonly approvesNodeJoins?: boolean;
   /** Components that run as host processes. Services that select their usual pod labels get endpoints for them. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { coreEvents, persistentVolumeClaims, persistentVolumes, pods, resource, storageClasses } from "../../client/resources.ts";
+import { removeTree } from "../../platform/remove-tree.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
@@ -15,7 +16,7 @@ afterEach(async () => {
 
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
-  const manager = new ControllerManager({ transport: api, controllers });
+  const manager = new ControllerManager({ transport: api, controllers, deleteHostPath: removeTree });
   running.push(manager);
   await manager.start();
   return {

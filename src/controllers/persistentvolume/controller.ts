@@ -6,12 +6,12 @@ import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules
 import { isNotFound } from "../../api/status.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes, pods, storageClasses } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { rm } from "../../platform/file-system.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
+import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";
-import { hostPathToDelete, syncVolume } from "./volume.ts";
+import { failVolume, hostPathToDelete, syncVolume } from "./volume.ts";
 
 const CLAIM = "claim ";
 const VOLUME = "volume ";
@@ -19,7 +19,11 @@ const VOLUME = "volume ";
 /** The key of the PV's claimRef, or "" if it has none. */
 const claimKey = ({ spec: { claimRef } }: core.PersistentVolume): string => (claimRef ? `${claimRef.namespace}/${claimRef.name}` : "");
 
-export function persistentVolumeBinder(ctx: ControllerContext): Controller {
+function ignoreNotFound(error: unknown): undefined {
+  if (!isNotFound(error)) throw error;
+}
+
+export function persistentVolumeBinder(ctx: ControllerContext, { deleteHostPath }: ManagerSettings): Controller {
   const sink = ctx.events("persistentvolume-controller");
   const claims = ctx.informers.for(persistentVolumeClaims);
   const volumes = ctx.informers.for(persistentVolumes);
@@ -49,10 +53,20 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
     const known = claims.lister.get(`${claimRef.namespace}/${claimRef.name}`);
     if (known?.metadata.uid === claimRef.uid) return latest(known);
     const target = { ...persistentVolumeClaims, namespace: claimRef.namespace, name: claimRef.name! };
-    return ctx.transport.get<core.PersistentVolumeClaim>(target).catch((error) => {
-      if (isNotFound(error)) return undefined;
+    return ctx.transport.get<core.PersistentVolumeClaim>(target).catch(ignoreNotFound);
+  };
+
+  const deleteVolume = async (key: string, volume: core.PersistentVolume, directory: string): Promise<void> => {
+    const live = await ctx.transport.get({ ...persistentVolumes, name: volume.metadata.name! }).catch(ignoreNotFound);
+    // The cache may lack a change to Retain or a new claim. The event of that change syncs the PV again.
+    if (live?.metadata.resourceVersion !== volume.metadata.resourceVersion) return;
+    try {
+      await deleteHostPath?.(directory);
+    } catch (error) {
+      await executeWrites(key, failVolume(volume, "VolumeFailedDelete", (error as Error).message));
       throw error;
-    });
+    }
+    await executeWrites(key, [remove(persistentVolumes, volume)]);
   };
 
   const reconcile = async (key: string): Promise<void> => {
@@ -63,8 +77,7 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
       const claim = await getClaim(volume);
       const directory = hostPathToDelete(volume, claim);
       if (directory === undefined) return executeWrites(key, syncVolume(volume, claim));
-      await rm(directory, { recursive: true, force: true });
-      return executeWrites(key, [remove(persistentVolumes, volume)]);
+      return deleteVolume(key, volume, directory);
     }
     const name = key.slice(CLAIM.length);
     const cached = claims.lister.get(name);

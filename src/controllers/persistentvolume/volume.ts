@@ -33,8 +33,8 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   return [update(persistentVolumes, { ...volume, spec: { ...volume.spec, claimRef: reserved } })];
 }
 
-/** As upstream, only hostPath directories below /tmp are deleted. */
-const DELETABLE_HOST_PATH = /^\/tmp\/./;
+/** As upstream, only hostPath directories below /tmp are deleted. "/tmp//" and "/tmp/." are /tmp itself. */
+const isBelowTmp = (path: string): boolean => path.startsWith("/tmp/") && !/^\/tmp(\/\.?)*$/.test(path);
 
 const wasReleased = ({ status }: Volume) => status?.phase === "Released" || status?.phase === "Failed";
 
@@ -42,12 +42,12 @@ const wasReleased = ({ status }: Volume) => status?.phase === "Released" || stat
 const hasDeleter = ({ metadata, spec }: Volume) =>
   spec.csi !== undefined || metadata.annotations?.[volumeAnnotations.provisionedBy] !== undefined;
 
-/** The directory to remove on this machine before a released hostPath PV is deleted. Undefined for all other PVs. */
+/** The directory to remove before a released hostPath PV is deleted. Undefined for all other PVs. */
 export function hostPathToDelete(volume: Volume, claim: core.PersistentVolumeClaim | undefined): string | undefined {
   const { claimRef, hostPath, persistentVolumeReclaimPolicy: policy } = volume.spec;
   if (!claimRef?.uid || claim?.metadata.uid === claimRef.uid || policy !== "Delete" || !wasReleased(volume) || hasDeleter(volume))
     return undefined;
-  return hostPath && DELETABLE_HOST_PATH.test(hostPath.path) ? hostPath.path : undefined;
+  return hostPath && isBelowTmp(hostPath.path) ? hostPath.path : undefined;
 }
 
 function noDeleterMessage({ metadata, spec }: Volume): string {
@@ -61,11 +61,13 @@ function reclaimVolume(volume: Volume): Write[] {
   const policy = volume.spec.persistentVolumeReclaimPolicy;
   if (!wasReleased(volume)) return updateVolumePhase(volume, "Released");
   if (policy === "Retain" || (policy === "Delete" && hasDeleter(volume))) return [];
+  if (policy === "Recycle") return failVolume(volume, "VolumeFailedRecycle", "No recycler plugin found for the volume!");
+  return failVolume(volume, "VolumeFailedDelete", noDeleterMessage(volume));
+}
+
+/** Reports, once, that a PV could not be reclaimed. */
+export function failVolume(volume: Volume, reason: string, message: string): Write[] {
   if (volume.status?.phase === "Failed") return [];
-  const [reason, message] =
-    policy === "Recycle"
-      ? ["VolumeFailedRecycle", "No recycler plugin found for the volume!"]
-      : ["VolumeFailedDelete", noDeleterMessage(volume)];
   return [...updateVolumePhase(volume, "Failed", message), event(persistentVolumes, volume, "Warning", reason, message)];
 }
 
