@@ -30,7 +30,7 @@ const benchmark: Benchmark = async ({ quick }) => {
   await using page = await openPage(`${server.server}/console/`, ["--ignore-certificate-errors", "--window-size=1280,800"]);
   await page.until("document.querySelector('#token')");
   await page.evaluate("sessionStorage.setItem('kubun-token', 'bench'); location.hash = '#/pods'; location.reload()");
-  await page.until(`document.querySelector("[role=status]")?.textContent.trim() === "${count}"`, 60_000);
+  await page.until(`document.querySelector("[role=status]")?.textContent.trim() === "${count}"`);
   // Measure thread CPU time, which other load does not affect.
   await page.send("Performance.enable", { timeDomain: "threadTicks" });
   const spent = async (): Promise<number> => {

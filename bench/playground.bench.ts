@@ -23,7 +23,7 @@ async function measureVisit(files: SiteFiles): Promise<{ firstMs: number; reload
     await page.send("Page.navigate", { url: host.url.href });
     await page.until("window.readyNode");
     const ms = await page.evaluate<number>("readyNode");
-    await page.waitForText("Works offline", 60_000);
+    await page.waitForText("Works offline");
     return ms;
   };
   const firstMs = await load();

@@ -10,7 +10,7 @@ test("every released export, and each of its members, still exists", async () =>
   const current = new Set(names(await currentApi()));
   expect(recorded).toContain("kubun Cluster.static:start");
   expect(recorded.filter((name) => !current.has(name))).toEqual([]);
-}, 120_000);
+});
 
 test("the documentation and the examples import only public modules", () => {
   const cwd = join(import.meta.dirname, "..");

@@ -2,11 +2,15 @@
 // BIRD. It also simulates the convergence of a cluster's speakers.
 import { readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import { calico, documents, type Host, Lab, node, until } from "../../src/calico/bgp/interop/testing.ts";
+import { calico, documents, type Host, Lab, node } from "../../src/calico/bgp/interop/testing.ts";
 import { neighbor, ownRoute, Simulation } from "../../src/calico/bgp/testing.ts";
 import { titleWithVersion } from "../peers.ts";
 import { until as pollUntil } from "../processes.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
+
+/** Polls at a fixed interval, which is the resolution of the measured times. */
+const until = <T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean): Promise<true> =>
+  pollUntil(`did not see "${what}"`, 120, async () => matches(await poll()) || undefined, 50);
 
 const routes = (count: number) => Array.from({ length: count }, (_, i) => `${20 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`);
 
@@ -52,7 +56,6 @@ async function sender(host: Host, count: number): Promise<void> {
     "BIRD has its routes",
     () => host.birdc("show route count", "bird.ctl"),
     (t) => t.includes(`${count} of`),
-    120,
   );
 }
 
@@ -93,14 +96,12 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
       "routes in the table",
       () => hasRoutes(learner, socket),
       (n) => n >= count + own.length,
-      120,
     ).then(since),
-    until("routes in the kernel", inKernel, (n) => Number(n) >= count, 120).then(since),
+    until("routes in the kernel", inKernel, (n) => Number(n) >= count).then(since),
     until(
       "routes at the sender",
       () => (from === "BIRD" ? hasRoutes(source, "bird.ctl") : Promise.resolve(2 * count)),
       (n) => n >= 2 * count,
-      120,
     ).then(since),
   ]);
   const after = usage(child.pid);

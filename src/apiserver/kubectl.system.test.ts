@@ -129,10 +129,10 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
 
   test("wait notices a condition and a deletion", async () => {
     await k("create", "configmap", "waiting");
-    const waiting = k("wait", "--for=jsonpath={.data.done}=yes", "cm/waiting", "--timeout=20s");
+    const waiting = k("wait", "--for=jsonpath={.data.done}=yes", "cm/waiting", "--timeout=100s");
     await k("patch", "cm", "waiting", "--type=merge", "-p", '{"data":{"done":"yes"}}');
     expect(await waiting).toBe("configmap/waiting condition met\n");
-    const gone = k("wait", "--for=delete", "cm/waiting", "--timeout=20s");
+    const gone = k("wait", "--for=delete", "cm/waiting", "--timeout=100s");
     await k("delete", "cm", "waiting", "--wait=false");
     await gone;
   });

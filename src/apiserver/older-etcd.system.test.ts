@@ -3,8 +3,9 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { EtcdClient } from "../client/etcd-grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
-import { type RealEtcd, startEtcd } from "../testing/etcd.ts";
+import { oldEtcd, type RealEtcd, startEtcd } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
+import { DEADLINE, until } from "../testing/until.ts";
 
 const maps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
 const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: {} });
@@ -25,8 +26,6 @@ function counted(client: EtcdClient): { client: EtcdClient; asked: number; atOnc
   };
   return result;
 }
-
-const isOld = !lacks("etcd") && /Version: 3\.(4\.(\d|1\d|2[0-4])|5\.[0-7])$/m.test(Bun.spawnSync(["etcd", "--version"]).stdout.toString());
 
 describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
   let etcd: RealEtcd;
@@ -51,7 +50,7 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
       writing = false;
       await done;
     });
-  }, 30_000);
+  });
   afterAll(async () => {
     for (const end of ends) await end();
     for (const s of servers ?? []) await s[Symbol.asyncDispose]();
@@ -60,12 +59,14 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
 
   const names = async (options = {}) => (await apis[1]!.list(maps, options)).items.map((o) => o.metadata.name);
 
-  test.skipIf(lacks(["etcd before 3.4.25, or 3.5 before 3.5.8", isOld]))(
+  test.skipIf(lacks(oldEtcd()))(
     "lists the other server's acknowledged writes and none of its deletions, without progress requests",
     async () => {
       expect(await names()).toEqual([]);
-      // Wait until the member has reported its version.
-      while (seen.atOnce()) await names();
+      await until("the member to report its version", async () => {
+        await names();
+        return !seen.atOnce();
+      });
       const before = seen.asked;
       for (let i = 0; i < 40; i++) {
         await apis[0]!.create(maps, configMap(`a${i}`));
@@ -93,7 +94,7 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
   test("starts a watch with the existing objects, and follows changes", async () => {
     await apis[0]!.create(maps, configMap("watched"));
     const events: string[] = [];
-    for await (const e of apis[1]!.watch(maps, { fieldSelector: "metadata.name=watched" }, AbortSignal.timeout(20_000))) {
+    for await (const e of apis[1]!.watch(maps, { fieldSelector: "metadata.name=watched" }, AbortSignal.timeout(DEADLINE))) {
       events.push(e.type);
       if (e.type === "DELETED") break;
       await apis[0]!.delete({ ...maps, name: "watched" });

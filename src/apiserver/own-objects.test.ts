@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
-import { isNotFound } from "../api/status.ts";
 import { issueCertificate } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
+import { until } from "../testing/until.ts";
 import { proxiedHeaders } from "./aggregation/trust.ts";
 import { ApiServer, type ApiServerOptions } from "./mod.ts";
 
@@ -42,15 +42,10 @@ test.each([
   // No controller runs here to finalize the namespace.
   if (ref.resource === "namespaces")
     await admin.update({ ...at, subresource: "finalize" }, { ...(await admin.get(at)), spec: { finalizers: [] } } as KubeObject);
-  const again = async (): Promise<KubeObject> => {
-    const found = await admin.get(at).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
-    if (found && found.metadata.uid !== before.metadata.uid) return found;
-    await Bun.sleep(5);
-    return again();
-  };
-  const after = await again();
+  const after = await until("the object to be created again", async () => {
+    const found = await admin.get<KubeObject>(at);
+    return found.metadata.uid !== before.metadata.uid && found;
+  });
   const { metadata: _old, ...content } = before as KubeObject & Record<string, unknown>;
   expect(after).toMatchObject({ ...content, metadata: { name: ref.name } });
 });

@@ -9,6 +9,7 @@ import type { ApiTransport, Target } from "../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type RealEtcd, startEtcd } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
+import { untilTrue } from "../testing/until.ts";
 
 const ns = { namespace: "default" };
 const meta = (name: string) => ({ name, ...ns, labels: { app: name }, annotations: { "example.com/note": "ü" } });
@@ -224,7 +225,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     try {
       // Other threads keep running until the thread that received the signal is scheduled.
       const state = (thread: string) => /\) (.)/.exec(readFileSync(`/proc/${etcd.pid}/task/${thread}/stat`, "utf8"))?.[1];
-      while (!readdirSync(`/proc/${etcd.pid}/task`).every((thread) => state(thread) === "T")) await Bun.sleep(5);
+      await untilTrue(() => readdirSync(`/proc/${etcd.pid}/task`).every((thread) => state(thread) === "T"));
       const [code, text] = await get("/livez/etcd");
       expect([code, text]).toEqual([500, "internal server error: error getting data from etcd: context deadline exceeded\n"]);
       expect((await get("/readyz"))[1]).toContain("[-]etcd-readiness failed: reason withheld");
@@ -232,5 +233,5 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       process.kill(etcd.pid, "SIGCONT");
     }
     expect(await get("/livez/etcd")).toEqual([200, "ok"]);
-  }, 20_000);
+  });
 });

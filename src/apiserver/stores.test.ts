@@ -6,6 +6,7 @@ import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { startEtcdMembers } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
+import { DEADLINE, eventually } from "../testing/until.ts";
 
 const admin = (s: TestApiServer): ApiTransport => s.api.transport({ name: "admin", groups: ["system:masters"] });
 const maps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
@@ -46,17 +47,15 @@ test("a resource with its own store is written, read, watched, compacted and hea
   expect(list.items.map((o) => o.metadata.name)).toEqual(["e1", "e2"]);
   await api.delete({ ...events, name: "e1" });
   const seen: string[] = [];
-  for await (const e of api.watch(events, { resourceVersion: list.metadata.resourceVersion! }, AbortSignal.timeout(10_000))) {
+  for await (const e of api.watch(events, { resourceVersion: list.metadata.resourceVersion! }, AbortSignal.timeout(DEADLINE))) {
     seen.push(`${e.type} ${(e.object as { metadata: { name: string } }).metadata.name}`);
     break;
   }
   expect(seen).toEqual(["DELETED e1"]);
 
   // Each store has a key of its own by which apiservers agree on a compaction.
-  const deadline = performance.now() + 10_000;
   for (const store of [main, override])
-    while ((await store.range(Buffer.from("compact_rev_key"))).count === 0 && performance.now() < deadline) await Bun.sleep(5);
-  for (const store of [main, override]) expect((await store.range(Buffer.from("compact_rev_key"))).count).toBe(1);
+    await eventually(async () => expect((await store.range(Buffer.from("compact_rev_key"))).count).toBe(1));
 
   expect(await answer(s, "/livez/etcd-override-0")).toBe("200 ok");
   const range = override.range.bind(override);
@@ -106,35 +105,26 @@ test.skipIf(lacks("etcd"))(
         await etcds.kill(dead);
         for (let i = 0; i < 15; i++) {
           const name = `m${dead}-${i}`;
-          for (const until = performance.now() + 30_000; ; ) {
+          await eventually(async () => {
             // The client must retry a write whose outcome is unknown, or that arrived during a leader election.
             const outcome = await api.create(maps, configMap(name)).then(
               () => "stored",
               (e: { reason?: string; message: string }) => (e.reason === "AlreadyExists" ? "stored" : e.message),
             );
-            if (outcome === "stored") break;
-            if (performance.now() > until) throw new Error(outcome);
-          }
+            expect(outcome).toBe("stored");
+          });
           acknowledged.push(name);
         }
         expect((await api.list(maps)).items.map((o) => o.metadata.name).sort()).toEqual([...acknowledged].sort());
         expect(await answer(s, "/readyz")).toBe("200 ok");
         etcds.start(dead);
-        const health = () =>
-          fetch(`${etcds.endpoints[dead]}/health`).then(
-            (r) => r.ok,
-            () => false,
-          );
-        for (const until = performance.now() + 30_000; !(await health()); await Bun.sleep(20))
-          if (performance.now() > until) throw new Error("the member does not come back");
+        await eventually(async () => expect((await fetch(`${etcds.endpoints[dead]}/health`)).ok).toBe(true));
       }
-      for (const until = performance.now() + 20_000; seen.length < acknowledged.length && performance.now() < until; ) await Bun.sleep(5);
-      expect(seen).toEqual(acknowledged);
+      await eventually(() => expect(seen).toEqual(acknowledged));
       stop.abort();
       await watching.catch(() => {});
     } finally {
       await store.close();
     }
   },
-  120_000,
 );

@@ -7,9 +7,11 @@ import { join } from "node:path";
 import { connect, createClient } from "../rpc/client.ts";
 import { Auth } from "../rpc/gen/etcd/rpc_pb.ts";
 import { Store } from "../store/mod.ts";
-import { startEtcd } from "../testing/etcd.ts";
+import { oldEtcd, startEtcd } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
+import { freePort } from "../testing/ports.ts";
 import { WatchRecorder } from "../testing/store-contract.ts";
+import { DEADLINE } from "../testing/until.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 import { EtcdClient, type EtcdClientOptions } from "./etcd-grpc.ts";
 import { sendsProgressInOrder } from "./etcd-grpc-progress.ts";
@@ -23,9 +25,9 @@ const bytes = (s: string) => new TextEncoder().encode(s);
 const put = async (c: StoreClient, key: string, value = "x") =>
   (await c.txn([], [{ type: "put", key: bytes(key), value: bytes(value) }])).revision;
 
-async function store(): Promise<{ endpoint: string; stop(): Promise<void> }> {
+async function store(port = 0): Promise<{ endpoint: string; stop(): Promise<void> }> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-client-"));
-  const store = new Store({ dataDir: join(dir, "data"), listen: [{ host: "127.0.0.1", port: 0 }] });
+  const store = new Store({ dataDir: join(dir, "data"), listen: [{ host: "127.0.0.1", port }] });
   await store.start();
   open.push(async () => {
     await store.stop();
@@ -60,40 +62,35 @@ test("versions that send progress ahead of events are recognized", () => {
   for (const v of ["3.4.25", "3.5.8", "3.5.21", "3.6.0", "3.6.0-alpha.0", "4.0.0"]) expect([v, sendsProgressInOrder(v)]).toEqual([v, true]);
 });
 
-test.skipIf(lacks("etcd"))(
-  "progress on a real etcd never runs ahead of the events before it, whatever the version",
-  async () => {
-    await using etcd = await startEtcd();
-    const writer = etcd.client();
-    const c = etcd.client();
-    const seen = new WatchRecorder();
-    const w = c.watch(bytes("/own/"), { end: bytes("/own0") }, seen);
-    await seen.until((s) => s.createdAt !== undefined);
-    for (let i = 0; i < 20; i++) {
-      const own = await put(writer, "/own/a", "v".repeat(10_000));
-      const foreign = await put(writer, "/other/a");
-      let early = false;
-      seen.progress = (revision) => {
-        early ||= revision >= own && seen.seen.at(-1)?.kv.modRevision !== own;
-        WatchRecorder.prototype.progress.call(seen, revision);
-      };
-      w.requestProgress();
-      await seen.until((s) => (s.progressAt ?? 0) >= foreign);
-      expect(early).toBe(false);
-    }
-    expect(seen.seen).toHaveLength(20);
-    w.cancel();
-  },
-  30_000,
-);
+test.skipIf(lacks("etcd"))("progress on a real etcd never runs ahead of the events before it, whatever the version", async () => {
+  await using etcd = await startEtcd();
+  const writer = etcd.client();
+  const c = etcd.client();
+  const seen = new WatchRecorder();
+  const w = c.watch(bytes("/own/"), { end: bytes("/own0") }, seen);
+  await seen.until((s) => s.createdAt !== undefined);
+  for (let i = 0; i < 20; i++) {
+    const own = await put(writer, "/own/a", "v".repeat(10_000));
+    const foreign = await put(writer, "/other/a");
+    let early = false;
+    seen.progress = (revision) => {
+      early ||= revision >= own && seen.seen.at(-1)?.kv.modRevision !== own;
+      WatchRecorder.prototype.progress.call(seen, revision);
+    };
+    w.requestProgress();
+    await seen.until((s) => (s.progressAt ?? 0) >= foreign);
+    expect(early).toBe(false);
+  }
+  expect(seen.seen).toHaveLength(20);
+  w.cancel();
+});
 
-test.skipIf(lacks("etcd"))("a watch whose missed events were compacted ends with that reason", async () => {
+test.skipIf(lacks(oldEtcd()))("a watch whose missed events were compacted ends with that reason", async () => {
   await using etcd = await startEtcd();
   const c = etcd.client();
   const seen = new WatchRecorder();
   const w = c.watch(bytes("/own/"), { end: bytes("/own0") }, seen);
   await seen.until((s) => s.createdAt !== undefined);
-  if (sendsProgressInOrder((await c.status()).version)) return;
   await put(c, "/other/a");
   const last = await put(c, "/other/a");
   await c.compact(last, { physical: true });
@@ -113,10 +110,9 @@ test("an unresponsive member uses up part of one read's timeout, and none of the
   const { endpoint } = await store();
   const c = client([await silent(), endpoint], { requestTimeout: 9000 });
   expect((await c.range(bytes("a"))).count).toBe(0);
-  const started = performance.now();
-  await put(c, "a");
-  expect(performance.now() - started).toBeLessThan(2500);
-}, 20_000);
+  // A write is not retried, so it would fail if it went to the unresponsive member first.
+  expect(await put(c, "a")).toBeGreaterThan(1);
+});
 
 test("a write that an unresponsive member may have executed is not retried", async () => {
   const { endpoint } = await store();
@@ -127,56 +123,53 @@ test("a write that an unresponsive member may have executed is not retried", asy
   expect(["deadline", "unavailable"]).toContain((error as StoreError).reason);
   // Use a client with the default timeout.
   expect((await client([endpoint]).range(bytes("a"))).count).toBe(0);
-}, 20_000);
-
-test("a request waits for an etcd that is down, until its timeout", async () => {
-  const started = performance.now();
-  const error = await client(["http://127.0.0.1:1"], { requestTimeout: 700 })
-    .range(bytes("a"))
-    .catch((e: unknown) => e);
-  expect((error as StoreError).reason).toBe("unavailable");
-  expect((error as StoreError).message).toContain("connection to 127.0.0.1:1 failed");
-  expect(performance.now() - started).toBeGreaterThan(200);
 });
 
-test.skipIf(lacks("etcd"))(
-  "a watch resumes on another member without gaps or duplicates",
-  async () => {
-    await using etcd = await startEtcd();
-    // Two endpoints lead to one etcd. The first is a proxy, which the test closes.
-    const { createServer, connect } = await import("node:net");
-    const [host, port] = etcd.endpoint.split(":") as [string, string];
-    const pairs = new Set<() => void>();
-    const proxy = createServer((socket) => {
-      const upstream = connect(Number(port), host);
-      const cut = () => {
-        socket.destroy();
-        upstream.destroy();
-      };
-      pairs.add(cut);
-      for (const s of [socket, upstream]) s.on("error", cut).on("close", cut);
-      socket.pipe(upstream).pipe(socket);
-    });
-    await new Promise<void>((done) => proxy.listen(0, "127.0.0.1", done));
-    open.push(() => proxy.close());
-    const c = client([`http://127.0.0.1:${(proxy.address() as { port: number }).port}`, `http://${etcd.endpoint}`]);
-    const writer = etcd.client();
-    const seen = new WatchRecorder();
-    const w = c.watch(bytes("/k/"), { end: bytes("/k0") }, seen);
-    await seen.until((s) => s.createdAt !== undefined);
-    for (let i = 0; i < 30; i++) {
-      await put(writer, "/k/a", String(i));
-      if (i === 10) {
-        proxy.close();
-        for (const cut of pairs) cut();
-      }
+test("a request waits for an etcd that is down, until its timeout", async () => {
+  const port = freePort();
+  const read = (requestTimeout: number) => client([`http://127.0.0.1:${port}`], { requestTimeout }).range(bytes("a"));
+  const patient = read(DEADLINE);
+  const error = await read(700).catch((e: unknown) => e);
+  expect((error as StoreError).reason).toBe("unavailable");
+  expect((error as StoreError).message).toContain(`connection to 127.0.0.1:${port} failed`);
+  await store(port);
+  expect((await patient).count).toBe(0);
+});
+
+test.skipIf(lacks("etcd"))("a watch resumes on another member without gaps or duplicates", async () => {
+  await using etcd = await startEtcd();
+  // Two endpoints lead to one etcd. The first is a proxy, which the test closes.
+  const { createServer, connect } = await import("node:net");
+  const [host, port] = etcd.endpoint.split(":") as [string, string];
+  const pairs = new Set<() => void>();
+  const proxy = createServer((socket) => {
+    const upstream = connect(Number(port), host);
+    const cut = () => {
+      socket.destroy();
+      upstream.destroy();
+    };
+    pairs.add(cut);
+    for (const s of [socket, upstream]) s.on("error", cut).on("close", cut);
+    socket.pipe(upstream).pipe(socket);
+  });
+  await new Promise<void>((done) => proxy.listen(0, "127.0.0.1", done));
+  open.push(() => proxy.close());
+  const c = client([`http://127.0.0.1:${(proxy.address() as { port: number }).port}`, `http://${etcd.endpoint}`]);
+  const writer = etcd.client();
+  const seen = new WatchRecorder();
+  const w = c.watch(bytes("/k/"), { end: bytes("/k0") }, seen);
+  await seen.until((s) => s.createdAt !== undefined);
+  for (let i = 0; i < 30; i++) {
+    await put(writer, "/k/a", String(i));
+    if (i === 10) {
+      proxy.close();
+      for (const cut of pairs) cut();
     }
-    await seen.until((s) => s.seen.length >= 30, 15_000);
-    expect(seen.lines()).toEqual(Array.from({ length: 30 }, (_, i) => `put /k/a=${i}`));
-    w.cancel();
-  },
-  30_000,
-);
+  }
+  await seen.until((s) => s.seen.length >= 30);
+  expect(seen.lines()).toEqual(Array.from({ length: 30 }, (_, i) => `put /k/a=${i}`));
+  w.cancel();
+});
 
 /** Enables authentication as `etcdctl user add` and `auth enable` do, with the user root and the password "secret". */
 async function enableAuth(endpoint: string): Promise<void> {

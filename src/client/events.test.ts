@@ -3,6 +3,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
+import { untilTrue } from "../testing/until.ts";
 import { EventRecorder, SeriesRecorder } from "./events.ts";
 import { coreEvents, events, resource } from "./resources.ts";
 import type { Target } from "./transport.ts";
@@ -61,7 +62,7 @@ test("stopping does not wait for an unreachable server, and leaves no timer", as
   };
   const r = new EventRecorder(api, { component: "c", clock });
   r.event(pod, "Normal", "A", "a");
-  while (clock.nextTimerDelay === undefined) await Bun.sleep(1);
+  await untilTrue(() => clock.nextTimerDelay !== undefined);
   await r.stop();
   expect(clock.nextTimerDelay).toBeUndefined();
   expect(tried).toBe(2);
@@ -97,7 +98,7 @@ test("events of many objects don't wait for each other, and those of one keep th
   const r = new SeriesRecorder(api, { component: "c" });
   for (const name of ["slow", ...Array.from({ length: 30 }, (_, i) => `pod-${i}`)])
     for (const reason of ["1", "2"]) r.event({ ...pod, name, uid: name }, "Normal", reason, "so");
-  while (written.length < 40) await new Promise((resolve) => setImmediate(resolve));
+  await untilTrue(() => written.length >= 40);
   expect(written).toContain("slow 1");
   expect(written).not.toContain("slow 2");
   for (const resolve of waiting) resolve();

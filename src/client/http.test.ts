@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { isNotFound, StatusError } from "../api/status.ts";
 import { type TestPki, testPki } from "../testing/certificates.ts";
-import { until } from "../testing/until.ts";
+import { until, untilTrue } from "../testing/until.ts";
 import { HttpTransport } from "./http.ts";
 import { parseKubeconfig } from "./kubeconfig.ts";
 import { pods } from "./resources.ts";
@@ -78,13 +78,14 @@ for (const http1 of [false, true]) {
 
     test("streams a watch line by line, and ends it when aborted", async () => {
       let closed = false;
+      let sendRest = (): unknown => undefined;
       const s = await listen("https", (req, res) => {
         if (!req.url?.includes("watch=true")) return send(res, 200, {});
         res.writeHead(200, { "content-type": "application/json" });
         const line = (n: number) =>
           `${JSON.stringify({ type: "ADDED", object: { metadata: { name: `pod-${n}`, resourceVersion: String(n) } } })}\n`;
         res.write(line(1) + line(2).slice(0, 20));
-        setTimeout(() => res.write(line(2).slice(20)), 20);
+        sendRest = () => res.write(line(2).slice(20));
         res.on("close", () => {
           closed = true;
         });
@@ -95,11 +96,11 @@ for (const http1 of [false, true]) {
       for await (const e of c.watch(pods, { resourceVersion: "0" }, stop.signal)) {
         expect(Object.isFrozen(e.object.metadata)).toBe(true);
         names.push(e.object.metadata.name);
+        if (names.length === 1) sendRest();
         if (names.length === 2) stop.abort();
       }
       expect(names).toEqual(["pod-1", "pod-2"]);
-      for (let i = 0; i < 2000 && !closed; i++) await new Promise((resolve) => setTimeout(resolve, 10));
-      expect(closed).toBe(true);
+      await untilTrue(() => closed);
     });
   });
 }
@@ -306,33 +307,29 @@ describe("more watches than Bun's fetch runs at a time", () => {
     return { url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, tunnels: () => tunnels };
   }
 
-  test.each(["directly", "through a proxy"])(
-    "%s: all get events, other requests go on, and all end",
-    async (variant) => {
-      let open = 0;
-      const s = await listen("https", (req, res) => {
-        if (!req.url!.includes("watch")) return send(res, 200, {});
-        open++;
-        res.on("close", () => open--);
-        res.write(`${JSON.stringify({ type: "ADDED", object: { user: commonName(req), version: req.httpVersion } })}\n`);
-      });
-      const proxy = variant === "directly" ? undefined : await listenAsProxy();
-      const config = { server: s.url, ca: pki.ca, ...pki.issue("alice") };
-      const api = new HttpTransport({ ...config, proxyUrl: proxy?.url });
-      const firstEvent = async (transport: HttpTransport) =>
-        (await transport.watch(pods, {}, new AbortController().signal)[Symbol.asyncIterator]().next()).value.object;
-      const events = await Promise.all(Array.from({ length: WATCHES }, () => firstEvent(api)));
-      expect(events.map(({ user }) => user)).toEqual(Array(WATCHES).fill("alice"));
-      if (proxy) expect(proxy.tunnels()).toBe(WATCHES);
-      expect(await api.raw("/version")).toEqual({});
-      await expect(firstEvent(new HttpTransport({ ...config, ca: testPki().ca, proxyUrl: proxy?.url }))).rejects.toThrow(/certificate/);
-      api.close();
-      await until("the watches to end", () => open === 0);
+  test.each(["directly", "through a proxy"])("%s: all get events, other requests go on, and all end", async (variant) => {
+    let open = 0;
+    const s = await listen("https", (req, res) => {
+      if (!req.url!.includes("watch")) return send(res, 200, {});
+      open++;
+      res.on("close", () => open--);
+      res.write(`${JSON.stringify({ type: "ADDED", object: { user: commonName(req), version: req.httpVersion } })}\n`);
+    });
+    const proxy = variant === "directly" ? undefined : await listenAsProxy();
+    const config = { server: s.url, ca: pki.ca, ...pki.issue("alice") };
+    const api = new HttpTransport({ ...config, proxyUrl: proxy?.url });
+    const firstEvent = async (transport: HttpTransport) =>
+      (await transport.watch(pods, {}, new AbortController().signal)[Symbol.asyncIterator]().next()).value.object;
+    const events = await Promise.all(Array.from({ length: WATCHES }, () => firstEvent(api)));
+    expect(events.map(({ user }) => user)).toEqual(Array(WATCHES).fill("alice"));
+    if (proxy) expect(proxy.tunnels()).toBe(WATCHES);
+    expect(await api.raw("/version")).toEqual({});
+    await expect(firstEvent(new HttpTransport({ ...config, ca: testPki().ca, proxyUrl: proxy?.url }))).rejects.toThrow(/certificate/);
+    api.close();
+    await until("the watches to end", () => open === 0);
 
-      const later = new HttpTransport(config);
-      expect((await firstEvent(later)).version).toBe("2.0");
-      later.close();
-    },
-    120_000,
-  );
+    const later = new HttpTransport(config);
+    expect((await firstEvent(later)).version).toBe("2.0");
+    later.close();
+  });
 });

@@ -10,6 +10,7 @@ import { configMaps, leases, namespaces, resource, serviceAccounts } from "../cl
 import type { ApiTransport } from "../client/transport.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { testPki } from "../testing/certificates.ts";
+import { until } from "../testing/until.ts";
 
 let dir: string;
 let api: ApiServer;
@@ -56,23 +57,17 @@ afterAll(async () => {
 
 const run = (...args: string[]) => Bun.spawn([process.execPath, main, "controller-manager", ...args], { stdout: "pipe", stderr: "pipe" });
 
-async function until<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> {
-  const deadline = Date.now() + 40_000;
-  for (;;) {
-    const found = await probe().catch(() => undefined);
-    if (found) return found;
-    if (Date.now() > deadline) throw new Error(`never happened: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-}
+/** Requests fail until the process listens. */
+const untilServed = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
+  until(what, probe, { isRetriable: () => true });
 
 test("acquires its Lease, reconciles, and releases the Lease when it stops", async () => {
   const p = run("--kubeconfig", join(dir, "kubeconfig"), "--secure-port=0", "--controllers=*,-garbage-collector-controller");
   try {
     await resource(admin, namespaces).create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" }, spec: {} });
-    await until("an account", () => resource(admin, serviceAccounts, "team").get("default"));
+    await untilServed("an account", () => resource(admin, serviceAccounts, "team").get("default"));
     // Without --root-ca-file, it publishes the kubeconfig's CA, which every pod needs.
-    await until("the authority", () => resource(admin, configMaps, "team").get("kube-root-ca.crt"));
+    await untilServed("the authority", () => resource(admin, configMaps, "team").get("kube-root-ca.crt"));
     const lease = await resource<coordinationV1.Lease>(admin, leases, "kube-system").get("kube-controller-manager");
     expect(lease.spec).toMatchObject({ leaseDurationSeconds: 15, holderIdentity: expect.stringMatching(/_[0-9a-f-]{36}$/) });
     p.kill("SIGTERM");
@@ -84,7 +79,7 @@ test("acquires its Lease, reconciles, and releases the Lease when it stops", asy
     p.kill("SIGKILL");
     await p.exited;
   }
-}, 60_000);
+});
 
 const refused: [args: string[], message: RegExp][] = [
   [["--nonsense"], /unknown flag: --nonsense/],

@@ -6,6 +6,7 @@ import { type TestHost, TestNetwork } from "../flannel/testing.ts";
 import { run } from "../platform/process.ts";
 import { executable } from "../testing/executable.ts";
 import { hosts, lacks } from "../testing/needs.ts";
+import { until } from "../testing/until.ts";
 
 /** Runs the program through a link named flanneld, with Go-style flags. */
 const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', executable, ...args];
@@ -53,14 +54,6 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + 20_000;
-    while (!(await holds())) {
-      if (performance.now() > deadline) throw new Error(`not in time: ${what}`);
-      await Bun.sleep(50);
-    }
-  }
-
   test("reads its flags and variables, serves its health, and leaves pods connected when it exits", async () => {
     const [a, b] = network.hosts as [TestHost, TestHost];
     const store = "http://10.9.0.254:2379";
@@ -99,7 +92,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     first.kill("SIGTERM");
     expect(await first.exited).toBe(0);
     expect(await a.canPing(b)).toBe(true);
-  }, 60_000);
+  });
 
   test("takes its subnet from the node of its pod, and its configuration from a file", async () => {
     const [host] = network.hosts as [TestHost];
@@ -133,5 +126,5 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     expect(await host.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("02:00:00:00:00:09 dst 10.9.0.9");
     expect(readFileSync(join(dir, "node.env"), "utf8")).toContain("FLANNEL_SUBNET=10.244.1.1/24");
     rmSync(join(kubeconfig, ".."), { recursive: true, force: true });
-  }, 60_000);
+  });
 });

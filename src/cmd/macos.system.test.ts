@@ -59,7 +59,7 @@ test.skipIf(lacks("kubectl"))(
     expect(await mustRun([program, "run", `--from=${data.path}`, "--", ...get], { env })).toContain("kept");
 
     process.kill(data.read()!.pid!, "SIGKILL");
-    await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined), 60_000);
+    await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined));
     // A process that is still starting can be ended between a sync and its flush.
     await until("the end of its start", async () => {
       const { code, stdout } = await run([program, "status", "-o", "json", `--data-dir=${data.path}`], { env });
@@ -94,7 +94,7 @@ test("envtest's etcd and kube-apiserver serve requests", async () => {
     ...["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"],
   );
   const api = new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true });
-  await until("the API server", () => api.raw("/readyz").catch(() => undefined), 60_000);
+  await until("the API server", () => api.raw("/readyz").catch(() => undefined));
   expect(await api.create(builtin("v1/Namespace"), { metadata: { name: "team" } })).toMatchObject({ status: { phase: "Active" } });
   expect(await (await fetch(`${etcd}/metrics`)).text()).toContain("etcd_disk_wal_fsync_duration_seconds");
 });

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { identifyProcess, isProcessAlive, type ProcessId, run, signalProcess } from "../platform/process.ts";
 import { freePorts } from "../testing/ports.ts";
+import { until } from "../testing/until.ts";
 
 const root = resolve(import.meta.dirname, "../..");
 const program = join(root, "bin/kubun");
@@ -26,15 +27,6 @@ const processes = (...words: string[]): ProcessId[] =>
     .filter((pid) => /^\d+$/.test(pid))
     .flatMap((pid) => identifyProcess(Number(pid)) ?? [])
     .filter(({ pid }) => words.every((word) => lineOf(pid).includes(word)));
-
-async function until<T>(what: string, probe: () => T | undefined | false, detail = () => ""): Promise<T> {
-  // The first run of a commit compiles the executable.
-  for (const deadline = Date.now() + 100_000; Date.now() < deadline; await Bun.sleep(20)) {
-    const seen = probe();
-    if (seen) return seen;
-  }
-  throw new Error(`gave up waiting for ${what}\n${detail()}`);
-}
 
 function tempDir(): string {
   const made = mkdtempSync(join(tmpdir(), "kubun-starter-"));
@@ -64,11 +56,7 @@ async function start(script: string) {
     void (async () => {
       for await (const text of stream.pipeThrough(new TextDecoderStream())) output += text;
     })();
-  await until(
-    "the store",
-    () => output.includes("Ready to serve"),
-    () => output,
-  );
+  await until("the store", () => output.includes("Ready to serve"), { details: () => output });
   const [store] = processes("\0store\0", dir);
   return { npm, shells: processes("sh\0-c", dir), ended: () => until("the store's end", () => !isProcessAlive(store!)) };
 }
@@ -109,11 +97,7 @@ function up(dir: string, data: string, ...flags: string[]) {
   // Like a terminal emulator, make this the controlling terminal.
   const command = ["setsid", "--ctty", "npm", "run", "up", "--", "--control-plane-only", "--port=0", `--data-dir=${dir}/${data}`, ...flags];
   const npm = Bun.spawn(command, { cwd: root, terminal, env: { ...process.env, HOME: join(dir, "home") } });
-  const ready = until(
-    `${data} to be up`,
-    () => output.includes("export KUBECONFIG"),
-    () => output,
-  );
+  const ready = until(`${data} to be up`, () => output.includes("export KUBECONFIG"), { details: () => output });
   return { npm, terminal, ready };
 }
 

@@ -122,7 +122,7 @@ test("a single member grows, with self-signed certificates", async () => {
   expect(list.members.map((m) => m.peerURLs).sort()).toEqual([[a!], [b!]].sort());
   expect(readdirSync(join(dirs[0]!, "elsewhere")).some((name) => name.endsWith(".wal"))).toBe(true);
   expect(readdirSync(dirs[0]!).includes("wal")).toBe(false);
-}, 60_000);
+});
 
 test("an unusable directory is reported with the flag that names it", async () => {
   const dir = tempDir();
@@ -168,4 +168,4 @@ test("a member is ready, and notifies systemd, only once its cluster has a leade
   const b = member("b", ports[3]!);
   await until("both are ready", () => [a, b].every((log) => log.text.includes("Ready to serve client requests")));
   await until("systemd is told", () => socket.next() === "READY=1");
-}, 60_000);
+});

@@ -1,6 +1,6 @@
 // Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in test/e2e/console.test.ts.
 
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,11 +9,10 @@ import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
 import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
+import { untilTrue } from "../testing/until.ts";
 import { CLUSTER_INFO_PATH } from "./protocol.ts";
 import { type ConsoleCommand, startConsoleCommand } from "./testing/command.ts";
 import { type User, userOf } from "./testing/user.ts";
-
-setDefaultTimeout(60_000);
 
 const historyDir = mkdtempSync(join(tmpdir(), "kubun-history-"));
 let s: TestApiServer;
@@ -119,7 +118,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
       },
     });
     const marks = "/apis/example.com/v1/namespaces/default/marks";
-    while ((await s.call("POST", marks, { metadata: { name: "first" }, color: "red" })).code !== 201) await Bun.sleep(5);
+    await untilTrue(async () => (await s.call("POST", marks, { metadata: { name: "first" }, color: "red" })).code === 201);
     await page.evaluate("window.isOld = true; location.reload()");
     await page.until("!window.isOld && document.body.innerText.includes('Nodes\\n1')");
     await press(":");

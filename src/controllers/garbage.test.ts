@@ -207,7 +207,7 @@ describe("a namespace", () => {
     const manager = new ControllerManager({ transport: api, controllers: ["namespace-controller"] });
     running.push(manager);
     await manager.start();
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await api.idle();
     expect(api.writes.filter((w) => w.verb !== "create")).toEqual([]);
   });
 

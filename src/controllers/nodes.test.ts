@@ -105,7 +105,7 @@ describe("the node controller", () => {
     const advanceSeconds = async (duration: number) => {
       for (let s = 0; s < duration; s += 5) {
         clock.advance(5000);
-        await new Promise((resolve) => setTimeout(resolve, 2));
+        await api.idle();
       }
     };
     return { api, clock, advanceSeconds, taintsOf };

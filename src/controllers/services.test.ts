@@ -15,7 +15,7 @@ import {
   services,
 } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 import { ControllerManager } from "./mod.ts";
 
 const running: ControllerManager[] = [];
@@ -51,7 +51,7 @@ test("a Service that never had hints gets no event that they were disabled", asy
   await until("why it has none", async () => (await reported()).length > 0);
   await all.patch("web", "merge", { metadata: { annotations: null, labels: { seen: "yes" } } });
   await until("the next look", async () => (await resource(api, endpointSlices, "default").list()).items[0]?.metadata.labels?.seen);
-  expect(await reported()).toEqual([expect.stringContaining("Insufficient Node information")]);
+  await eventually(async () => expect(await reported()).toEqual([expect.stringContaining("Insufficient Node information")]));
 });
 
 test("EndpointSlices follow Endpoints written by hand while their Service has no selector", async () => {

@@ -15,7 +15,7 @@ import {
   statefulSets,
 } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 import { nodeShouldRunDaemonPod } from "./daemonset/placement.ts";
 import { formatIndexes, parseIndexes } from "./job/indexes.ts";
 import { ControllerManager } from "./mod.ts";
@@ -48,8 +48,6 @@ async function cluster(...controllers: string[]) {
   };
 }
 
-/** Waits for pending events to be processed. */
-const quiet = () => new Promise((resolve) => setTimeout(resolve, 30));
 const template = (image: string): coreV1.PodTemplateSpec => ({
   metadata: { labels: { app: "db" } },
   spec: { containers: [{ name: "c", image }] },
@@ -74,7 +72,7 @@ describe("a StatefulSet", () => {
     const c = await cluster("statefulset-controller");
     await resource(c.api, statefulSets, "default").create(db(2));
     await until("the first pod", async () => (await c.list()).length === 1);
-    await quiet();
+    await c.api.idle();
     expect(await c.names()).toEqual(["db-0"]);
     await c.set("db-0", "Running");
     await until("the second pod", async () => (await c.list()).length === 2);
@@ -141,7 +139,7 @@ describe("a StatefulSet", () => {
     expect(second.metadata.uid).not.toBe(first.metadata.uid);
     c.api.writes.length = 0;
     await until("its status", async () => (await sets.get("db")).status?.updatedReplicas === 1);
-    await quiet();
+    await c.api.idle();
     expect(c.api.writes.filter((w) => w.verb === "delete" || (w.verb === "create" && w.target.resource !== "events"))).toEqual([]);
     expect((await c.list())[0]!.metadata.ownerReferences?.[0]?.uid).toBe(second.metadata.uid!);
   });
@@ -238,7 +236,7 @@ describe("a DaemonSet", () => {
       expect(all.filter((p) => p.status?.phase === "Running").length).toBeGreaterThanOrEqual(2);
       const fresh = all.find((p) => !p.status?.phase);
       if (fresh) {
-        await quiet();
+        await c.api.idle();
         expect((await c.list()).filter((p) => p.status?.phase === "Running").length).toBeGreaterThanOrEqual(2);
         await c.set(fresh.metadata.name!, "Running");
       }
@@ -328,7 +326,7 @@ describe("a Job", () => {
     expect(await c.list()).toEqual([]);
     await resource(c.api, jobs, "default").patch("work", "merge", { spec: { suspend: false } });
     await until("a pod", async () => (await c.list()).length === 1);
-    expect(await condition(c, "Suspended")).toBeUndefined();
+    await eventually(async () => expect(await condition(c, "Suspended")).toBeUndefined());
   });
 
   test("that is finished is deleted after ttlSecondsAfterFinished", async () => {

@@ -1,5 +1,5 @@
 // The DNS server, configured by a Corefile.
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -50,6 +50,8 @@ async function start(corefile: string, overrides: Partial<ConstructorParameters<
   return Number(new URL(server.address).port);
 }
 
+afterEach(() => setSystemTime());
+
 test("a stub domain is forwarded to its own servers, and excepted names are not forwarded", async () => {
   const [corp, rest] = upstreams as [FakeUpstream, FakeUpstream];
   corp.answers.set("git.corp.test A", { answers: [a("git.corp.test", "192.0.2.1")] });
@@ -90,7 +92,7 @@ test("serve_stale returns an expired response at once while refreshing it, for t
   const port = await start(`. {\n forward . 127.0.0.1:${up.port}\n cache {\n success 1000 60 0\n serve_stale 1h immediate\n }\n}`);
   expect(answerData(await sendQuery(port, "old.test", "A"))).toEqual(["192.0.2.1"]);
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.2")] });
-  await Bun.sleep(1100);
+  setSystemTime(Date.now() + 1000);
   const stale = await sendQuery(port, "old.test", "A");
   expect([answerData(stale), stale.answers![0]]).toMatchObject([["192.0.2.1"], { ttl: 0 }]);
   await until("the new answer", async () => answerData(await sendQuery(port, "old.test", "A"))[0] === "192.0.2.2");

@@ -1,9 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import packet from "dns-packet";
 import fc from "fast-check";
 import { endpointSlices, namespaces, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
+import { eventually } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
 import { answerData, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
 
@@ -18,12 +19,7 @@ const soa = (minimum: number) => ({
   data: { mname: "ns.test", rname: "root.test", serial: 1, refresh: 1, retry: 1, expire: 1, minimum },
 });
 
-/** Retries a query until the answer matches, and fails after 20 s. */
-async function eventually(query: () => Promise<unknown>, expected: unknown): Promise<void> {
-  const end = performance.now() + 20_000;
-  while (!Bun.deepEquals(await query(), expected) && performance.now() < end) await Bun.sleep(5);
-  expect(await query()).toEqual(expected);
-}
+afterEach(() => setSystemTime());
 
 describe("DnsServer", () => {
   let api: MemoryApi;
@@ -79,7 +75,7 @@ describe("DnsServer", () => {
       for (let i = 0; i < 8; i++) {
         const socket = await Bun.udpSocket({ connect: { hostname: "127.0.0.1", port }, socket: { data() {}, error() {} } });
         socket.send(packet.encode({ type: "query", id: i, questions: [{ type: "A", name: `gone${i}.test` }] }));
-        await eventually(async () => upstream.queries.includes(`udp gone${i}.test A`), true);
+        await eventually(async () => expect(upstream.queries.includes(`udp gone${i}.test A`)).toEqual(true));
         socket.close();
       }
       // This response comes after those to the earlier queries, which are sent when the upstream times out.
@@ -178,9 +174,9 @@ describe("DnsServer", () => {
   test("follows the creation and deletion of Services and endpoints", async () => {
     expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
     await api.create({ ...services, ...inDefault }, service("new", { clusterIP: "10.96.0.99", ports: [http] }));
-    await eventually(async () => answerData(await sendQuery(port, "new.default.svc.cluster.local", "A")), ["10.96.0.99"]);
+    await eventually(async () => expect(answerData(await sendQuery(port, "new.default.svc.cluster.local", "A"))).toEqual(["10.96.0.99"]));
     await api.delete({ ...services, ...inDefault, name: "new" });
-    await eventually(async () => (await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode, "NXDOMAIN");
+    await eventually(async () => expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toEqual("NXDOMAIN"));
     expect((await sendQuery(port, "99.0.96.10.in-addr.arpa", "PTR")).rcode).toBe("NXDOMAIN");
   });
 
@@ -206,10 +202,15 @@ describe("DnsServer", () => {
     for (let i = 0; i < 3; i++) expect((await sendQuery(port, "none.test", "A")).rcode).toBe("NXDOMAIN");
     expect(queryCount("none.test")).toBe(1);
     upstream.answers.set("soon.test A", { rcode: "NXDOMAIN", authorities: [soa(1)] });
-    const startedAt = performance.now();
-    await eventually(async () => [(await sendQuery(port, "soon.test", "A")).rcode, queryCount("soon.test")], ["NXDOMAIN", 2]);
-    // The server uses another clock, so allow a small difference.
-    expect(performance.now() - startedAt).toBeGreaterThan(990);
+    const start = Date.now();
+    const queryCountAfter = async (milliseconds: number): Promise<number> => {
+      setSystemTime(start + milliseconds);
+      expect((await sendQuery(port, "soon.test", "A")).rcode).toBe("NXDOMAIN");
+      return queryCount("soon.test");
+    };
+    expect(await queryCountAfter(0)).toBe(1);
+    expect(await queryCountAfter(999)).toBe(1);
+    expect(await queryCountAfter(1000)).toBe(2);
   });
 
   test("retries over TCP after a truncated response", async () => {
@@ -230,22 +231,19 @@ describe("DnsServer", () => {
     expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
     upstream.silent = true;
     try {
-      const expiresAt = Date.now() + 1001;
-      while (Date.now() < expiresAt) await Bun.sleep(20);
+      setSystemTime(Date.now() + 1000);
       const stale = await sendQuery(port, "kept.test", "A");
       expect(answerData(stale)).toEqual(["192.0.2.9"]);
       expect((stale.answers![0] as { ttl: number }).ttl).toBe(30);
       expect((await sendQuery(port, "never.test", "A")).rcode).toBe("SERVFAIL");
-      // The upstream is known to be down now, so a stale response comes without the wait of 1600 ms.
-      const startedAt = performance.now();
-      expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
-      expect(performance.now() - startedAt).toBeLessThan(1500);
     } finally {
       upstream.silent = false;
     }
     upstream.answers.set("kept.test A", { answers: [a("kept.test", "192.0.2.10", 1)] });
-    await eventually(async () => answerData(await sendQuery(port, "kept.test", "A")), ["192.0.2.10"]);
-  }, 30_000);
+    // The upstream is still thought to be down, so this query does not wait for its answer.
+    expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
+    await eventually(async () => expect(answerData(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.10"]));
+  });
 
   test("refuses what it does not serve and survives any bytes", async () => {
     await fc.assert(

@@ -4,6 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { freePort } from "../testing/ports.ts";
+import { DEADLINE } from "../testing/until.ts";
 import { withLengthPrefix } from "./frames.ts";
 
 export function service(name: string, spec: Partial<coreV1.ServiceSpec>, namespace = "default"): coreV1.Service {
@@ -119,6 +120,8 @@ export class FakeUpstream {
 
 /** Relays queries to another loopback port. */
 export class Relay {
+  /** The number of queries so far. */
+  relayed = 0;
   #udp!: Bun.udp.Socket<"buffer">;
 
   private constructor(public to: number) {}
@@ -141,6 +144,7 @@ export class Relay {
   }
 
   async #forward(message: Buffer, answer: (message: Buffer) => void): Promise<void> {
+    this.relayed++;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, 3000);
     const upstreamSocket = await Bun.udpSocket({
@@ -174,7 +178,7 @@ export async function sendQuery(
   options: { edns?: number; raw?: Uint8Array } = {},
 ): Promise<DecodedResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<DecodedResponse>();
-  const timer = setTimeout(() => reject(new Error(`no answer for ${name} ${type}`)), 20_000);
+  const timer = setTimeout(() => reject(new Error(`no answer for ${name} ${type}`)), DEADLINE);
   const socket = await Bun.udpSocket({
     connect: { hostname: "127.0.0.1", port },
     socket: {

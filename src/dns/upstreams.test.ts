@@ -1,11 +1,11 @@
 // The DNS server with upstream servers that fail, recover and change.
-import { describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { freePort } from "../testing/ports.ts";
-import { untilTrue } from "../testing/until.ts";
+import { DEADLINE, until, untilTrue } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { parseResolvConf } from "./resolv-conf.ts";
@@ -13,13 +13,17 @@ import { answerData, FakeUpstream, Relay, sendQuery } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
+afterEach(() => setSystemTime());
+
 describe("upstream servers", () => {
+  /** Only for the tests in which an upstream server has to time out. */
+  const upstreamTimeout = 800;
   const serve = async (options: Partial<ConstructorParameters<typeof DnsServer>[0]>) => {
     const server = new DnsServer({
       transport: new MemoryApi(),
       domain: "cluster.local",
       listen: [{ host: "127.0.0.1", port: 0 }],
-      upstreamTimeout: 800,
+      upstreamTimeout: DEADLINE,
       ...options,
     });
     await server.start();
@@ -32,7 +36,10 @@ describe("upstream servers", () => {
       silent.silent = true;
       failing.answers.set("x.test A", { rcode: "SERVFAIL" });
       good.answers.set("x.test A", { answers: [a("x.test", "192.0.2.1")] });
-      await using s = await serve({ upstreams: [silent, failing, good].map((u) => ({ host: "127.0.0.1", port: u.port })) });
+      await using s = await serve({
+        upstreams: [silent, failing, good].map((u) => ({ host: "127.0.0.1", port: u.port })),
+        upstreamTimeout,
+      });
       expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
     } finally {
       for (const u of [silent, failing, good]) u.stop();
@@ -41,11 +48,9 @@ describe("upstream servers", () => {
 
   test("that forward to this server are detected and skipped", async () => {
     const port = freePort();
-    await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }] });
-    const startedAt = performance.now();
+    await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }], upstreamTimeout });
     expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     expect((await sendQuery(s.port, "y.test", "A")).rcode).toBe("SERVFAIL");
-    expect(performance.now() - startedAt).toBeLessThan(10_000);
   });
 
   test("come from resolv.conf; without any, other names fail at once", async () => {
@@ -107,31 +112,42 @@ describe("upstream servers", () => {
     using first = await resolver("192.0.2.1");
     using second = await resolver("192.0.2.2");
     first.silent = true;
-    await using s = await serve({ upstreams: [first, second].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
-    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
-    await untilTrue(async () => {
-      const startedAt = performance.now();
-      expect(answerData(await sendQuery(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
-      expect(performance.now() - startedAt).toBeLessThan(700);
-      // Continue past the first backoff.
-      return second.queries.length > 30;
+    await using s = await serve({
+      upstreams: [first, second].map(({ port }) => ({ host: "127.0.0.1", port })),
+      cacheTtl: 0,
+      upstreamTimeout,
     });
+    expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
+    // Continue past the first backoff.
+    const start = Date.now();
+    for (const milliseconds of [0, 500, 1000]) {
+      setSystemTime(start + milliseconds);
+      expect(answerData(await sendQuery(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
+    }
+    expect(first.queries).not.toContain("udp y.test A");
     first.silent = false;
-    await untilTrue(async () => answerData(await sendQuery(s.port, "x.test", "A"))[0] === "192.0.2.1");
+    await until("a health check to find it recovered", async () => {
+      setSystemTime(Date.now() + 1000);
+      return answerData(await sendQuery(s.port, "x.test", "A"))[0] === "192.0.2.1";
+    });
   });
 
   test("that later start to forward to this server are detected and skipped", async () => {
     using good = await resolver("192.0.2.1");
     using other = await resolver("192.0.2.2");
     using between = await Relay.start(other.port);
-    await using s = await serve({ upstreams: [between, good].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
+    await using s = await serve({
+      upstreams: [between, good].map(({ port }) => ({ host: "127.0.0.1", port })),
+      cacheTtl: 0,
+      upstreamTimeout,
+    });
     expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
     between.to = s.port;
     expect(answerData(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
-    await untilTrue(async () => {
-      const startedAt = performance.now();
+    await until("a query to skip the relay", async () => {
+      const before = between.relayed;
       await sendQuery(s.port, "y.test", "A");
-      return performance.now() - startedAt < 200;
+      return between.relayed === before;
     });
     expect(good.queries.length).toBeGreaterThan(1);
   });

@@ -67,5 +67,5 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
               "ip route flush proto 107; ip -6 route flush proto 107; ip link delete flannel.1; ip link delete flannel-v6.1; true",
             );
         }
-      }, 30_000);
+      });
 });

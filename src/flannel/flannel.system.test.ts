@@ -99,7 +99,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
       await until(`this is mended: ${fault}`, async () => deepEqual(await tables(), before));
       expect(await Promise.all([a.canPing(b), a.canPing(b, 6)])).toEqual([true, true]);
     }
-  }, 30_000);
+  });
 
   test("a host whose address changes, or whose interface is recreated, keeps its subnet and is reached at the new address", async () => {
     const store = await configured(vxlan);
@@ -120,7 +120,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await until("it is away", async () => !(await a.canPing(b)));
     await network.plug(b);
     await until("it is back", async () => (await a.canPing(b)) && (await b.canPing(a, 6)));
-  }, 30_000);
+  });
 
   test("an expired lease removes its routes, but an etcd outage removes none", async () => {
     const store = await configured(vxlan);
@@ -138,7 +138,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await a.run("ip", "route", "delete", "10.244.3.0/24");
     await until("what the store said last is done", () => a.canPing(c));
     expect(running.get(a)!.notReady()).toBeUndefined();
-  }, 30_000);
+  });
 
   test("the host's firewall is opened where it blocks pods, and left alone with EnableNFTables", async () => {
     const [host] = hosts as [TestHost];

@@ -14,6 +14,7 @@ import type { Component } from "../platform/component.ts";
 import { Proxy as KubeProxy } from "../proxy/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { hosts, lacks } from "../testing/needs.ts";
+import { until } from "../testing/until.ts";
 import { Flannel } from "./flannel.ts";
 import { NodeSubnetManager } from "./subnets/mod.ts";
 import { type TestHost, TestNetwork } from "./testing.ts";
@@ -74,7 +75,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
           commandPrefix: host.prefix,
         }),
       );
-  }, 30_000);
+  });
   afterAll(async () => {
     for (const component of cluster.reverse()) await component.stop();
     for (const server of servers) server.kill("SIGKILL");
@@ -112,13 +113,13 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
             // Hairpin traffic is masqueraded to the host's address.
             const expected = network.hosts.map(({ n }) => `pod-${n} ${n === host.n ? gateway : own}`);
             const seen = new Set<string>();
-            const end = performance.now() + 20_000;
-            while (seen.size < expected.length && performance.now() < end) {
+            await until("an answer from every pod", async () => {
               const answer = await host
                 .runInPod("curl", "-sS", "--max-time", "2", `http://${isV6 ? `[${ip}]` : ip}`)
                 .catch(() => undefined);
               if (answer) seen.add(answer);
-            }
+              return seen.size >= expected.length;
+            });
             expect([...seen].sort()).toEqual(expected);
           }
       } finally {
@@ -130,5 +131,5 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
             "ip route flush proto 107; ip -6 route flush proto 107; ip link delete flannel.1; ip link delete flannel-v6.1; true",
           );
       }
-    }, 60_000);
+    });
 });

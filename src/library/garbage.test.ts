@@ -25,6 +25,6 @@ test("dependents of a new CRD's object are collected before the garbage collecto
 
   const owned = () => cluster.in("v1/ConfigMap", "default").list({ fieldSelector: "metadata.name=owned" });
   // The garbage collector's discovery period is 30 s.
-  await until("the collection", async () => (await owned()).items.length === 0, 25_000);
+  await until("the collection", async () => (await owned()).items.length === 0);
   expect((await owned()).items).toEqual([]);
 });

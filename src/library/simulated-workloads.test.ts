@@ -5,7 +5,7 @@ import type * as metrics from "../api/gen/metrics/v1beta1.ts";
 import { isReady } from "../api/rules/conditions.ts";
 import { installKwokCrds } from "../simulation/crd.ts";
 import { lacks } from "../testing/needs.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 import { Cluster } from "./mod.ts";
 
 const start = (nodes = 3): Promise<Cluster> => Cluster.start({ nodes, simulated: true });
@@ -146,11 +146,12 @@ test("usage comes from a ResourceUsage, else from a ClusterResourceUsage, else f
   const expression = '"a" in pod.metadata.labels || pod.SinceSecond() < 0.0 ? 0.0 : Quantity("1Mi") * 3';
   await define("ClusterResourceUsage", [{ usage: { cpu: { value: "2" }, memory: { expression } } }]);
   await define("ResourceUsage", [{ containers: ["proxy"], usage: { cpu: { value: "50m" }, memory: { value: "1Mi" } } }]);
-  await until("both are cached", async () => (await used())[1]?.cpu === "50m");
-  expect(await used()).toEqual([
-    { cpu: "2", memory: "3Mi" },
-    { cpu: "50m", memory: "1Mi" },
-  ]);
+  await eventually(async () =>
+    expect(await used()).toEqual([
+      { cpu: "2", memory: "3Mi" },
+      { cpu: "50m", memory: "1Mi" },
+    ]),
+  );
   const node = await api.get<metrics.NodeMetrics>({ ...group, resource: "nodes", name: "simulated-0" });
   expect(node.usage).toEqual({ cpu: "2050m", memory: "4Mi" });
 });

@@ -28,7 +28,7 @@ test("a process is alive until its last thread exits, and then gone even if it i
   }
   await child.exited;
   expect(identifyProcess(child.pid)).toBeUndefined();
-}, 60_000);
+});
 
 test("an abort kills the program, and rejects with the reason", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-process-"));

@@ -9,7 +9,6 @@ import crdYaml from "./samples/crd.yaml" with { type: "text" };
 
 const BASE_PATH = "/tools/kubun/";
 const CTRL = 2;
-const TIMEOUT = 90_000;
 /** The sample application's pods on three nodes. */
 const SAMPLE_PODS = 12;
 setDefaultTimeout(240_000);
@@ -20,11 +19,11 @@ const podTexts = (pattern: RegExp, node?: string): string =>
     .map((link) => link.textContent).filter((text) => ${pattern}.test(text))`;
 
 const waitForPods = (page: BrowserPage, count: number, pattern: RegExp, node?: string): Promise<void> =>
-  page.until(`${podTexts(pattern, node)}.length === ${count}`, TIMEOUT);
+  page.until(`${podTexts(pattern, node)}.length === ${count}`);
 
 async function reload(page: BrowserPage): Promise<void> {
   await page.evaluate("window.isOld = true; location.reload()");
-  await page.until("!window.isOld && document.querySelector('.node-card')", TIMEOUT);
+  await page.until("!window.isOld && document.querySelector('.node-card')");
 }
 
 async function saveScreenshots(page: BrowserPage, name: string): Promise<void> {
@@ -79,13 +78,13 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click("Create");
   };
   const minutesAhead = async (): Promise<number> => {
-    await page.until("document.querySelector('.cluster-controls > button:enabled')", TIMEOUT);
+    await page.until("document.querySelector('.cluster-controls > button:enabled')");
     return page.evaluate("(Date.parse(document.querySelector('header time').dateTime) - Date.now()) / 60_000");
   };
 
   test("starts the sample application, and requests only its own files", async () => {
     await waitForPods(page, SAMPLE_PODS, /Running/);
-    await page.waitForText("Works offline", TIMEOUT);
+    await page.waitForText("Works offline");
     expect(new Set(requestedPaths)).toEqual(new Set(files.keys()));
     await saveScreenshots(page, "start");
   });
@@ -110,7 +109,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click("Stop simulated-0");
     await page.waitForText("Stopped.");
     await user.click("+1 min");
-    await page.waitForText("Its pods tolerate that for another", TIMEOUT);
+    await page.waitForText("Its pods tolerate that for another");
     await user.click("Skip 7 minutes");
     await waitForPods(page, 1, /hello.*Terminating/, "simulated-0");
     await waitForPods(page, 12, /(hello|web|checkout).*Running/);
@@ -186,13 +185,13 @@ webhooks:
     await second.waitForText("running in another tab");
     await saveScreenshots(second, "second-tab");
     await page.send("Page.bringToFront");
-    await user.clickAndConfirm("Reset", TIMEOUT);
+    await user.clickAndConfirm("Reset");
     await waitForPods(page, SAMPLE_PODS, /./);
     await waitForPods(page, SAMPLE_PODS, /Running/);
     expect(await minutesAhead()).toBeLessThan(1);
     const pods = await page.evaluate<string[]>(podTexts(/./));
     await page.send("Page.navigate", { url: `${url}?temporary` });
-    await page.waitForText("Not saved", TIMEOUT);
+    await page.waitForText("Not saved");
     await second.send("Page.bringToFront");
     await waitForPods(second, SAMPLE_PODS, /Running/);
     expect(await second.evaluate<string[]>(podTexts(/./))).toEqual(pods);
@@ -205,7 +204,7 @@ webhooks:
     await reload(page);
     await page.waitForText("New build");
     await page.evaluate("navigator.serviceWorker.ready.then((ready) => { window.registration = ready })");
-    await page.until("registration.waiting", TIMEOUT);
+    await page.until("registration.waiting");
     await host.stop(true);
     await reload(page);
     await page.waitForText("New build");

@@ -4,6 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
+import { eventually } from "../testing/until.ts";
 import { cleanup, Proxy as KubeProxy } from "./mod.ts";
 import { service, slice, TestNode } from "./testing.ts";
 
@@ -43,13 +44,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     await api.create({ ...services, ...inDefault }, service(name, { ports: [http, echo], ...spec }));
   };
   /** Retries until the response matches, because the proxy syncs asynchronously. */
-  const until = async (answer: string, request: () => Promise<string>) => {
-    const end = performance.now() + 10_000;
-    for (;;) {
-      const got = await request().catch((e: Error) => e.message);
-      if (got.includes(answer)) return;
-      if (performance.now() > end) expect(got).toContain(answer);
-    }
+  const untilAnswer = async (answer: string, request: () => Promise<string>) => {
+    await eventually(async () => expect(await request().catch((e: Error) => e.message)).toContain(answer));
   };
 
   beforeAll(async () => {
@@ -67,7 +63,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
       nftablesMinSyncPeriod: 20,
     });
     await proxy.start();
-  }, 60_000);
+  });
   afterAll(async () => {
     await proxy?.stop();
     await node?.[Symbol.asyncDispose]();
@@ -75,19 +71,19 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
 
   test("each address of a Service leads to its pods' addresses of the same family, over TCP and UDP", async () => {
     await put("web", { clusterIP: "fd96::10", clusterIPs: ["fd96::10", "10.96.0.10"], ipFamilies: ["IPv6", "IPv4"] }, 0);
-    await until(`pod0 ${node.podIPv6(2)}`, () => node.get(2, "[fd96::10]"));
-    await until(`pod0 ${node.podIP(2)}`, () => node.get(2, "10.96.0.10"));
+    await untilAnswer(`pod0 ${node.podIPv6(2)}`, () => node.get(2, "[fd96::10]"));
+    await untilAnswer(`pod0 ${node.podIP(2)}`, () => node.get(2, "10.96.0.10"));
     expect(await node.queryUdp(2, "fd96::10", 53)).toBe(`pod0 ${node.podIPv6(2)}`);
     expect(await node.queryUdp(2, "10.96.0.10", 53)).toBe(`pod0 ${node.podIP(2)}`);
     // A pod that reaches itself, the node, and a client from elsewhere.
     expect(await node.get(0, "[fd96::10]")).toBe("pod0 fd99::1");
     expect(await node.get("node", "[fd96::10]")).toStartWith("pod0");
     expect(await node.get("outside", "[fd96::10]")).toBe("pod0 fd99::1");
-  }, 30_000);
+  });
 
   test("a Service of one family has no address of the other", async () => {
     await put("six", { clusterIP: "fd96::11", type: "NodePort", ports: [{ ...http, nodePort: 30_011 }] }, 1);
-    await until("pod1", () => node.get("outside", `[${node.ipv6}]:30011`));
+    await untilAnswer("pod1", () => node.get("outside", `[${node.ipv6}]:30011`));
     expect(await node.get("outside", `${node.ip}:30011`).catch((e: Error) => e.message)).toMatch(
       /refused|Could ?n.t connect|Failed to connect/,
     );
@@ -99,12 +95,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
       { ...echo, nodePort: 30_012 },
     ];
     await put("np", { clusterIP: "10.96.0.12", clusterIPs: ["10.96.0.12", "fd96::12"], type: "NodePort", ports: np }, 1);
-    await until("pod1", () => node.get("outside", `[${node.ipv6}]:30012`));
+    await untilAnswer("pod1", () => node.get("outside", `[${node.ipv6}]:30012`));
     for (const address of [node.ip, "127.0.0.1", `[${node.ipv6}]`, "[fd99::1]"])
       expect(await node.get("node", `${address}:30012`)).toStartWith("pod1");
     expect(await node.queryUdp("outside", node.ipv6, 30_012)).toStartWith("pod1");
     expect(await node.get("node", "[::1]:30012").catch((e: Error) => e.message)).toMatch(/refused|Could ?n.t connect|Failed to connect/);
-  }, 30_000);
+  });
 
   test("session affinity keeps an IPv6 client on its endpoint when endpoints are added", async () => {
     await put("sticky", { clusterIP: "fd96::13", sessionAffinity: "ClientIP" }, 0);
@@ -117,23 +113,23 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
         ),
       );
     const rules = () => node.in("node", "nft", "list", "table", "ip6", tableName);
-    await until("pod0", () => node.get(2, "[fd96::13]"));
+    await untilAnswer("pod0", () => node.get(2, "[fd96::13]"));
     for (const [pod, other] of [
       [0, 1],
       [1, 0],
     ] as const) {
       await move(pod);
-      await until(`pod${pod}`, () => node.get(2, "[fd96::13]"));
+      await untilAnswer(`pod${pod}`, () => node.get(2, "[fd96::13]"));
       await move(pod, other);
-      await until(`default/sticky/tcp/http__fd99..${other + 2}/8080`, rules);
+      await untilAnswer(`default/sticky/tcp/http__fd99..${other + 2}/8080`, rules);
       expect(await node.get(2, "[fd96::13]")).toStartWith(`pod${pod}`);
     }
-  }, 30_000);
+  });
 
   test("Services without endpoints, and unallocated cluster IPs, are rejected at once", async () => {
     await put("empty", { clusterIP: "fd96::14" });
     for (const ip of ["fd96::14", "fd96::99"])
-      await until("connect", () =>
+      await untilAnswer("connect", () =>
         node.get(2, `[${ip}]`).then(
           () => "",
           (e: Error) => e.message.replace(/refused/i, "connect"),
@@ -143,11 +139,11 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
 
   test("a UDP client of IPv6 that keeps its port follows the Service to another pod", async () => {
     await put("dns", { clusterIP: "fd96::15" }, 0);
-    await until("pod0", () => node.get(2, "[fd96::15]"));
+    await untilAnswer("pod0", () => node.get(2, "[fd96::15]"));
     expect(await node.queryUdp(2, "fd96::15", 53, { from: 5555 })).toStartWith("pod0");
     await api.update({ ...endpointSlices, ...inDefault, name: "dns-ipv6" }, sliceOf("dns", [node.podIPv6(1)]));
-    await until("pod1", () => node.queryUdp(2, "fd96::15", 53, { from: 5555 }));
-  }, 30_000);
+    await untilAnswer("pod1", () => node.queryUdp(2, "fd96::15", 53, { from: 5555 }));
+  });
 
   test("pods reach the rest of the world with their node's address", async () => {
     const code = `Bun.serve({ port: 7000, hostname: "::", fetch: (r, s) => new Response(s.requestIP(r).address) }); console.log("up")`;

@@ -4,6 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { endpointSlices, nodes, serviceCidrs, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
+import { eventually, untilTrue } from "../testing/until.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
 import { service, sh, slice, TestNode } from "./testing.ts";
 
@@ -27,13 +28,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     status: { loadBalancer: { ingress: [{ ip, ipMode: "VIP" }] } },
   });
   /** Retries until the response or the error matches. */
-  const until = async (answer: RegExp, from: number | "node" | "outside", address: string) => {
-    const end = performance.now() + 15_000;
-    for (;;) {
-      const got = await node.get(from, address, 1).catch((e: Error) => e.message);
-      if (answer.test(got)) return;
-      if (performance.now() > end) expect(got).toMatch(answer);
-    }
+  const untilAnswer = async (answer: RegExp, from: number | "node" | "outside", address: string) => {
+    await eventually(async () => expect(await node.get(from, address, 1).catch((e: Error) => e.message)).toMatch(answer));
   };
 
   beforeAll(async () => {
@@ -53,7 +49,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     await proxy.start();
     // External clients need a route to the Service CIDR.
     await sh("ip", "-n", node.netns("outside"), "route", "add", "10.96.0.0/16", "via", node.ip);
-  }, 60_000);
+  });
   afterAll(async () => {
     await proxy?.stop();
     await node?.[Symbol.asyncDispose]();
@@ -63,31 +59,33 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     await api.create({ ...endpointSlices, ...inDefault }, sliceOf("lb", 0));
     const closed = balancer("lb", "10.96.255.1", { clusterIP: "10.96.0.1", loadBalancerSourceRanges: ["203.0.113.0/24"] });
     await api.create({ ...services, ...inDefault }, closed);
-    await until(/^pod0/, 2, "10.96.0.1");
-    for (const from of ["outside", "node", 2] as const) await until(/timed out/, from, "10.96.255.1");
+    await untilAnswer(/^pod0/, 2, "10.96.0.1");
+    for (const from of ["outside", "node", 2] as const) await untilAnswer(/timed out/, from, "10.96.255.1");
     const open = balancer("lb", "10.96.255.1", { clusterIP: "10.96.0.1", loadBalancerSourceRanges: ["10.98.0.0/24"] });
     await api.update({ ...services, ...inDefault, name: "lb" }, open);
-    await until(/^pod0/, "outside", "10.96.255.1");
-    await until(/timed out/, 2, "10.96.255.1");
+    await untilAnswer(/^pod0/, "outside", "10.96.255.1");
+    await untilAnswer(/timed out/, 2, "10.96.255.1");
     // The source ranges do not apply to the cluster IP.
-    await until(/^pod0/, 2, "10.96.0.1");
-  }, 60_000);
+    await untilAnswer(/^pod0/, 2, "10.96.0.1");
+  });
 
   test("rejects other ports of a load balancer IP within the Service CIDR", async () => {
-    for (const from of ["outside", "node", 2] as const) await until(/refused|Could ?n.t connect|Failed to connect/, from, "10.96.255.1:81");
-  }, 30_000);
+    for (const from of ["outside", "node", 2] as const)
+      await untilAnswer(/refused|Could ?n.t connect|Failed to connect/, from, "10.96.255.1:81");
+  });
 
   test("rejects unallocated addresses of a ServiceCIDR that was added later", async () => {
     const [more, unreachable] = ["10.210.0.0/24", /No route to host|unreachable|Could ?n.t connect|Failed to connect/];
     await sh("ip", "-n", node.netns("outside"), "link", "set", "lo", "up");
-    await until(/timed out|No route|Failed|Could/, 2, "10.210.0.9");
+    await untilAnswer(/timed out|No route|Failed|Could/, 2, "10.210.0.9");
     await api.create(serviceCidrs, { metadata: { name: "more" }, spec: { cidrs: [more] } });
-    await until(unreachable, 2, "10.210.0.9");
+    await untilAnswer(unreachable, 2, "10.210.0.9");
     expect(await node.in("node", "nft", "list", "set", "ip", "kubun-balancer-test", "service-networks")).toContain(more);
     await api.delete({ ...serviceCidrs, name: "more" });
-    while ((await node.in("node", "nft", "list", "set", "ip", "kubun-balancer-test", "service-networks")).includes(more))
-      await Bun.sleep(10);
-  }, 30_000);
+    await untilTrue(
+      async () => !(await node.in("node", "nft", "list", "set", "ip", "kubun-balancer-test", "service-networks")).includes(more),
+    );
+  });
 
   test("sends clients to endpoints that are meant for its zone, also when its node moves to another", async () => {
     const hinted = sliceOf("near", 0, 1);
@@ -97,12 +95,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     await api.create({ ...endpointSlices, ...inDefault }, hinted);
     await api.create({ ...services, ...inDefault }, service("near", { clusterIP: "10.96.0.2", ports: [http] }));
     const respondingPods = () => Promise.all(Array.from({ length: 8 }, () => node.get(2, "10.96.0.2").then((t) => t.split(" ")[0])));
-    await until(/^pod0/, 2, "10.96.0.2");
+    await untilAnswer(/^pod0/, 2, "10.96.0.2");
     expect(new Set(await respondingPods())).toEqual(new Set(["pod0"]));
     await api.update({ ...nodes, name: "n1" }, zoned("b"));
-    await until(/^pod1/, 2, "10.96.0.2");
+    await untilAnswer(/^pod1/, 2, "10.96.0.2");
     expect(new Set(await respondingPods())).toEqual(new Set(["pod1"]));
-  }, 30_000);
+  });
 
   test("sends an SCTP association to an endpoint", async () => {
     const hinted = slice("sctp", [{ ip: node.podIP(0) }], [{ port: 9899, protocol: "SCTP" }]);
@@ -122,5 +120,5 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
       // Delete conntrack entries from before the rules existed.
       await node.in("node", "conntrack", "-D", "-p", "sctp").catch(() => "");
     }
-  }, 30_000);
+  });
 });

@@ -72,7 +72,7 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))("Consistent has
       await proxies.at(-1)!.start();
     }
     await hosts[1]!.in("node", "ip", "addr", "add", `${hostIPs[1]}/24`, "dev", "up0");
-  }, 60_000);
+  });
   afterAll(async () => {
     await Promise.all(proxies.map((proxy) => proxy.stop()));
     await Promise.all(hosts.map((host) => host[Symbol.asyncDispose]()));

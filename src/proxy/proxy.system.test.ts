@@ -3,6 +3,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
+import { eventually, until, untilTrue } from "../testing/until.ts";
 import { cleanup, Proxy as KubeProxy } from "./mod.ts";
 import { type Backend, service, sh, slice, TestNode } from "./testing.ts";
 
@@ -37,16 +38,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
    */
   const settled = async () => {
     const syncs = () => Number(/^kubeproxy_sync_proxy_rules_duration_seconds_count (\S+)$/m.exec(proxy.metrics.text())?.[1] ?? 0);
-    const end = performance.now() + 30_000;
-    while (!api.drained) await Bun.sleep(1);
+    await untilTrue(() => api.drained);
     for (let i = 0; i < 3; i++) {
       const before = syncs();
       const annotations = { touches: String(touches++) };
       await api.update({ ...services, ...inDefault, name: "sentinel" }, { ...sentinel, metadata: { ...sentinel.metadata, annotations } });
-      while (syncs() === before) {
-        if (performance.now() > end) throw new Error(`the proxy does not settle: ${proxy.notReady()}`);
-        await Bun.sleep(1);
-      }
+      await until("the proxy to sync", () => syncs() !== before, { details: () => proxy.notReady() });
     }
   };
   const pod = (i: number, overrides: Partial<Backend> = {}): Backend => ({ ip: node.podIP(i), ...overrides });
@@ -78,7 +75,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
       nftablesMinSyncPeriod: 20,
     });
     await proxy.start();
-  }, 60_000);
+  });
   afterAll(async () => {
     await proxy?.stop();
     await node?.[Symbol.asyncDispose]();
@@ -90,7 +87,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     expect(await spread(all, () => node.get(3, "10.96.0.10"))).toEqual(all);
     expect(await spread(all, () => node.get("node", "10.96.0.10"))).toEqual(all);
     expect(await spread(all, () => node.queryUdp(3, "10.96.0.10", 53))).toEqual(all);
-  }, 60_000);
+  });
 
   test("keeps a pod's address towards another pod, and masquerades a pod that reaches itself and clients from elsewhere", async () => {
     await put(service("one", { clusterIP: "10.96.0.11", ports: [http] }), [pod(0)]);
@@ -245,9 +242,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
 
   test("is in the kernel soon after an EndpointSlice changed, without another event", async () => {
     await move("one", [pod(0)]);
-    const deadline = performance.now() + 30_000;
     await api.update({ ...endpointSlices, ...inDefault, name: "one-1" }, slice("one", [pod(1)], ports));
-    while (!(await ruleset()).includes("10.96.0.11 . tcp . 80 . 0 : 10.99.0.3 . 8080")) expect(performance.now()).toBeLessThan(deadline);
+    await eventually(async () => expect(await ruleset()).toContain("10.96.0.11 . tcp . 80 . 0 : 10.99.0.3 . 8080"));
   });
 
   test("cleanup removes the table, and does nothing the second time", async () => {

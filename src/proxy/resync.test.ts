@@ -7,6 +7,7 @@ import { InformerFactory } from "../client/informer.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
+import { until } from "../testing/until.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
 import { service, slice } from "./testing.ts";
 
@@ -66,13 +67,6 @@ const log = () => readFileSync(join(dir, "log"), "utf8").trim().split("\n");
 const metric = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(proxy.metrics.text())?.[1] ?? 0);
 const syncs = () => metric("kubeproxy_sync_proxy_rules_duration_seconds_count");
 const repairs = () => metric("kubun_proxy_drift_repairs_total");
-async function until(what: string, condition: () => boolean): Promise<void> {
-  const deadline = Date.now() + 60_000;
-  while (!condition()) {
-    if (Date.now() > deadline) throw new Error(`not in time: ${what}`);
-    await Bun.sleep(2);
-  }
-}
 
 /** Creates a Service, and waits until the proxy has scheduled its sync. */
 async function make(name: string, clusterIP: string): Promise<void> {

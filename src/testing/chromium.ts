@@ -2,16 +2,17 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "./until.ts";
 
 export interface BrowserPage extends AsyncDisposable {
   /** Sends a command of the protocol, such as "Page.captureScreenshot". */
   send(method: string, params?: object): Promise<Record<string, unknown>>;
   /** Evaluates an expression in the page and awaits its value. Exceptions are rethrown. */
   evaluate<T>(expression: string): Promise<T>;
-  /** Waits until an expression is true in the page; throws with the page's text after `ms`. */
-  until(expression: string, ms?: number): Promise<void>;
+  /** Waits until an expression is true in the page. A timeout reports the page's text. */
+  until(expression: string): Promise<void>;
   /** Waits until the page shows a text. */
-  waitForText(text: string, ms?: number): Promise<void>;
+  waitForText(text: string): Promise<void>;
   /** Types into the focused element. */
   type(text: string): Promise<void>;
   /** Presses a key, such as "Enter" or "x". In `modifiers`, 2 is Ctrl. */
@@ -24,17 +25,6 @@ export interface BrowserPage extends AsyncDisposable {
 export interface Certificate {
   cert: string;
   key: string;
-}
-
-/** Milliseconds. */
-const POLL_INTERVAL = 20;
-
-async function waitFor<T>(condition: () => T | undefined | Promise<T | undefined>, ms: number, failure: () => unknown): Promise<T> {
-  for (const deadline = Date.now() + ms; ; await Bun.sleep(POLL_INTERVAL)) {
-    const found = await condition();
-    if (found) return found;
-    if (Date.now() > deadline) throw new Error(`waited for ${ms} ms: ${await failure()}`);
-  }
 }
 
 /** The codes of non-character keys. */
@@ -88,18 +78,14 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
   try {
     const file = join(dir, "DevToolsActivePort");
     const port = () => (existsSync(file) ? readFileSync(file, "utf8").split("\n")[0] : undefined);
-    const debugPort = await waitFor(port, 30_000, () => "Chromium has not started");
-    const address = await waitFor(
-      async () => {
-        const targets = (await (await fetch(`http://127.0.0.1:${debugPort}/json`)).json()) as {
-          type: string;
-          webSocketDebuggerUrl: string;
-        }[];
-        return targets.find(({ type }) => type === "page")?.webSocketDebuggerUrl;
-      },
-      10_000,
-      () => "Chromium has no page",
-    );
+    const debugPort = await until("Chromium to start", port);
+    const address = await until("Chromium to have a page", async () => {
+      const targets = (await (await fetch(`http://127.0.0.1:${debugPort}/json`)).json()) as {
+        type: string;
+        webSocketDebuggerUrl: string;
+      }[];
+      return targets.find(({ type }) => type === "page")?.webSocketDebuggerUrl;
+    });
     return await connectTo(address, closeBrowser);
   } catch (error) {
     await closeBrowser();
@@ -144,17 +130,17 @@ async function connectTo(address: string, closeBrowser: () => Promise<void>): Pr
     if (exceptionDetails) throw new Error(result.description);
     return result.value;
   };
-  const until = async (expression: string, ms = 20_000): Promise<void> => {
+  const untilInPage = async (expression: string): Promise<void> => {
     const text = () => evaluate<string>("document.body?.innerText ?? ''");
     // Evaluation fails while a page is loading.
     const holds = () => evaluate<boolean>(`Boolean(${expression})`).catch(() => false);
-    await waitFor(holds, ms, async () => `not ${expression}; the page says: ${await text()}`);
+    await until(expression, holds, { details: async () => `the page says: ${await text()}` });
   };
   return {
     send,
     evaluate,
-    until,
-    waitForText: (text, ms) => until(`document.body.innerText.includes(${JSON.stringify(text)})`, ms),
+    until: untilInPage,
+    waitForText: (text) => untilInPage(`document.body.innerText.includes(${JSON.stringify(text)})`),
     async type(text) {
       await send("Input.insertText", { text });
     },

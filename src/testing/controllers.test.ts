@@ -1,6 +1,6 @@
 // The controllers against kubun's API server and the real kubectl, over both transports. A fake kubelet marks pods as
 // running and finalizes their deletion.
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,9 +18,7 @@ import { ControllerManager } from "../controllers/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { testPki } from "./certificates.ts";
 import { lacks } from "./needs.ts";
-import { until } from "./until.ts";
-
-setDefaultTimeout(120_000);
+import { eventually, until } from "./until.ts";
 
 interface TestCluster {
   admin: ApiTransport;
@@ -214,7 +212,9 @@ for (const over of ["direct", "http"] as const) {
         "its pods collected",
         async () => (await resource(admin, pods, "default").list({ labelSelector: "app=quick" })).items.length === 0,
       );
-      expect((await resource(admin, replicaSets, "default").list({ labelSelector: "app=quick" })).items).toEqual([]);
+      await eventually(async () =>
+        expect((await resource(admin, replicaSets, "default").list({ labelSelector: "app=quick" })).items).toEqual([]),
+      );
     });
 
     test("a node that becomes ready loses its taints and gets a pod CIDR", async () => {
@@ -319,17 +319,17 @@ for (const over of ["direct", "http"] as const) {
     test.skipIf(lacks("kubectl"))("kubectl creates, scales, rolls out, undoes, pauses and restarts", async () => {
       const { kubectl } = await shared();
       await kubectl("create", "deployment", "web", "--image=v1", "--replicas=3");
-      expect(await kubectl("rollout", "status", "deployment/web", "--timeout=30s")).toContain('deployment "web" successfully rolled out');
+      expect(await kubectl("rollout", "status", "deployment/web", "--timeout=100s")).toContain('deployment "web" successfully rolled out');
       await kubectl("scale", "deployment/web", "--replicas=5");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
+      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
       expect((await kubectl("get", "pods", "-l", "app=web", "-o", "name")).split("\n").length).toBe(5);
       await kubectl("set", "image", "deployment/web", "*=v2");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
+      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
       const history = await kubectl("rollout", "history", "deployment/web");
       expect(history).toMatch(/^1\s/m);
       expect(history).toMatch(/^2\s/m);
       expect(await kubectl("rollout", "undo", "deployment/web")).toContain("rolled back");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
+      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
       const images = "-o=jsonpath={.items[*].spec.containers[0].image}";
       // Deleted pods may briefly outlast the rollout.
       const run = (expected: string) =>
@@ -346,19 +346,19 @@ for (const over of ["direct", "http"] as const) {
         "v3",
       );
       await kubectl("rollout", "resume", "deployment/web");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
+      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
       await run("v3 v3 v3 v3 v3");
       await kubectl("rollout", "restart", "deployment/web");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
+      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
       expect(await kubectl("describe", "deployment", "web")).toContain("ScalingReplicaSet");
-      expect(await kubectl("wait", "--for=condition=Available", "deployment/web", "--timeout=30s")).toContain("condition met");
+      expect(await kubectl("wait", "--for=condition=Available", "deployment/web", "--timeout=100s")).toContain("condition met");
       await kubectl("set", "image", "deployment/web", "*=broken");
       const stuck = kubectl("rollout", "status", "deployment/web", "--timeout=1s");
       expect(stuck).rejects.toThrow(/timed out/);
       await stuck.catch(() => undefined);
       await kubectl("rollout", "undo", "deployment/web");
-      await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
-      await kubectl("delete", "deployment", "web", "--cascade=foreground", "--timeout=30s");
+      await kubectl("rollout", "status", "deployment/web", "--timeout=100s");
+      await kubectl("delete", "deployment", "web", "--cascade=foreground", "--timeout=100s");
       expect(await kubectl("get", "rs,pods", "-l", "app=web", "-o", "name")).toBe("");
     });
   });

@@ -20,7 +20,7 @@ import { constructedTag, der, oid, sequence, Tag } from "../platform/crypto/x509
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { certificateRequest } from "./certificates.ts";
 import { lacks } from "./needs.ts";
-import { until } from "./until.ts";
+import { eventually, until } from "./until.ts";
 
 let s: TestApiServer;
 let manager: ControllerManager;
@@ -98,7 +98,7 @@ test("deleting a service account deletes its tokens, and a missing one gets none
   const token = await tokenOf("brief", "brief-token");
   await accounts.delete("brief");
   await until("the end of the Secret", () => gone(tokens, "brief-token"));
-  expect(await whoIs(token)).toBe(401);
+  await eventually(async () => expect(await whoIs(token)).toBe(401));
   await tokens.create({
     metadata: { name: "nobody", annotations: { [SERVICE_ACCOUNT_NAME_KEY]: "nobody" } },
     type: SERVICE_ACCOUNT_TOKEN_TYPE,

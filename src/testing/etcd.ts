@@ -3,7 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient } from "../client/etcd-grpc.ts";
+import { sendsProgressInOrder } from "../client/etcd-grpc-progress.ts";
+import type { Need } from "./needs.ts";
 import { freePorts } from "./ports.ts";
+import { until } from "./until.ts";
 
 /** A command prefix that kills the child when this process exits. */
 const dieWithParent = ["setpriv", "--pdeathsig", "KILL"];
@@ -50,19 +53,29 @@ export async function startEtcd(flags: readonly string[] = [], scheme: "http" | 
     await child.exited;
     rmSync(dir, { recursive: true, force: true });
   };
-  const deadline = performance.now() + 30_000;
-  for (;;) {
-    const up = await fetch(`http://${scheme === "https" ? `127.0.0.1:${metrics}` : endpoint}/health`).then(
-      (r) => r.ok,
-      () => false,
-    );
-    if (up) return { endpoint, pid: child.pid, client, [Symbol.asyncDispose]: stop };
-    if (performance.now() > deadline || child.exitCode !== null) {
-      await stop();
-      throw new Error(`etcd does not serve (exit code ${child.exitCode})`);
-    }
-    await Bun.sleep(20);
+  try {
+    await until("etcd to serve", () => {
+      if (child.exitCode !== null) throw new Error(`etcd ended with exit code ${child.exitCode}`);
+      return isHealthy(`http://${scheme === "https" ? `127.0.0.1:${metrics}` : endpoint}`);
+    });
+  } catch (error) {
+    await stop();
+    throw error;
   }
+  return { endpoint, pid: child.pid, client, [Symbol.asyncDispose]: stop };
+}
+
+function isHealthy(url: string): Promise<boolean> {
+  return fetch(`${url}/health`).then(
+    (response) => response.ok,
+    () => false,
+  );
+}
+
+/** For a test of the workarounds for an etcd that sends progress ahead of events. */
+export function oldEtcd(): Need {
+  const version = Bun.which("etcd") && /etcd Version: (\S+)/.exec(Bun.spawnSync(["etcd", "--version"]).stdout.toString())?.[1];
+  return ["etcd before 3.4.25, or 3.5 before 3.5.8", typeof version === "string" && !sendsProgressInOrder(version)];
 }
 
 export interface EtcdMembers extends AsyncDisposable {
@@ -109,20 +122,11 @@ export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
     rmSync(dir, { recursive: true, force: true });
   };
   for (let i = 0; i < count; i++) start(i);
-  const deadline = performance.now() + 30_000;
-  for (const { client } of members) {
-    while (
-      !(await fetch(`${client}/health`).then(
-        (r) => r.ok,
-        () => false,
-      ))
-    ) {
-      if (performance.now() > deadline) {
-        await stop();
-        throw new Error("the etcds do not serve");
-      }
-      await Bun.sleep(20);
-    }
+  try {
+    for (const { client } of members) await until(`etcd to serve at ${client}`, () => isHealthy(client));
+  } catch (error) {
+    await stop();
+    throw error;
   }
   return { endpoints: members.map((m) => m.client), kill, start, [Symbol.asyncDispose]: stop };
 }

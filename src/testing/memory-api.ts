@@ -8,6 +8,8 @@ import { timestamp } from "../api/rules/time.ts";
 import { alreadyExists, conflict, notFound } from "../api/status.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
+import { nextTurn } from "../platform/time/timers.ts";
+import { until } from "./until.ts";
 
 type Json = Record<string, unknown>;
 type Verb = "create" | "update" | "patch" | "delete";
@@ -169,6 +171,16 @@ export class MemoryApi implements ApiTransport {
   /** Whether all events have been delivered. */
   get drained(): boolean {
     return [...this.#watchers].every((w) => w.queue.length === 0);
+  }
+
+  /** Resolves once clients have stopped reacting. It counts turns of the event loop, which do not depend on the machine's load. */
+  async idle(): Promise<void> {
+    await until("the clients to stop writing", async () => {
+      const wasDrained = this.drained;
+      const writes = this.writes.length;
+      for (let turn = 0; turn < 20; turn++) await nextTurn();
+      return wasDrained && this.writes.length === writes;
+    });
   }
 
   #find(target: Target & { name: string }): KubeObject {

@@ -1,12 +1,10 @@
 // Graceful node shutdown.
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { TestLogind } from "../kubelet/testing/logind.ts";
 import { eventually, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
-
-setDefaultTimeout(120_000);
 
 /** Takes a second to exit, and then prints the uptime. */
 const SLOW = "trap 'sleep 1; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done";

@@ -1,6 +1,6 @@
 // A CSI driver with all the components involved: the API server with node authorization, the controllers, the CSI
 // controller and the kubelet's volume manager.
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,7 +30,6 @@ import { TestCsiDriver } from "./csi-driver.ts";
 import { lacks } from "./needs.ts";
 import { until } from "./until.ts";
 
-setDefaultTimeout(30_000);
 const isRoot = process.getuid?.() === 0;
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-drivers-"));

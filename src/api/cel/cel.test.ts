@@ -147,9 +147,9 @@ test("exceeding the cost limit aborts evaluation, even inside ||", () => {
 });
 
 test("a pattern that makes other engines backtrack matches in linear time", () => {
-  const startedAt = performance.now();
   expect(evaluate(`'${"a".repeat(40)}'.matches('^(a+)+$') && !'${"a".repeat(40)}!'.matches('^(a+)+$')`).value).toBe(true);
-  expect(performance.now() - startedAt).toBeLessThan(2000);
+  // A backtracking engine never gets to the second alternative: it runs for years, or gives up and reports no match.
+  expect(evaluate(`'${"a".repeat(100)}!'.matches('^(a+)+$|^a+!$')`).value).toBe(true);
 });
 
 test("variables have their declared types", () => {

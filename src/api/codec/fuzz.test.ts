@@ -57,10 +57,11 @@ test("an object may be as deep as Go's are, and no deeper", () => {
 });
 
 test("deeply nested YAML is rejected early, and brackets in strings do not count", () => {
-  const startedAt = performance.now();
+  const before = process.cpuUsage();
   for (const open of ["[", "{a: ", "- "])
     expect(() => decodeYaml(`${open === "- " ? "" : "a: "}${open.repeat(300_000)}`)).toThrow("exceeded max depth");
-  expect(performance.now() - startedAt).toBeLessThan(5000);
+  // CPU time, which other processes do not change.
+  expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
   const text = "\u001b[31m".repeat(12_000);
   expect(decodeYaml(`a: |\n  ${"[".repeat(12_000)}\nb: "${"[".repeat(12_000)}"`).value).toEqual({
     a: `${"[".repeat(12_000)}\n`,

@@ -203,19 +203,15 @@ test.skipIf(lacks("kubectl"))("kubectl explains a field from the v3 document", a
   expect(out).toContain("When the image is pulled: Always, IfNotPresent or Never.");
 });
 
-test.skipIf(lacks("kubectl"))(
-  "kubectl explains recursively, and from the v2 document in protobuf",
-  async () => {
-    const recursive = await run("explain", "pod", "--recursive");
-    expect(recursive.code).toBe(0);
-    expect(recursive.out).toContain("containerPort");
-    const v2 = await run("explain", "service.spec.ports", "--output=plaintext-openapiv2");
-    expect(v2.err).toBe("");
-    expect(v2.out).toContain("targetPort");
-    expect(requests).toContain("/openapi/v2");
-  },
-  20_000,
-);
+test.skipIf(lacks("kubectl"))("kubectl explains recursively, and from the v2 document in protobuf", async () => {
+  const recursive = await run("explain", "pod", "--recursive");
+  expect(recursive.code).toBe(0);
+  expect(recursive.out).toContain("containerPort");
+  const v2 = await run("explain", "service.spec.ports", "--output=plaintext-openapiv2");
+  expect(v2.err).toBe("");
+  expect(v2.out).toContain("targetPort");
+  expect(requests).toContain("/openapi/v2");
+});
 
 test.skipIf(lacks("kubectl"))("kubectl lists the resources of the aggregated discovery", async () => {
   const { out, err } = await run("api-resources", "--no-headers");

@@ -10,6 +10,7 @@ import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
+import { eventually } from "../../testing/until.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { Listener } from "../http/listener.ts";
 import { jsonReply, Reply } from "../http/reply.ts";
@@ -61,14 +62,13 @@ const service = (port: number) => ({
 });
 
 /** Resolves with the condition Available once it has a reason. */
-async function available(reason: string): Promise<{ status: string; message: string }> {
-  for (let left = 200; left > 0; left--) {
+function available(reason: string): Promise<{ status: string; message: string }> {
+  return eventually(async () => {
     const { body } = await s.call("GET", "/apis/apiregistration.k8s.io/v1/apiservices/v1.other.example.com");
     const found = body.status?.conditions?.find((c: { type: string }) => c.type === "Available");
-    if (found?.reason === reason) return found;
-    await Bun.sleep(20);
-  }
-  throw new Error(`it never became ${reason}`);
+    expect(found?.reason).toBe(reason);
+    return found;
+  });
 }
 
 const headersOf = (name: string) => seen.at(-1)!.request.headerValues(name);

@@ -4,7 +4,7 @@ import type { GroupDiscovery } from "../../api/discovery/peer-discovery.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { untilTrue } from "../../testing/until.ts";
+import { eventually, untilTrue } from "../../testing/until.ts";
 import { proxiedHeaders } from "./trust.ts";
 
 const RULES = "/apis/resource.k8s.io/v1/devicetaintrules";
@@ -76,5 +76,5 @@ test("a deleted CRD does not linger in the cached discovery of a peer", async ()
 test("a peer that has stopped is forgotten", async () => {
   await newer.api.stop();
   await untilTrue(async () => (await get(RULES)).status === 404);
-  expect(await discovered()).not.toContain("devicetaintrules");
+  await eventually(async () => expect(await discovered()).not.toContain("devicetaintrules"));
 });

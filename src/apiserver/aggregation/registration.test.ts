@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { eventually } from "../../testing/until.ts";
 
 let s: TestApiServer;
 const SERVICES = "/apis/apiregistration.k8s.io/v1/apiservices";
@@ -11,13 +12,13 @@ beforeAll(async () => {
 afterAll(() => s?.[Symbol.asyncDispose]());
 
 /** Waits until a GET of the APIService returns this code. */
-async function until(name: string, code: number) {
-  for (let left = 200; left > 0; left--) {
+function untilCode(name: string, code: number) {
+  return eventually(async () => {
     const answer = await s.call("GET", `${SERVICES}/${name}`);
-    if (answer.code === code && (code === 404 || answer.body.status?.conditions)) return answer.body;
-    await Bun.sleep(10);
-  }
-  throw new Error(`${name} never answered ${code}`);
+    expect(answer.code).toBe(code);
+    if (code !== 404) expect(answer.body.status?.conditions).toBeDefined();
+    return answer.body;
+  });
 }
 
 const available = [expect.objectContaining({ type: "Available", status: "True", reason: "Local" })];
@@ -47,14 +48,14 @@ test("a CRD's APIService is created and deleted with it, and a user's is kept", 
     spec: { group, names, scope: "Namespaced", versions },
   };
   expect((await s.call("POST", DEFINITIONS, definition)).code).toBe(201);
-  expect(await until(`v1.${group}`, 200)).toMatchObject({
+  expect(await untilCode(`v1.${group}`, 200)).toMatchObject({
     metadata: { labels: { "kube-aggregator.kubernetes.io/automanaged": "true" } },
     spec: { groupPriorityMinimum: 1000, versionPriority: 100 },
     status: { conditions: available },
   });
   await s.call("DELETE", `${DEFINITIONS}/orders.${group}`);
-  await until(`v1.${group}`, 404);
-  expect((await until(`v2.${group}`, 200)).spec).toEqual(own);
+  await untilCode(`v1.${group}`, 404);
+  expect((await untilCode(`v2.${group}`, 200)).spec).toEqual(own);
 });
 
 test("an invalid APIService is rejected", async () => {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
+import { eventually } from "../../testing/until.ts";
 import { parsePolicy } from "./policy.ts";
 
 const POLICY = `
@@ -127,8 +128,7 @@ test("a watch is logged at its start and its end", async () => {
   await fetch(s.server + uri, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key }, signal: client.signal });
   expect(of(uri).map((e) => [e.verb, e.stage])).toEqual([["watch", "ResponseStarted"]]);
   client.abort();
-  for (const end = Date.now() + 5000; of(uri).length < 2 && Date.now() < end; ) await Bun.sleep(2);
-  expect(of(uri).map((e) => e.stage)).toEqual(["ResponseStarted", "ResponseComplete"]);
+  await eventually(() => expect(of(uri).map((e) => e.stage)).toEqual(["ResponseStarted", "ResponseComplete"]));
 });
 
 test("requests at level None are not logged", async () => {

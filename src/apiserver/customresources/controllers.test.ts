@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { eventually } from "../../testing/until.ts";
 
 let s: TestApiServer;
 let manager: ControllerManager;
@@ -17,7 +18,7 @@ beforeAll(async () => {
       versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }],
     },
   });
-  await until(`${at("default")}/fleets`, 200);
+  await untilCode(`${at("default")}/fleets`, 200);
   const transport = s.api.transport({ name: "system:kube-controller-manager", groups: ["system:masters"] });
   const controllers = ["garbage-collector-controller", "namespace-controller"];
   manager = new ControllerManager({ transport, controllers, rootCaPem: s.ca, clusterCidr: "10.244.0.0/16" });
@@ -31,8 +32,8 @@ afterAll(async () => {
 const at = (namespace: string) => `/apis/example.com/v1/namespaces/${namespace}`;
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 
-async function until(path: string, code: number): Promise<void> {
-  while ((await s.call("GET", path)).code !== code) await Bun.sleep(5);
+async function untilCode(path: string, code: number): Promise<void> {
+  await eventually(async () => expect((await s.call("GET", path)).code).toBe(code));
 }
 
 /** Creates an object with an optional owner. Returns an owner reference to it. */
@@ -46,14 +47,14 @@ test("deletion cascades to and from custom resources", async () => {
   const map = await make(CONFIG_MAPS, "of-fleet", fleet);
   await make(`${at("default")}/fleets`, "of-map", map);
   await s.call("DELETE", `${at("default")}/fleets/a`);
-  await until(`${CONFIG_MAPS}/of-fleet`, 404);
-  await until(`${at("default")}/fleets/of-map`, 404);
+  await untilCode(`${CONFIG_MAPS}/of-fleet`, 404);
+  await untilCode(`${at("default")}/fleets/of-map`, 404);
 });
 
 test("deleting a namespace deletes its custom resources", async () => {
   await s.call("POST", "/api/v1/namespaces", { metadata: { name: "harbour" } });
   await make(`${at("harbour")}/fleets`, "b");
   await s.call("DELETE", "/api/v1/namespaces/harbour");
-  await until("/api/v1/namespaces/harbour", 404);
+  await untilCode("/api/v1/namespaces/harbour", 404);
   expect((await s.call("GET", "/apis/example.com/v1/fleets")).body.items).toEqual([]);
 });

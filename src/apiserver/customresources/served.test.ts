@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { decodeCbor } from "../../api/codec/cbor.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { eventually } from "../../testing/until.ts";
 
 const store = new MemoryStore();
 let s: TestApiServer;
@@ -37,13 +38,12 @@ const definition = {
   },
 };
 
-/** Polls until the response matches. The test's timeout is the deadline. */
-async function until<T>(ask: () => Promise<T>, holds: (answer: T) => boolean): Promise<T> {
-  for (;;) {
+function untilAnswer<T>(ask: () => Promise<T>, holds: (answer: T) => boolean): Promise<T> {
+  return eventually(async () => {
     const answer = await ask();
-    if (holds(answer)) return answer;
-    await Bun.sleep(2);
-  }
+    expect(answer).toSatisfy(holds);
+    return answer;
+  });
 }
 
 test("a new CRD is served and reported as established", async () => {
@@ -56,7 +56,7 @@ test("a new CRD is served and reported as established", async () => {
     kind: "Widget",
     listKind: "WidgetList",
   });
-  const { body } = await until(
+  const { body } = await untilAnswer(
     () => s.call("GET", WIDGETS),
     ({ code }) => code === 200,
   );
@@ -69,20 +69,15 @@ test("a new CRD is served and reported as established", async () => {
   expect([status.acceptedNames.plural, status.storedVersions]).toEqual(["widgets", ["v1"]]);
 });
 
-test("CRDs are served within 200 ms in an otherwise idle process", async () => {
+test("CRDs are served without waiting for a timer", async () => {
   await using own = await startApiServer();
-  const waits: number[] = [];
   for (let i = 0; i < 9; i++) {
     const group = `g${i}.example.com`;
     await own.call("POST", DEFINITIONS, { metadata: { name: `widgets.${group}` }, spec: { ...definition.spec, group } });
-    const from = performance.now();
-    await until(
-      () => own.call("GET", `/apis/${group}/v1/widgets`),
-      ({ code }) => code === 200,
-    );
-    waits.push(performance.now() - from);
+    // Counted in requests, which a busy machine slows down as much as the server.
+    let misses = 0;
+    while ((await own.call("GET", `/apis/${group}/v1/widgets`)).code !== 200) expect(++misses).toBeLessThan(200);
   }
-  expect(waits.sort((a, b) => a - b)[4]).toBeLessThan(200);
 });
 
 test("its OpenAPI document has all that it refers to", async () => {
@@ -215,17 +210,17 @@ test("deleting a CRD first deletes its objects", async () => {
     403,
     'widgets.example.com "d" is forbidden: create not allowed while custom resource definition is terminating',
   ]);
-  const { body: left } = await until(
+  const { body: left } = await untilAnswer(
     () => s.call("GET", WIDGETS),
     (answer) => answer.body.items.length === 1,
   );
   expect(left.items[0].metadata.name).toBe("a");
   await s.call("PATCH", `${WIDGETS}/a`, { metadata: { finalizers: null } }, "application/merge-patch+json");
-  await until(
+  await untilAnswer(
     () => s.call("GET", `${DEFINITIONS}/widgets.example.com`),
     ({ code }) => code === 404,
   );
-  expect((await s.call("GET", WIDGETS)).code).toBe(404);
+  await eventually(async () => expect((await s.call("GET", WIDGETS)).code).toBe(404));
 });
 
 test("a conflicting name is accepted once the other CRD is deleted", async () => {
@@ -234,19 +229,19 @@ test("a conflicting name is accepted once the other CRD is deleted", async () =>
     spec: { ...definition.spec, names: { plural, singular: plural.slice(0, -1), kind: "Gadget" } },
   });
   await s.call("POST", DEFINITIONS, other("gadgets"));
-  await until(
+  await untilAnswer(
     () => s.call("GET", "/apis/example.com/v1/gadgets"),
     ({ code }) => code === 200,
   );
   await s.call("POST", DEFINITIONS, other("gizmos"));
-  const { body } = await until(
+  const { body } = await untilAnswer(
     () => s.call("GET", `${DEFINITIONS}/gizmos.example.com`),
     (answer) => answer.body.status.conditions?.length > 0,
   );
   expect(body.status.conditions[0]).toMatchObject({ type: "NamesAccepted", status: "False", reason: "ListKindConflict" });
   expect((await s.call("GET", "/apis/example.com/v1/gizmos")).code).toBe(404);
   await s.call("DELETE", `${DEFINITIONS}/gadgets.example.com`);
-  await until(
+  await untilAnswer(
     () => s.call("GET", "/apis/example.com/v1/gizmos"),
     ({ code }) => code === 200,
   );
@@ -259,18 +254,18 @@ test("objects are deleted with a CRD that has no served version", async () => {
     spec: { ...definition.spec, names: { plural: "crates", kind: "Crate" } },
   });
   const crates = "/apis/example.com/v1/namespaces/default/crates";
-  await until(
+  await untilAnswer(
     () => s.call("GET", crates),
     ({ code }) => code === 200,
   );
   await s.call("POST", crates, { metadata: { name: "a" }, spec: { colour: "red" } });
   await s.call("PATCH", path, [{ op: "replace", path: "/spec/versions/0/served", value: false }], "application/json-patch+json");
-  await until(
+  await untilAnswer(
     () => s.call("GET", crates),
     ({ code }) => code === 404,
   );
   await s.call("DELETE", path);
-  await until(
+  await untilAnswer(
     () => s.call("GET", path),
     ({ code }) => code === 404,
   );

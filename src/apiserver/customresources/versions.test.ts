@@ -4,6 +4,7 @@ import type { ConversionReview } from "../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { testPki } from "../../testing/certificates.ts";
+import { untilTrue } from "../../testing/until.ts";
 
 type Tile = KubeObject & { spec: { size?: string; width?: number; height?: number } };
 
@@ -73,7 +74,7 @@ async function define(plural: string, kind: string, conversion?: object) {
     },
   });
   expect([created.code, created.body.message]).toEqual([201, undefined]);
-  while ((await s.call("GET", `/apis/example.com/v2/${plural}`)).code === 404) await Bun.sleep(2);
+  await untilTrue(async () => (await s.call("GET", `/apis/example.com/v2/${plural}`)).code !== 404);
 }
 
 test("without a webhook, versions differ only in apiVersion and in the fields that their schemas keep", async () => {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { eventually } from "../../testing/until.ts";
 import { aesCbc, aesGcm, derivedGcm, secretbox } from "./ciphers.ts";
 import { parseEncryptionConfig } from "./config.ts";
 import { Encryption } from "./mod.ts";
@@ -94,11 +95,10 @@ test("Secrets are stored encrypted, read with an old key, and rewritten with the
   await again("old");
   expect(await stored(store, "secrets/default/old")).toStartWith("k8s:enc:aesgcm:v1:one:");
   f.write([{ resources: ["secrets"], providers: [{ aescbc: keys("two") }, { aesgcm: keys("one") }] }]);
-  const deadline = performance.now() + 5000;
-  while (!(await stored(store, "secrets/default/old")).startsWith("k8s:enc:aescbc:v1:two:")) {
-    if (performance.now() > deadline) throw new Error("the new key was not used within 5 s");
+  await eventually(async () => {
     await again("old");
-  }
+    expect(await stored(store, "secrets/default/old")).toStartWith("k8s:enc:aescbc:v1:two:");
+  });
   expect((await s.call("GET", `${SECRETS}/new`)).body.data).toEqual({ a: "bmV3" });
   // A server without the keys must not report the Secrets as deleted.
   expect((await plain.call("GET", `${SECRETS}/new`)).code).toBe(500);

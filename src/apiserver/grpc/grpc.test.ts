@@ -20,6 +20,7 @@ import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { grpcJsClient } from "../../rpc/testing/grpc-js.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
+import { eventually, until, untilTrue } from "../../testing/until.ts";
 import { startKubelet } from "./testing/kubelet.ts";
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
@@ -209,7 +210,7 @@ describe("a call", () => {
       return [...body.matchAll(/^apiserver_longrunning_requests\{.*verb="(?:WATCH|CONNECT)".*\} (\d+)$/gm)].map(([, n]) => n);
     };
     const nobodyLeft = async () => {
-      while ((await longRunningCount()).some((n) => n !== "0")) await Bun.sleep(5);
+      await untilTrue(async () => (await longRunningCount()).every((n) => n === "0"));
     };
     const pod = { apiVersion: "v1", kind: "Pod" };
     for await (const _ of cluster.objects.watch(pod)) break;
@@ -240,24 +241,26 @@ describe("a call", () => {
       fairness: false,
     });
     using services = await connectServices({ kubeconfig: slow.kubeconfig });
-    await slow.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", {
-      metadata: { name: "slow" },
-      webhooks: [
-        {
-          name: "slow.example.com",
-          clientConfig: { url: `https://127.0.0.1:${hook.port}/`, caBundle: Buffer.from(s.ca).toString("base64") },
-          rules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["*"], resources: ["configmaps"] }],
-          admissionReviewVersions: ["v1"],
-          sideEffects: "None",
-        },
-      ],
-    });
+    const configure = () =>
+      slow.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", {
+        metadata: { name: "slow" },
+        webhooks: [
+          {
+            name: "slow.example.com",
+            clientConfig: { url: `https://127.0.0.1:${hook.port}/`, caBundle: Buffer.from(s.ca).toString("base64") },
+            rules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["*"], resources: ["configmaps"] }],
+            admissionReviewVersions: ["v1"],
+            sideEffects: "None",
+          },
+        ],
+      });
+    // This request has the short timeout too.
+    await until("the webhook to be configured", async () => (await configure()).code === 409);
     const apply = (name: string) => services.objects.apply({ object: { content: configMap(name, {}) }, fieldManager: "t" });
     expect((await refused(apply("a")))[0]).toBe(Code.DeadlineExceeded);
     webhook.resolve();
     // By then the call is denied by the webhook, and not because all seats are taken.
-    let code = Code.OK;
-    while (code !== Code.Internal) [code] = await refused(apply("a"));
+    await eventually(async () => expect((await refused(apply("a")))[0]).toBe(Code.Internal));
     await hook.stop(true);
   });
 

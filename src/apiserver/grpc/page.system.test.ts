@@ -42,5 +42,4 @@ test.skipIf(lacks("kubectl", "chromium"))(
       rmSync(dir, { recursive: true, force: true });
     }
   },
-  60_000,
 );

@@ -127,7 +127,7 @@ test("unsupported list options are rejected with upstream's messages", async () 
   expect((await call("GET", `${pods}?continue=rubbish`)).status).toBe(400);
   const future = await call("GET", `${pods}?resourceVersion=99999999`);
   expect([future.status, future.json().message]).toEqual([504, expect.stringContaining("Too large resource version: 99999999")]);
-}, 10_000);
+});
 
 test("a deletion checks its preconditions, and returns a Status", async () => {
   const path = "/api/v1/namespaces/default/configmaps/once";

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type KeyPair, Pki } from "../../cluster/certificates/pki.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
+import { eventually } from "../../testing/until.ts";
 import type { Incoming } from "./incoming.ts";
 import { Listener } from "./listener.ts";
 import { jsonReply, Reply, textReply } from "./reply.ts";
@@ -124,9 +125,7 @@ for (const [protocol, send] of [
   test(`${protocol}: a client's disconnect ends its response`, async () => {
     const before = cancelled;
     expect((await send("/endless", { first: true })).body).toStartWith("tick\n");
-    const deadline = Date.now() + 30_000;
-    while (cancelled === before && Date.now() < deadline) await Bun.sleep(5);
-    expect(cancelled).toBe(before + 1);
+    await eventually(() => expect(cancelled).toBe(before + 1));
   });
 }
 

@@ -1,10 +1,11 @@
 // Request paths, HEAD, timeouts, metrics and graceful shutdown, over real connections.
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
+import * as timers from "../../platform/time/timers.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
-import { untilTrue } from "../../testing/until.ts";
+import { eventually, untilTrue } from "../../testing/until.ts";
 import { decodePath, resourcePath } from "./path.ts";
 
 let s: TestApiServer;
@@ -92,7 +93,7 @@ test("a watch is counted while it runs, and as a request when it has ended", asy
   expect(await metric("apiserver_request_total", labels)).toEqual([]);
   stream.close(8);
   await untilTrue(async () => (await metric("apiserver_request_total", labels)).length === 1);
-  expect(await metric("apiserver_longrunning_requests", labels)).toEqual([expect.stringMatching(/ 0$/)]);
+  await eventually(async () => expect(await metric("apiserver_longrunning_requests", labels)).toEqual([expect.stringMatching(/ 0$/)]));
 });
 
 test("reads are counted with the bytes of their answers", async () => {
@@ -139,8 +140,12 @@ class HeldStore extends MemoryStore {
   /** The number of delayed writes. */
   held = 0;
   override async txn(...args: Parameters<MemoryStore["txn"]>) {
-    if (this.writes) this.held++;
-    await this.writes;
+    // The API server's own writes, such as those of its Lease, must not be taken for the test's.
+    const [, operations] = args;
+    if (this.writes && operations.some(({ key }) => Buffer.from(key).includes("/namespaces/"))) {
+      this.held++;
+      await this.writes;
+    }
     return super.txn(...args);
   }
   override async range(...args: Parameters<MemoryStore["range"]>) {
@@ -158,7 +163,8 @@ function creating(client: ClientHttp2Session, name: string) {
 
 test("shutdown fails readiness, waits, ends watches cleanly and drains requests", async () => {
   const store = new HeldStore();
-  const own = await startApiServer({ store, shutdownDelay: 2000 });
+  const shutdownDelay = 2345;
+  const own = await startApiServer({ store, shutdownDelay });
   const client = dial(own);
   let goaway = false;
   client.on("goaway", () => (goaway = true));
@@ -171,12 +177,16 @@ test("shutdown fails readiness, waits, ends watches cleanly and drains requests"
   const stream = creating(client, "late");
   const created = new Promise((resolve) => stream.once("response", (h) => resolve(h[":status"])));
   await untilTrue(() => store.held > 0);
-  const since = performance.now();
+  const delay = Promise.withResolvers<void>();
+  const { sleep } = timers;
+  using sleeps = spyOn(timers, "sleep").mockImplementation((ms, options) => (ms === shutdownDelay ? delay.promise : sleep(ms, options)));
   const ended = own.api.stop();
   const requests = ["/readyz", "/livez", "/api/v1/namespaces/default"].map((path) => ask(path, {}, client));
   expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([500, 200, 200]);
+  await eventually(() => expect(sleeps).toHaveBeenCalledWith(shutdownDelay));
+  expect(goaway).toBe(false);
+  delay.resolve();
   await untilTrue(() => goaway);
-  expect(performance.now() - since).toBeGreaterThanOrEqual(1999);
   // The watch ends cleanly rather than with an error.
   await untilTrue(() => whole);
   release.resolve();

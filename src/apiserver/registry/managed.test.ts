@@ -1,5 +1,5 @@
 // Field management for writes that have side effects on other fields.
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, afterEach, expect, setSystemTime, test } from "bun:test";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 
@@ -8,6 +8,8 @@ afterAll(() => s[Symbol.asyncDispose]());
 
 const CORE = "/api/v1/namespaces/default";
 const managersAt = async (path: string): Promise<ManagedFieldsEntry[]> => (await s.call("GET", path)).body.metadata.managedFields;
+
+afterEach(() => setSystemTime());
 
 test("binding and eviction leave a pod's managers as they are, and the apiserver manages what a budget has spent", async () => {
   const [pod, budgets] = [`${CORE}/pods/p`, "/apis/policy/v1/namespaces/default/poddisruptionbudgets"];
@@ -54,7 +56,7 @@ test("reapplying a value that was stored in another form changes nothing", async
   const first = await applyAll();
   expect(first[0].metadata.managedFields[0].fieldsV1).toEqual({ "f:stringData": { "f:a": {} } });
   // The times in managedFields have a resolution of one second.
-  await Bun.sleep(1001);
+  setSystemTime(Date.now() + 1000);
   expect(await applyAll()).toEqual(first);
   const changed = await apply("resourcequotas", { ...quota, spec: { hard: { cpu: "2" } } });
   expect(changed.spec.hard).toEqual({ cpu: "2", pods: "1" });

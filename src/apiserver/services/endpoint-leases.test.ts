@@ -4,6 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { MemoryStore } from "../../store/memory.ts";
+import { eventually } from "../../testing/until.ts";
 import { ApiServer, type ApiServerOptions } from "../mod.ts";
 
 const undo: (() => Promise<void>)[] = [];
@@ -38,13 +39,8 @@ async function endpoints(api: ApiServer): Promise<string[]> {
   return addresses;
 }
 
-async function until(what: string, api: ApiServer, wanted: string[]): Promise<void> {
-  const deadline = Date.now() + 30_000;
-  for (let seen: string[] = []; ; seen = await endpoints(api).catch(() => [])) {
-    if (Bun.deepEquals(seen, wanted)) return;
-    if (Date.now() > deadline) throw new Error(`${what}: ${wanted.join()}, but they are ${seen.join()}`);
-    await Bun.sleep(5);
-  }
+async function untilEndpoints(what: string, api: ApiServer, wanted: string[]): Promise<void> {
+  await eventually(async () => expect(await endpoints(api), what).toEqual(wanted));
 }
 
 const leases = async (store: StoreClient) => {
@@ -55,13 +51,13 @@ const leases = async (store: StoreClient) => {
 test("the endpoints follow API servers as they start and stop", async () => {
   const store = new MemoryStore();
   const [a] = await Promise.all(["10.0.0.3", "10.0.0.1", "10.0.0.2"].map((ip) => apiServer(store, ip)));
-  await until("three", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
+  await untilEndpoints("three", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
   const b = await apiServer(store, "10.0.0.9");
   expect(await endpoints(b)).toContain("10.0.0.9");
   await b.stop();
   expect(await endpoints(a!)).toEqual(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
   await apiServer(store, "10.0.0.9");
-  await until("it again", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"]);
+  await untilEndpoints("it again", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"]);
 });
 
 test("leases use upstream's keys and format, and expire with an etcd lease", async () => {
@@ -91,7 +87,7 @@ test("a server that was killed leaves the endpoints when its lease runs out, and
   expect(await endpoints(a)).toEqual(["10.0.0.1", "10.0.0.7"]);
   // Simulate the lease's expiry.
   await store.leaseRevoke(id);
-  await until("one", a, ["10.0.0.1"]);
+  await untilEndpoints("one", a, ["10.0.0.1"]);
 });
 
 test("a deleted lease is recreated", async () => {
@@ -99,10 +95,8 @@ test("a deleted lease is recreated", async () => {
   const a = await apiServer(store, "10.0.0.1");
   const [kv] = await leases(store);
   await store.leaseRevoke(kv!.lease);
-  const deadline = Date.now() + 30_000;
-  while ((await leases(store)).length === 0 && Date.now() < deadline) await Bun.sleep(5);
-  expect(await leases(store)).toHaveLength(1);
-  await until("it", a, ["10.0.0.1"]);
+  await eventually(async () => expect(await leases(store)).toHaveLength(1));
+  await untilEndpoints("it", a, ["10.0.0.1"]);
 });
 
 test("the last server's address stays when it stops, for pods that wait for it; with the reconciler off nothing is written", async () => {

@@ -94,7 +94,7 @@ function suite(makeStore: () => StoreClient): void {
     await Promise.all(Array.from({ length: 96 }, (_, i) => admins[i % 3]!.create(services, service(`s${i}`))));
     await expectNoDuplicates(admins[0]!, store, at);
     expect((await audit(admins[1]!, store, at)).ports).toHaveLength(96);
-  }, 30_000);
+  });
 
   test("services made, changed and deleted at random through three servers never share anything, and leave nothing behind", async () => {
     const next = seeded();
@@ -135,7 +135,7 @@ function suite(makeStore: () => StoreClient): void {
       items.filter((s) => s.metadata.name !== "kubernetes").map((s, i) => admins[i % 3]!.delete({ ...services, name: s.metadata.name! })),
     );
     expect(await audit(admins[0]!, store, at)).toEqual({ ports: [], ips: ["10.96.0.1"], portsTaken: [], ipsTaken: ["10.96.0.1"] });
-  }, 60_000);
+  });
 
   test("a port and an address can be reused as soon as the deletion returns, also at another server", async () => {
     const [store, at] = [makeStore(), prefix()];

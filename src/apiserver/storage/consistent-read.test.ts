@@ -129,7 +129,7 @@ test("reads are linearizable without progress notifications", async () => {
     }),
     { numRuns: 300 },
   );
-}, 60_000);
+});
 
 test("writes to other keys cause no delay and no progress request", async () => {
   const pair = new Pair();
@@ -173,4 +173,4 @@ test("a cache that does not catch up requests progress, then times out", async (
   expect(read).rejects.toThrow("Timeout: Too large resource version: 2, current: 0");
   await read.catch(() => {});
   expect(pair.asked).toBe(1);
-}, 10_000);
+});

@@ -48,11 +48,7 @@ function clientOf(endpoint: () => Endpoint) {
     },
     async define(crd: ReturnType<typeof definition>): Promise<void> {
       expect((await call("POST", CRDS, crd)).message).toBeUndefined();
-      await until(
-        "the custom resource",
-        async () => (await call("GET", `/apis/${GROUP}/v1/${crd.spec.names.plural}`)).code === 200,
-        60_000,
-      );
+      await until("the custom resource", async () => (await call("GET", `/apis/${GROUP}/v1/${crd.spec.names.plural}`)).code === 200);
     },
     apply(kind: string, name: string, manager: string, version: string, spec: object) {
       const path = `/apis/${GROUP}/${version}/${kind.toLowerCase()}s/${name}?fieldManager=${manager}`;
@@ -117,7 +113,7 @@ function fieldManagement({ call, define, apply }: Client): void {
       definition("Brick", [objectOf(fields, { "x-kubernetes-map-type": "atomic" })]),
       types.merge,
     );
-    const conflict = await until("a conflict", async () => (await apply("Brick", "a", "two&dryRun=All", "v1", { b: "b" })).message, 30_000);
+    const conflict = await until("a conflict", async () => (await apply("Brick", "a", "two&dryRun=All", "v1", { b: "b" })).message);
     expect(conflict).toBe('Apply failed with 1 conflict: conflict with "one": .spec');
   });
 
@@ -282,7 +278,7 @@ function customResources({ call, get, define, apply }: Client): void {
   const free = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
   const embedded = { type: "object", additionalProperties: { ...free, "x-kubernetes-embedded-resource": true } };
   const root = objectOf({ spec: objectOf({ b: string, a: integer, list, keyed, bare, free, embedded }), status: bare });
-  beforeAll(() => define(definition("Plate", [{}], { root })), 90_000);
+  beforeAll(() => define(definition("Plate", [{}], { root })));
 
   test("need a kind and an apiVersion", async () => {
     const metadata = { name: "a" };
@@ -429,7 +425,7 @@ function responses({ call, get }: Client): void {
     const binding = { metadata: { name: "b" }, roleRef: { kind: "Role", name: "absent" }, subjects: [{ kind: "User", name: "bound" }] };
     await call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings", binding);
     const refusal = async (): Promise<string> => (await get(`${CORE}/secrets`, { "impersonate-user": "bound" })).text();
-    await until("the binding", async () => (await refusal()).includes("RBAC"), 60_000);
+    await until("the binding", async () => (await refusal()).includes("RBAC"));
     expect(JSON.parse(await refusal()).message).toEndWith('"kube-public": RBAC: role.rbac.authorization.k8s.io "absent" not found');
   });
 

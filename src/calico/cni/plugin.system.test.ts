@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { run } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { lacks } from "../../testing/needs.ts";
+import { DEADLINE } from "../../testing/until.ts";
 import { hostVethName } from "./link.ts";
 import { podRequest } from "./request.ts";
 
@@ -14,7 +15,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
     const dir = mkdtempSync(join(tmpdir(), "kubun-calico-cni-"));
     try {
       const argv = ["unshare", "--net", process.execPath, join(import.meta.dir, "testing/host.ts"), dir];
-      const { stdout, stderr } = await run(argv, { timeout: 50_000 });
+      const { stdout, stderr } = await run(argv, { timeout: DEADLINE });
       expect(stdout, stderr).toStartWith("{");
       const found = JSON.parse(stdout);
       expect(found.one).toMatchObject({
@@ -41,7 +42,6 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
       await removeTree(dir);
     }
   },
-  60_000,
 );
 
 test("host interface names match upstream's, and fit the length limit", () => {

@@ -6,13 +6,9 @@ import { logger } from "../../platform/log.ts";
 import { sh, TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { cleanup } from "./dataplane.ts";
 import { Felix } from "./mod.ts";
-
-async function eventually(what: string, check: () => Promise<boolean> | boolean): Promise<void> {
-  const end = performance.now() + 20_000;
-  while (!(await check())) if (performance.now() > end) throw new Error(`never: ${what}`);
-}
 
 describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the kernel", () => {
   const tableName = "felix-test";
@@ -73,7 +69,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       podSelector: { matchLabels: { app: "web" } },
       ingress: [{ from: [{ podSelector: { matchLabels: { app: "client" } } }] }],
     });
-    await eventually("pod 2 is kept out", async () => !(await reaches(2, node.podIP(0))));
+    await until("pod 2 is kept out", async () => !(await reaches(2, node.podIP(0))));
     expect(await reaches(1, node.podIP(0))).toBe(true);
     expect(await reaches(1, `[${node.podIPv6(0)}]`)).toBe(true);
     expect(await reaches(2, `[${node.podIPv6(0)}]`)).toBe(false);
@@ -127,14 +123,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await reaches(1, "10.99.0.1")).toBe(false);
     expect(await reaches(2, "10.99.0.1")).toBe(true);
     await drop("none");
-    await eventually("pod 1 may again", () => reaches(1, node.podIP(0)));
+    await until("pod 1 may again", () => reaches(1, node.podIP(0)));
   });
 
   test("deleted tables are restored, and are removed with the last policy", async () => {
     await node.in("node", "nft", "flush", "table", "ip", tableName);
     expect(await reaches(2, node.podIP(0))).toBe(true);
     await drop("web");
-    await eventually("the tables are gone", async () => !(await tables()).includes(tableName));
+    await until("the tables are gone", async () => !(await tables()).includes(tableName));
   });
 
   test("a rule that names a Service allows its addresses until their EndpointSlice is deleted", async () => {
@@ -153,7 +149,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     };
     // Another policy is enforced before the first rule names a Service.
     await policy("isolate-web", { podSelector: { matchLabels: { app: "web" } } });
-    await eventually("pod 0 is isolated", async () => (await tables()).includes(tableName) && !(await reaches(1, node.podIP(0))));
+    await until("pod 0 is isolated", async () => (await tables()).includes(tableName) && !(await reaches(1, node.podIP(0))));
     await api.create({ ...endpointSlices, ...inDefault }, slice);
     await api.create(calicoPolicies, fromService);
     const [asked, listed, list] = [Promise.withResolvers<void>(), Promise.withResolvers<void>(), api.list.bind(api)];
@@ -169,11 +165,11 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await asked.promise;
     expect([await reaches(1, node.podIP(0)), await rules()]).toEqual([false, before]);
     listed.resolve();
-    await eventually("pod 1 is allowed", () => reaches(1, node.podIP(0)));
+    await until("pod 1 is allowed", () => reaches(1, node.podIP(0)));
     expect(await reaches(2, node.podIP(0))).toBe(false);
 
     await api.delete({ ...endpointSlices, ...inDefault, name: "client-1" });
-    await eventually("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
+    await until("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
   });
 
   test("pods lose the labels of a deleted ServiceAccount", async () => {
@@ -181,9 +177,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     const ingress = [{ action: "Allow", source: { serviceAccounts: { selector: "has(trusted)" } } }];
     await api.create(calicoPolicies, { metadata: { name: "from-account" }, spec: { selector: "app == 'web'", ingress } });
     await api.create(account, { metadata: { name: "default", labels: { trusted: "yes" } } });
-    await eventually("pod 1 is allowed", () => reaches(1, node.podIP(0)));
+    await until("pod 1 is allowed", () => reaches(1, node.podIP(0)));
     await api.delete(account);
-    await eventually("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
+    await until("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
   });
 
   describe("in a cluster without IPv6", () => {
@@ -206,7 +202,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       await felix.start();
       expect(felix.notReady()).toBeUndefined();
       expect(await reaches(1, node.podIP(0))).toBe(false);
-      await eventually("pod 2 is reached", () => reaches(1, node.podIP(2)));
+      await until("pod 2 is reached", () => reaches(1, node.podIP(2)));
       return warn.mock.calls.map(([message]) => message);
     }
 

@@ -4,6 +4,7 @@ import { builtin, collection, pods } from "../../client/resources.ts";
 import { TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { GROUP, policyDefinitions, VERSION } from "../resources/policies.ts";
 import { Felix } from "./mod.ts";
 
@@ -25,9 +26,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   };
   /** Waits until reachability is as expected. */
   const becomes = async (expected: boolean, from: "node" | "outside", to: string, port?: number) => {
-    const end = performance.now() + 10_000;
-    while ((await reaches(from, to, port)) !== expected)
-      if (performance.now() > end) throw new Error(`${from} still ${expected ? "can't reach" : "reaches"} ${to}`);
+    await until(`${from} ${expected ? "reaches" : "can't reach"} ${to}`, async () => (await reaches(from, to, port)) === expected);
   };
   let policyCount = 0;
   /** Creates a policy that is deleted on disposal. */

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { InformerFactory } from "../../client/informer.ts";
 import { builtin, collection } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
+import { untilTrue } from "../../testing/until.ts";
 import { watchServedKinds } from "./served-kinds.ts";
 
 const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
@@ -36,13 +37,13 @@ test("kinds are reported while their CRDs are established, from one watch that k
       .map(({ spec }) => spec),
   ).toEqual([undefined, undefined, undefined] as never);
 
-  const until = async (count: number) => {
-    while (events.length < count) await Bun.sleep(1);
+  const takeEvents = async (count: number) => {
+    await untilTrue(() => events.length >= count);
     return events.splice(0);
   };
   await api.update({ ...definitions, name: "pools.example.org", subresource: "status" }, define("pools.example.org", "True"));
-  expect(await until(1)).toEqual(["Pool"]);
+  expect(await takeEvents(1)).toEqual(["Pool"]);
   await api.delete({ ...definitions, name: "tiers.example.org" });
   await api.create(definitions, define("tiers.example.org", "True"));
-  expect(await until(2)).toEqual(["no Tier", "Tier"]);
+  expect(await takeEvents(2)).toEqual(["no Tier", "Tier"]);
 });

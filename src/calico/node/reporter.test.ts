@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
+import { untilTrue } from "../../testing/until.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type ReportClass } from "../resources/node-status.ts";
 import { NodeStatusReporter } from "./reporter.ts";
 
@@ -20,14 +21,11 @@ test("a node periodically updates its own CalicoNodeStatuses, and no others", as
   await make("once", "n1", 0);
   await make("other", "n2", 10);
   const updated = async (name: string) => (await api.get<CalicoNodeStatus>({ ...calicoNodeStatuses, name })).status?.lastUpdated;
-  const until = async (isRight: () => boolean | Promise<boolean>) => {
-    while (!(await isRight())) await new Promise(setImmediate);
-  };
   reporter.start();
   try {
-    await until(async () => (await updated("often")) !== undefined && (await updated("once")) !== undefined);
+    await untilTrue(async () => (await updated("often")) !== undefined && (await updated("once")) !== undefined);
     clock.advance(10_000);
-    await until(async () => (await updated("often")) === "2026-01-01T00:00:10Z");
+    await untilTrue(async () => (await updated("often")) === "2026-01-01T00:00:10Z");
     expect([await updated("once"), await updated("other"), requests.length]).toEqual(["2026-01-01T00:00:00Z", undefined, 3]);
   } finally {
     await reporter.stop();

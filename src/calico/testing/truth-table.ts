@@ -7,14 +7,13 @@ import { HttpTransport } from "../../client/http.ts";
 import { namespaces, nodes, pods, serviceAccounts } from "../../client/resources.ts";
 import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
+import { until } from "../../testing/until.ts";
 import { Felix } from "../felix/mod.ts";
 import { install } from "../install.ts";
 import { EXTERNAL_IP, type GeneratedObject, generatePolicyObjects, teams, workloads } from "./generate.ts";
 import type { Target } from "./probe.ts";
 
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
-/** Milliseconds for a Felix to enforce a set of policies. */
-const SYNC_TIMEOUT = 120_000;
 /** In milliseconds. A slow reply looks like a denial, so if the two truth tables differ, they are probed again with the next timeout. */
 const probeTimeouts = [700, 2000, 5000, 15_000] as const;
 const MAC = "ee:ee:ee:ee:ee:ee";
@@ -130,12 +129,6 @@ const felix = new Felix({
   commandPrefix: kubunNetns.enter,
 });
 
-async function pollUntil(timeout: number, condition: () => Promise<boolean>): Promise<boolean> {
-  for (const end = performance.now() + timeout; !(await condition()); await Bun.sleep(50))
-    if (performance.now() > end || upstream.exitCode !== null) return false;
-  return true;
-}
-
 const cells = endpoints.flatMap(({ name, address }) => targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`));
 const result = { differences: [] as object[], tables: [] as string[] };
 try {
@@ -144,8 +137,13 @@ try {
     const marker = markers[i % markers.length]!;
     const objects = [...generatePolicyObjects(Number(seed) + i), markerPolicy(marker)];
     for (const object of objects) await create(object);
-    const synced = await Promise.all([upstreamHost, kubunHost].map((host) => pollUntil(SYNC_TIMEOUT, () => host.hasOnly(marker))));
-    if (synced.includes(false)) throw new Error(`${synced[0] ? "kubun's" : "upstream's"} Felix did not enforce the policies`);
+    await Promise.all([
+      until("upstream's Felix to enforce the policies", () => {
+        if (upstream.exitCode !== null) throw new Error(`upstream's Felix ended with exit code ${upstream.exitCode}`);
+        return upstreamHost.hasOnly(marker);
+      }),
+      until("kubun's Felix to enforce the policies", () => kubunHost.hasOnly(marker)),
+    ]);
     let [a, b]: [boolean[], boolean[]] = [[], []];
     for (const timeout of probeTimeouts) {
       [a, b] = await Promise.all([upstreamHost.table(timeout), kubunHost.table(timeout)]);

@@ -7,10 +7,10 @@ import { type Collection, namespaces, networkPolicies, nodes, pods, serviceAccou
 import { createNamespaces, linkUp, removeNamespace } from "../../platform/linux/netns.ts";
 import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
+import { until } from "../../testing/until.ts";
 import { install } from "../install.ts";
 
 const [programs, dir] = process.argv.slice(2) as [string, string];
-const TIMEOUT = 60_000;
 const READY = "http://127.0.0.1:9099/readiness";
 
 await run(["ip", "link", "set", "lo", "up"]);
@@ -62,22 +62,22 @@ const felix = Bun.spawn([join(programs, "calico-felix")], {
   },
 });
 
-const until = async (condition: () => Promise<boolean>): Promise<boolean> => {
-  for (const end = performance.now() + TIMEOUT; !(await condition()); await Bun.sleep(50))
-    if (performance.now() > end || felix.exitCode !== null) return false;
-  return true;
-};
+const untilWithFelix = (condition: () => Promise<boolean>): Promise<boolean> =>
+  until(String(condition), () => {
+    if (felix.exitCode !== null) throw new Error(`Felix ended with exit code ${felix.exitCode}`);
+    return condition();
+  });
 const reaches = async () =>
   (await run(["nsenter", `--net=${join(dir, "one")}`, "--", "busybox", "ping", "-c", "1", "-W", "1", two])).code === 0;
 
-const isReady = await until(async () => (await fetch(READY).catch(() => undefined))?.status === 200);
-const open = await until(reaches);
+const isReady = await untilWithFelix(async () => (await fetch(READY).catch(() => undefined))?.status === 200);
+const open = await untilWithFelix(reaches);
 /** Whether a deny-all policy is enforced exactly while it exists. */
 const isEnforced = async (of: Collection, spec: object) => {
   await transport.create(inDefault(of), { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name: "closed" }, spec });
-  const blocked = await until(async () => !(await reaches()));
+  const blocked = await untilWithFelix(async () => !(await reaches()));
   await transport.delete({ ...inDefault(of), name: "closed" });
-  return blocked && (await until(reaches));
+  return blocked && (await untilWithFelix(reaches));
 };
 const calicoPolicies = { ...networkPolicies, group: "projectcalico.org", version: "v3" };
 const kubernetes = await isEnforced(networkPolicies, { podSelector: { matchLabels: { app: "two" } }, policyTypes: ["Ingress"] });

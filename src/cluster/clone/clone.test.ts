@@ -2,13 +2,13 @@ import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { HistoryRecorder } from "../../apiserver/history/recorder.ts";
 import { AUTHOR_KEY, authorOp } from "../../apiserver/storage/author.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import { Store } from "../../store/mod.ts";
+import { untilTrue } from "../../testing/until.ts";
 import { openClusterEncryption } from "../backup/encryption.ts";
 import { readState } from "../backup/read-state.ts";
 import { relativeKeyOf } from "../backup/state.ts";
@@ -86,7 +86,7 @@ const listing = (dir: DataDir): string[] => (fs.readdirSync(dir.path, { recursiv
 /** A time after all earlier writes and before all later ones. */
 async function instant(): Promise<number> {
   const time = Date.now();
-  while (Date.now() === time) await delay(1);
+  await untilTrue(() => Date.now() !== time);
   return time;
 }
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { until } from "../../testing/until.ts";
+import { eventually, until } from "../../testing/until.ts";
 import { type Backend, Balancer } from "./balancer.ts";
 
 const undo: (() => unknown)[] = [];
@@ -72,8 +72,7 @@ const names = async (b: Balancer, n: number) => new Set((await Promise.all(Array
 test("connections go round-robin to the ready servers", async () => {
   const servers = await Promise.all(["a", "b", "c"].map(apiserver));
   const b = await balancer(servers, { a: "ready", b: "ready", c: "refuses" });
-  await until("a and b to be ready", async () => (await names(b, 6)).size === 2);
-  expect(await names(b, 6)).toEqual(new Set(["a", "b"]));
+  await eventually(async () => expect(await names(b, 6)).toEqual(new Set(["a", "b"])));
 });
 
 test("a frozen server gets no new connections, and its existing ones are closed", async () => {
@@ -85,8 +84,7 @@ test("a frozen server gets no new connections, and its existing ones are closed"
   const [kept, cut] = one.name === "a" ? [one, two] : [two, one];
   states.b = "frozen";
   // The server still accepts connections, as a frozen process does, but the balancer sends it none.
-  await until("only a to be used", async () => (await names(b, 2)).size === 1);
-  expect(await names(b, 4)).toEqual(new Set(["a"]));
+  await eventually(async () => expect(await names(b, 4)).toEqual(new Set(["a"])));
   await cut.ended;
   expect(kept.over).toBe(false);
   states.b = "ready";

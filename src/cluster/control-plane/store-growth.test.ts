@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../../store/mod.ts";
 import { freePorts } from "../../testing/ports.ts";
+import { eventually } from "../../testing/until.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { addEtcdMembers, isEtcdScalingUp, joinStore, markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
@@ -44,9 +45,7 @@ test("a single-member store grows to three, even if the first member is stopped 
     const end = new AbortController();
     const half = addEtcdMembers(first, urls, dir, end.signal).catch((error: Error) => error.message);
     // The second member is added, and the first is stopped before the second has started.
-    const deadline = Date.now() + 30_000;
-    while (first.member.state.membership.size < 2 && Date.now() < deadline) await Bun.sleep(5);
-    expect(first.member.state.membership.size).toBe(2);
+    await eventually(() => expect(first.member.state.membership.size).toBe(2));
     end.abort();
     await first.stop();
     expect(await half).toContain("etcd failed to promote");
@@ -78,7 +77,7 @@ test("a single-member store grows to three, even if the first member is stopped 
     await Promise.all(stores.map((s) => s.stop()));
     rmSync(path, { recursive: true, force: true });
   }
-}, 90_000);
+});
 
 test("a cluster that never ran has nothing to add members to", () => {
   const path = mkdtempSync(join(tmpdir(), "kubun-growing-"));

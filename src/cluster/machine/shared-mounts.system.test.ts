@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
+import { DEADLINE } from "../../testing/until.ts";
 
 /** Runs a program in its own mount namespace, with an empty /run. */
 async function alone(script: string): Promise<unknown> {
@@ -12,7 +13,11 @@ async function alone(script: string): Promise<unknown> {
     mount("tmpfs", "/run", "tmpfs", 0);
     const propagation = (...paths) => paths.map((path) => mountOf(path)?.propagation);
     ${script}`;
-  const child = Bun.spawn(["unshare", "--mount", process.execPath, "-e", program], { stdout: "pipe", stderr: "inherit", timeout: 10_000 });
+  const child = Bun.spawn(["unshare", "--mount", process.execPath, "-e", program], {
+    stdout: "pipe",
+    stderr: "inherit",
+    timeout: DEADLINE,
+  });
   return JSON.parse(await new Response(child.stdout).text());
 }
 

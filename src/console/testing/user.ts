@@ -9,7 +9,7 @@ export interface User {
   /** Clicks the button or link with this text or label once it is enabled; within the dialog if one is open. */
   click(name: string): Promise<void>;
   /** Clicks an action, confirms it, and waits until it has succeeded. */
-  clickAndConfirm(verb: string, ms?: number): Promise<void>;
+  clickAndConfirm(verb: string): Promise<void>;
   /** Replaces the value of a field. */
   fill(selector: string, value: string): Promise<void>;
   /** Runs axe with the given options, and returns its violations. */
@@ -19,7 +19,7 @@ export interface User {
 const RENDERED = "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))";
 
 export function userOf(page: BrowserPage): User {
-  const click = (name: string, ms?: number) =>
+  const click = (name: string) =>
     page.until(
       `(() => {
         const all = [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("button:enabled, a")];
@@ -27,25 +27,24 @@ export function userOf(page: BrowserPage): User {
         found?.click();
         return found;
       })()`,
-      ms,
     );
   return {
     async waitForLoad() {
       // Chromium aborts its requests when the machine gets a new address, as it does when a pod starts.
       const exists = "document.querySelector('main')";
-      await page.until(`${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`, 60_000);
+      await page.until(`${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`);
       if (!(await page.evaluate(`Boolean(${exists} || !document.querySelector(".late"))`))) await page.evaluate("location.reload()");
-      await page.until(exists, 60_000);
+      await page.until(exists);
     },
     async navigate(hash) {
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}; ${RENDERED}`);
     },
     click,
-    async clickAndConfirm(verb, ms) {
+    async clickAndConfirm(verb) {
       await click(verb);
       await page.until("document.querySelector('dialog[open]')");
       await click(verb);
-      await page.until("!document.querySelector('dialog')", ms);
+      await page.until("!document.querySelector('dialog')");
     },
     async fill(selector, value) {
       await page.until(`document.querySelector(${JSON.stringify(selector)})`);

@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { csiDrivers, nodes, persistentVolumeClaims, persistentVolumes, pods, resource, volumeAttachments } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { until } from "../../testing/until.ts";
+import { eventually, until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
 import { attachmentName } from "./core.ts";
 
@@ -68,7 +68,7 @@ test("a volume is attached to its pod's node, and moves only after the kubelet h
   expect(await c.on()).toEqual(["one"]);
   await c.status("one", { volumesInUse: [] });
   await until("the move", async () => (await c.on()).join() === "two");
-  expect(await attached()).toBe("");
+  await eventually(async () => expect(await attached()).toBe(""));
 });
 
 test("VolumeAttachments of other controllers are kept, whether or not their volume exists", async () => {
@@ -103,6 +103,6 @@ test("volumes are force-detached from an unready node after six minutes", async 
 test("a driver with attachRequired: false gets no VolumeAttachment", async () => {
   const c = await cluster(false);
   await c.run("a", "one");
-  await new Promise((resolve) => setTimeout(resolve, 30));
+  await c.api.idle();
   expect(await c.on()).toEqual([]);
 });

@@ -7,6 +7,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { cronJobs, jobs, resource } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
+import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
 import { type CronPlan, reconcileCronJob, withActiveJob } from "./core.ts";
 
@@ -184,13 +185,6 @@ describe("the controller", () => {
     });
     running.push(manager);
     await manager.start();
-  };
-  const until = async (what: string, check: () => Promise<boolean>) => {
-    const deadline = Date.now() + 20_000;
-    while (!(await check())) {
-      if (Date.now() > deadline) throw new Error(`never happened: ${what}`);
-      await new Promise((resolve) => setTimeout(resolve, 1));
-    }
   };
 
   test("reuses its Job after a crash between creating it and updating the status", async () => {

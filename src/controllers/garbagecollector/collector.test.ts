@@ -77,7 +77,7 @@ async function settle(api: MemoryApi) {
   for (const round of ["1", "2"]) {
     await make(api, `cm settle/ghost${round}`, [missingOwner(`cm settle/none${round}`)]);
     await until("the end of garbage", async () => !(await find(api, `cm settle/ghost${round}`)));
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await api.idle();
   }
 }
 
@@ -259,7 +259,7 @@ describe("garbage collection", () => {
     const runResyncs = async (n: number) => {
       for (let i = 0; i < n; i++) {
         clock.advance(30_000);
-        await new Promise((resolve) => setTimeout(resolve, 5));
+        await api.idle();
       }
     };
     const gone = api.resources.splice(2);

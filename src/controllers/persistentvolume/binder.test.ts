@@ -6,7 +6,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { coreEvents, persistentVolumeClaims, persistentVolumes, pods, resource, storageClasses } from "../../client/resources.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { until } from "../../testing/until.ts";
+import { eventually, until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
 
 const running: ControllerManager[] = [];
@@ -93,7 +93,7 @@ test("a PV is released when its PVC is deleted, and fails with a message if no p
   // A recreated PVC must not get the old one's data.
   await claims.create(claim("a", "1Gi"));
   await until("it to be looked at", async () => (await claims.get("a")).status?.phase === "Pending");
-  expect(await phase("kept")).toBe("Released");
+  await eventually(async () => expect(await phase("kept")).toBe("Released"));
 });
 
 test("deleting a hostPath PV removes its directory only below /tmp", async () => {

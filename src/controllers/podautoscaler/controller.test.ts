@@ -92,14 +92,11 @@ async function cluster(replicas: number, usage: string[], spec: Partial<autoscal
   const manager = new ControllerManager({ transport: api, controllers: ["horizontal-pod-autoscaler-controller"] });
   running.push(manager);
   await manager.start();
-  const deadline = Date.now() + 10_000;
-  for (;;) {
+  return until("a verdict", async () => {
     const { status } = await all.get("web");
-    if (status?.conditions?.some((c) => c.type === "ScalingActive") || (status?.lastScaleTime && Date.now() < deadline))
-      return { api, status };
-    if (Date.now() > deadline) throw new Error(`no verdict: ${JSON.stringify(status)}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
+    if (status?.conditions?.some((c) => c.type === "ScalingActive") || status?.lastScaleTime) return { api, status };
+    return undefined;
+  });
 }
 
 const conditions = (status: autoscaling.HorizontalPodAutoscalerStatus) =>

@@ -101,68 +101,60 @@ async function follow(store: StoreClient, n: number) {
 for (const [name, start] of Object.entries(stores)) {
   const skip = name !== "our store" && lacks("etcd");
 
-  test.skipIf(skip)(
-    `on ${name} leases survive its restart, and later changes are seen`,
-    async () => {
-      const served = await start();
-      await put(served.client, `${PREFIX}/config`, CONFIG);
-      const a = await follow(served.client, 1);
-      const b = await follow(served.client, 2);
-      expect([a.subnet, b.subnet]).toEqual(["10.5.1.0/24", "10.5.2.0/24"]);
-      await until("the other host", () => a.peers?.length === 1);
-      await served.stop();
-      expect(a.peers).toEqual(["10.5.2.0/24"]);
-      await served.restart();
-      const writer = client(served.endpoint);
-      await put(writer, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
-      await until("the host that came after", () => a.peers?.length === 2 && b.peers?.length === 2);
-      expect(await subnets(writer)).toEqual({
-        "10.5.1.0-24": leaseOfHost(1),
-        "10.5.2.0-24": leaseOfHost(2),
-        "10.5.9.0-24": leaseOfHost(9),
-      });
-    },
-    30_000,
-  );
+  test.skipIf(skip)(`on ${name} leases survive its restart, and later changes are seen`, async () => {
+    const served = await start();
+    await put(served.client, `${PREFIX}/config`, CONFIG);
+    const a = await follow(served.client, 1);
+    const b = await follow(served.client, 2);
+    expect([a.subnet, b.subnet]).toEqual(["10.5.1.0/24", "10.5.2.0/24"]);
+    await until("the other host", () => a.peers?.length === 1);
+    await served.stop();
+    expect(a.peers).toEqual(["10.5.2.0/24"]);
+    await served.restart();
+    const writer = client(served.endpoint);
+    await put(writer, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
+    await until("the host that came after", () => a.peers?.length === 2 && b.peers?.length === 2);
+    expect(await subnets(writer)).toEqual({
+      "10.5.1.0-24": leaseOfHost(1),
+      "10.5.2.0-24": leaseOfHost(2),
+      "10.5.9.0-24": leaseOfHost(9),
+    });
+  });
 
-  test.skipIf(skip)(
-    `on ${name} leases are relisted after a compaction`,
-    async () => {
-      const { client: store } = await start();
-      await put(store, `${PREFIX}/config`, CONFIG);
-      await put(store, `${PREFIX}/subnets/10.5.8.0-24`, leaseOfHost(8));
-      let concurrentWrite: Promise<unknown> | undefined;
-      const listed = Promise.withResolvers<void>();
-      const late: StoreClient = {
-        range: (...args) => store.range(...args),
-        txn: (...args) => store.txn(...args),
-        leaseGrant: (...args) => store.leaseGrant(...args),
-        leaseKeepAlive: (id) => store.leaseKeepAlive(id),
-        leaseRevoke: (id) => store.leaseRevoke(id),
-        compact: (revision) => store.compact(revision),
-        status: () => store.status(),
-        close: () => store.close(),
-        watch(key, options, handler) {
-          if (concurrentWrite) return store.watch(key, options, handler);
-          // Between the list and the first watch, leases change and the history is compacted.
-          let watch: ReturnType<StoreClient["watch"]> | undefined;
-          concurrentWrite = (async () => {
-            await listed.promise;
-            await put(store, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
-            const { revision } = await remove(store, `${PREFIX}/subnets/10.5.8.0-24`);
-            await store.compact(revision);
-            watch = store.watch(key, options, handler);
-          })();
-          return { requestProgress() {}, hasImmediateProgress: true, cancel: () => watch?.cancel() };
-        },
-      };
-      const a = await follow(late, 1);
-      expect(a.peers).toEqual(["10.5.8.0/24"]);
-      listed.resolve();
-      await until("the table of now", () => a.peers?.[0] === "10.5.9.0/24" && a.peers.length === 1);
-    },
-    30_000,
-  );
+  test.skipIf(skip)(`on ${name} leases are relisted after a compaction`, async () => {
+    const { client: store } = await start();
+    await put(store, `${PREFIX}/config`, CONFIG);
+    await put(store, `${PREFIX}/subnets/10.5.8.0-24`, leaseOfHost(8));
+    let concurrentWrite: Promise<unknown> | undefined;
+    const listed = Promise.withResolvers<void>();
+    const late: StoreClient = {
+      range: (...args) => store.range(...args),
+      txn: (...args) => store.txn(...args),
+      leaseGrant: (...args) => store.leaseGrant(...args),
+      leaseKeepAlive: (id) => store.leaseKeepAlive(id),
+      leaseRevoke: (id) => store.leaseRevoke(id),
+      compact: (revision) => store.compact(revision),
+      status: () => store.status(),
+      close: () => store.close(),
+      watch(key, options, handler) {
+        if (concurrentWrite) return store.watch(key, options, handler);
+        // Between the list and the first watch, leases change and the history is compacted.
+        let watch: ReturnType<StoreClient["watch"]> | undefined;
+        concurrentWrite = (async () => {
+          await listed.promise;
+          await put(store, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
+          const { revision } = await remove(store, `${PREFIX}/subnets/10.5.8.0-24`);
+          await store.compact(revision);
+          watch = store.watch(key, options, handler);
+        })();
+        return { requestProgress() {}, hasImmediateProgress: true, cancel: () => watch?.cancel() };
+      },
+    };
+    const a = await follow(late, 1);
+    expect(a.peers).toEqual(["10.5.8.0/24"]);
+    listed.resolve();
+    await until("the table of now", () => a.peers?.[0] === "10.5.9.0/24" && a.peers.length === 1);
+  });
 }
 
 test.skipIf(lacks("etcd"))(
@@ -209,7 +201,6 @@ test.skipIf(lacks("etcd"))(
     open.push(() => guess.close());
     await expect(new EtcdSubnetManager({ store: guess }).networkConfig(neverAborted)).rejects.toThrow("authentication failed");
   },
-  30_000,
 );
 
 test("a flag without its required partner is rejected by name", () => {

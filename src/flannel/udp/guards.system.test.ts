@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hosts, lacks } from "../../testing/needs.ts";
+import { until, untilTrue } from "../../testing/until.ts";
 import { connect, dualStack, type TestHost, TestNetwork } from "../testing.ts";
 import { buildPacket, type Packet, udp as udpContent } from "./testing/packets.ts";
 import { startBackend } from "./testing/process.ts";
@@ -36,10 +37,6 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
   };
   const dropped = (host: number, direction: string, reason: string) =>
     metric(host, `dropped_packets_total{direction="${direction}",reason="${reason}"}`);
-  const until = async (condition: () => boolean) => {
-    for (const deadline = Date.now() + 5000; !condition() && Date.now() < deadline; ) await Bun.sleep(5);
-    return condition();
-  };
 
   test("drops and counts malformed packets, spoofed sources and foreign destinations", async () => {
     const inner = (changes: Partial<Packet>) =>
@@ -75,7 +72,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
       const before = dropped(0, "received", reason);
       writeFileSync(join(dir, "datagram"), datagram);
       await hosts[1]!.run("bash", "-c", `cat ${dir}/datagram > /dev/udp/${hosts[0]!.address}/8285`);
-      expect([i, reason, await until(() => dropped(0, "received", reason) === before + 1)]).toEqual([i, reason, true]);
+      await until(`packet ${i} to be dropped as ${reason}`, () => dropped(0, "received", reason) === before + 1);
     }
     expect(metric(0, 'packets_total{direction="received"}')).toBe(passed);
     expect(await hosts[1]!.canPing(hosts[0]!)).toBe(true);
@@ -95,7 +92,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     // Use traceroute, because Linux ignores an ICMP error that arrives while connect(2) still locks the socket.
     const trace = await hosts[0]!.runInPod("busybox", "traceroute", "-n", "-q", "1", "-w", "20", "10.244.200.2");
     expect(trace.trim().split("\n").at(-1)).toMatch(/^ 2 +10\.244\.1\.0 .* !N$/);
-    expect(await until(() => dropped(0, "sent", "no_route") > before)).toBe(true);
+    await untilTrue(() => dropped(0, "sent", "no_route") > before);
     const { stderr } = Bun.spawnSync(["nsenter", `--net=${hosts[0]!.podNetns}`, "bash", "-c", "exec 3<>/dev/tcp/10.244.200.2/80"]);
     expect(stderr.toString()).toContain("unreachable");
   });

@@ -58,7 +58,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
       await Bun.sleep(100);
       return workers.length >= 3 && states().every((state, i) => state.includes("sleeping") && state === before[i]);
     });
-  }, 40_000);
+  });
 
   test("kernel state that another program removed or changed is restored", async () => {
     const { apply } = await udp();
@@ -79,7 +79,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
       outcome[what] = [done!.length > 0, others, await apply(), await host.canPing(hosts[1]!), await host.canPing(hosts[2]!, 6)];
     }
     expect(outcome).toEqual(Object.fromEntries(Object.keys(faults).map((what) => [what, [true, [[], []], [[], [], []], true, true]])));
-  }, 20_000);
+  });
 
   test("a stream arrives as it was sent, whichever of the hosts has offload", async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-udp-"));
@@ -110,5 +110,5 @@ describe.skipIf(lacks(...hosts))("udp", () => {
       for (const server of servers) server.kill();
       rmSync(dir, { recursive: true });
     }
-  }, 60_000);
+  });
 });

@@ -55,7 +55,7 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
       outcome[what] = [done!.length > 0, others, await apply(), await host.canPing(hosts[1]!), await host.canPing(hosts[2]!, 6)];
     }
     expect(outcome).toEqual(Object.fromEntries(Object.keys(faults).map((what) => [what, [true, [[], []], [[], [], []], true, true]])));
-  }, 20_000);
+  });
 
   test("the device follows the configuration", async () => {
     const settings: Partial<VxlanConfig>[] = [{ gbp: true }, { learning: true }, { mtu: 1400 }, { port: 4789 }, { vni: 5 }, {}];

@@ -9,7 +9,7 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
-import { untilTrue } from "../../testing/until.ts";
+import { eventually, untilTrue } from "../../testing/until.ts";
 import { buildPlan } from "../core/plan.ts";
 import { backendRef, certificateFor, gateway, ingress, type Objects, route, service, slice, snapshot, tlsSecret } from "../testing.ts";
 import { Pool } from "./balancer.ts";
@@ -379,7 +379,8 @@ describe("failures", () => {
     expect(await (await open([backend])).raw(`GET / HTTP/1.1\r\nhost: x\r\nx: ${"x".repeat(9000)}\r\n\r\n`)).toStartWith("HTTP/1.1 431");
     const { raw, telemetry } = await open([backend], catchAllIngress, { path: { clientTimeout: 300 } });
     const [head] = await Promise.all([raw("GET / HTTP/1.1\r\nhost:"), raw("POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n1")]);
-    expect([head, telemetry.activeRequests]).toEqual(["", 0]);
+    expect(head).toBe("");
+    await eventually(() => expect(telemetry.activeRequests).toBe(0));
   });
 });
 

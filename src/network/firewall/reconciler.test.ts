@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { FirewallReconciler } from "./reconciler.ts";
 
 test("the firewall is synced again if it changed, if the last sync failed, or if changes cannot be detected", async () => {
@@ -21,7 +22,7 @@ test("the firewall is synced again if it changed, if the last sync failed, or if
     const before = syncs;
     for (let i = 0; i < 3; i++) {
       clock.advance(10_000);
-      await Bun.sleep(0);
+      await nextTurn();
     }
     return syncs - before;
   };

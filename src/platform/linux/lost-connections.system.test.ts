@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
+import { DEADLINE } from "../../testing/until.ts";
 
 /** Runs in a new network namespace, where it can remove addresses. */
 const program = `
@@ -28,7 +29,7 @@ process.exit();
 `;
 
 test.skipIf(lacks("root"))("only connections whose local address was removed are closed", async () => {
-  const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", program], { stdout: "pipe", stderr: "inherit", timeout: 10_000 });
+  const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", program], { stdout: "pipe", stderr: "inherit", timeout: DEADLINE });
   // This process holds both ends of each connection.
   expect(JSON.parse(await new Response(child.stdout).text())).toEqual({ before: 0, lost: 4, closed: ["gone", "goneV6"] });
 });

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readlinkSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
+import { untilTrue } from "../../testing/until.ts";
 import { withNetfilter } from "./netfilter.ts";
 import { createNamespaces, inNamespace, removeNamespace } from "./netns.ts";
 
@@ -31,9 +32,7 @@ test.skipIf(lacks("root"))("a socket is reused, but closed after a failure or wh
 
     // An open socket would keep the namespace and its links alive.
     const isOpen = () => existsSync(other.at) && readlinkSync(other.at) === other.is;
-    const deadline = performance.now() + 20_000;
-    while (isOpen() && performance.now() < deadline) await Bun.sleep(50);
-    expect(isOpen()).toBe(false);
+    await untilTrue(() => !isOpen());
   } finally {
     removeNamespace(pin);
   }

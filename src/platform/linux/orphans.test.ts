@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
+import { eventually } from "../../testing/until.ts";
 import { run } from "../process.ts";
 import { adoptOrphans } from "./orphans.ts";
 
@@ -13,10 +14,8 @@ test("orphans are reaped, and direct children's exit codes are preserved, even o
     const ended = await Promise.all(codes.map((code) => run(["sh", "-c", `sleep 0.0${code % 10} >&- 2>&- & echo $!; exit ${code}`])));
     expect(ended.map(({ code }) => code)).toEqual(codes);
     const left = ended.map(({ stdout }) => stdout.trim());
-    const end = performance.now() + 20_000;
-    while (left.some((pid) => existsSync(`/proc/${pid}`)) && performance.now() < end) await Bun.sleep(5);
-    expect(left.filter((pid) => existsSync(`/proc/${pid}`))).toEqual([]);
+    await eventually(() => expect(left.filter((pid) => existsSync(`/proc/${pid}`))).toEqual([]));
   } finally {
     clearInterval(busy);
   }
-}, 30_000);
+});

@@ -30,28 +30,24 @@ const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unkn
   },
 };
 
-test.each(Object.entries(kinds))(
-  `${count} %s that hang delay no other request, and all complete`,
-  async (_, send) => {
-    const hanging: (() => void)[] = [];
-    await using server = createServer(({ url }, response) => {
-      if (url === "/hang-in-body") response.flushHeaders();
-      if (url === "/") response.end("ok");
-      else hanging.push(() => response.end("ok"));
-    });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    using _connections = { [Symbol.dispose]: () => server.closeAllConnections() };
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const api = new HttpTransport({ server: url });
-    const all = Promise.all(Array.from({ length: count }, () => send(url, api)));
-    await until("all requests to arrive", () => hanging.length === count);
-    expect(await api.raw("/")).toBe("ok");
-    expect(await (await fetch(url)).text()).toBe("ok");
-    for (const respond of hanging) respond();
-    expect(new Set(await all)).toEqual(new Set(["ok"]));
-  },
-  120_000,
-);
+test.each(Object.entries(kinds))(`${count} %s that hang delay no other request, and all complete`, async (_, send) => {
+  const hanging: (() => void)[] = [];
+  await using server = createServer(({ url }, response) => {
+    if (url === "/hang-in-body") response.flushHeaders();
+    if (url === "/") response.end("ok");
+    else hanging.push(() => response.end("ok"));
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  using _connections = { [Symbol.dispose]: () => server.closeAllConnections() };
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const api = new HttpTransport({ server: url });
+  const all = Promise.all(Array.from({ length: count }, () => send(url, api)));
+  await until("all requests to arrive", () => hanging.length === count);
+  expect(await api.raw("/")).toBe("ok");
+  expect(await (await fetch(url)).text()).toBe("ok");
+  for (const respond of hanging) respond();
+  expect(new Set(await all)).toEqual(new Set(["ok"]));
+});
 
 test("a server gets only so many TLS handshakes at a time", async () => {
   const sockets: Socket[] = [];

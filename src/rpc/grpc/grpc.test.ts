@@ -1,8 +1,9 @@
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { DEADLINE, untilTrue } from "../../testing/until.ts";
 import { type Channel, connect, createClient } from "../client.ts";
 import { KV, Lease, Watch } from "../gen/etcd/rpc_pb.ts";
 import { decodeBinary, encodeBinary } from "../model/metadata.ts";
@@ -10,6 +11,7 @@ import { type Address, Code, type HandlerContext, RpcError } from "../model/type
 import { createRpcServer, type RpcListener, type RpcServerOptions, service } from "../server.ts";
 import { selfSigned } from "../testing/certificate.ts";
 import { ErrorCode, FrameType, RawPeer } from "../testing/raw-http2.ts";
+import { Session } from "../transport/session.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const text = (data: Uint8Array) => new TextDecoder().decode(data);
@@ -136,11 +138,11 @@ for (const { name, start } of transports) {
       }
       const responses = createClient(Watch, channel).watch(requests())[Symbol.asyncIterator]();
       for (const id of [1n, 2n]) {
-        while (next.length === 0) await Bun.sleep(1);
+        await untilTrue(() => next.length > 0);
         next.shift()!(create(id, 1n));
         expect((await responses.next()).value?.watchId).toBe(id);
       }
-      while (next.length === 0) await Bun.sleep(1);
+      await untilTrue(() => next.length > 0);
       next.shift()!(undefined);
       expect((await responses.next()).done).toBe(true);
     });
@@ -189,7 +191,7 @@ for (const { name, start } of transports) {
     test("a deadline ends the call at both ends", async () => {
       seen.delete("hold");
       const late = failure(createClient(KV, channel).range({ key: bytes("hold") }, { timeout: 250 }));
-      while (!seen.has("hold")) await Bun.sleep(1);
+      await untilTrue(() => seen.has("hold"));
       expect((await late).code).toBe(Code.DeadlineExceeded);
       const { signal } = seen.get("hold")!;
       if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
@@ -197,9 +199,11 @@ for (const { name, start } of transports) {
     });
 
     test("a signal cancels the call", async () => {
+      seen.delete("hold");
       const controller = new AbortController();
       const call = failure(createClient(KV, channel).range({ key: bytes("hold") }, { signal: controller.signal }));
-      setTimeout(() => controller.abort(), 10);
+      await untilTrue(() => seen.has("hold"));
+      controller.abort();
       expect((await call).code).toBe(Code.Canceled);
       held.get("hold")?.();
     });
@@ -268,7 +272,7 @@ describe("a channel", () => {
     expect(text((await waiting).prevKv!.key)).toBe("w");
     held.clear();
     const cutOff = failure(client.range({ key: bytes("hold") }));
-    while (!held.has("hold")) await Bun.sleep(1);
+    await untilTrue(() => held.has("hold"));
     await first.close();
     expect((await cutOff).code).toBe(Code.Unavailable);
     expect((await failure(client.put({}))).code).toBe(Code.Unavailable);
@@ -284,10 +288,10 @@ describe("a channel", () => {
     const client = createClient(KV, channel);
     held.clear();
     const running = client.range({ key: bytes("hold") });
-    while (!held.has("hold")) await Bun.sleep(1);
-    const closing = first.close(5000);
+    await untilTrue(() => held.has("hold"));
+    const closing = first.close(DEADLINE);
     const second = await createRpcServer({ services: [kv] }).listen(address);
-    while (channel.state === "ready") await Bun.sleep(1);
+    await untilTrue(() => channel.state !== "ready");
     await client.put({}, { waitForReady: true });
     held.get("hold")!();
     expect((await running).count).toBe(1n);
@@ -321,8 +325,9 @@ describe("a channel", () => {
   });
 
   test("with keepalive pings half as often after too_many_pings", async () => {
-    // The delay before the first ping on each connection. The first connection gets a GOAWAY in reply.
-    const waits: number[] = [];
+    using keepAlive = spyOn(Session.prototype, "keepAlive");
+    // The first ping gets a GOAWAY in reply.
+    let pings = 0;
     const twice = Promise.withResolvers<void>();
     const server = Bun.listen<RawPeer>({
       hostname: "127.0.0.1",
@@ -334,14 +339,9 @@ describe("a channel", () => {
           socket.data = peer;
           peer.handler.open(socket);
           peer.send((f) => f.settings());
-          let since = performance.now();
           peer.onFrame = (type) => {
-            if (type !== FrameType.PING) {
-              since = performance.now();
-              return;
-            }
-            waits.push(performance.now() - since);
-            if (waits.length === 2) return twice.resolve();
+            if (type !== FrameType.PING) return;
+            if (++pings === 2) return twice.resolve();
             const debug = [0, 0, 0, 0, 0, 0, 0, ErrorCode.ENHANCE_YOUR_CALM, ...bytes("too_many_pings")];
             peer.send((f) => f.frame(FrameType.GOAWAY, 0, 0, debug)).closeGracefully();
           };
@@ -350,13 +350,11 @@ describe("a channel", () => {
         close: (socket) => socket.data.handler.close(),
       },
     });
-    using channel = connect({ host: "127.0.0.1", port: server.port }, { keepalive: { interval: 200, timeout: 20_000 } });
+    using channel = connect({ host: "127.0.0.1", port: server.port }, { keepalive: { interval: 200, timeout: DEADLINE } });
     // The GOAWAY marks this call as unprocessed, so it is retried on the second connection.
     const call = failure(createClient(KV, channel).put({}));
     await twice.promise;
-    // The first ping follows two intervals: 400 ms, or 800 ms once the interval has doubled. The bound is lower because
-    // this server may read frames late, which makes a delay look shorter.
-    expect(waits[1]).toBeGreaterThan(550);
+    expect(keepAlive.mock.calls.map(([{ interval }]) => interval)).toEqual([200, 400]);
     server.stop(true);
     expect((await call).code).toBe(Code.Unavailable);
   });

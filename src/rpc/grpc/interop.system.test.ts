@@ -7,6 +7,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { lacks } from "../../testing/needs.ts";
 import { freePorts } from "../../testing/ports.ts";
+import { DEADLINE, untilTrue } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
 import { RuntimeService } from "../gen/cri/runtime_pb.ts";
 import { KV, Lease, RangeRequestSchema, RangeResponseSchema, Watch, WatchRequestSchema, WatchResponseSchema } from "../gen/etcd/rpc_pb.ts";
@@ -143,7 +144,7 @@ describe("grpc-js", () => {
     expect(error.code).toBe(grpc.status.RESOURCE_EXHAUSTED);
     pinging.close();
     await listener.close();
-  }, 60_000);
+  });
 
   test("as a server answers our client", async () => {
     const server = new grpc.Server();
@@ -185,45 +186,41 @@ describe("grpc-js", () => {
   });
 });
 
-test.skipIf(lacks("etcd"))(
-  "Debian's etcd takes puts, ranges, leases and watches from our client",
-  async () => {
-    const [port, peer] = freePorts(2) as [number, number];
-    const flags = ["--data-dir", join(dir, "etcd"), "--log-level", "error"];
-    flags.push("--listen-client-urls", `http://127.0.0.1:${port}`, "--advertise-client-urls", `http://127.0.0.1:${port}`);
-    flags.push("--listen-peer-urls", `http://127.0.0.1:${peer}`, "--initial-advertise-peer-urls", `http://127.0.0.1:${peer}`);
-    flags.push("--initial-cluster", `default=http://127.0.0.1:${peer}`);
-    const etcd = Bun.spawn(["etcd", ...flags], { stdout: "ignore", stderr: "ignore" });
-    try {
-      using channel = connect({ host: "127.0.0.1", port });
-      await channel.ready(AbortSignal.timeout(30_000));
-      const kv = createClient(KV, channel);
-      await kv.put({ key: bytes("before"), value: bytes("v") });
-      expect((await kv.range({ key: bytes("before") })).kvs.map((pair) => text(pair.value))).toEqual(["v"]);
-      const future = await kv.range({ key: bytes("before"), revision: 10_000n }).catch((error) => error as RpcError);
-      expect((future as RpcError).code).toBe(Code.OutOfRange);
-      expect((await createClient(Lease, channel).leaseGrant({ TTL: 60n })).TTL).toBe(60n);
-      const stop = new AbortController();
-      async function* requests() {
-        yield { requestUnion: { case: "createRequest" as const, value: { key: bytes("w"), rangeEnd: bytes("x") } } };
-        await new Promise((resolve) => stop.signal.addEventListener("abort", resolve));
-      }
-      let events = 0;
-      for await (const response of createClient(Watch, channel).watch(requests())) {
-        // 2 MB of values exceed both the flow control window and etcd's frame size.
-        if (response.created) for (let i = 0; i < 1000; i++) kv.put({ key: bytes(`w${i}`), value: new Uint8Array(2000) });
-        events += response.events.length;
-        if (events === 1000) break;
-      }
-      stop.abort();
-      expect((await kv.range({ key: bytes("w"), rangeEnd: bytes("x") })).kvs.length).toBe(1000);
-    } finally {
-      etcd.kill("SIGKILL");
-      await etcd.exited;
+test.skipIf(lacks("etcd"))("Debian's etcd takes puts, ranges, leases and watches from our client", async () => {
+  const [port, peer] = freePorts(2) as [number, number];
+  const flags = ["--data-dir", join(dir, "etcd"), "--log-level", "error"];
+  flags.push("--listen-client-urls", `http://127.0.0.1:${port}`, "--advertise-client-urls", `http://127.0.0.1:${port}`);
+  flags.push("--listen-peer-urls", `http://127.0.0.1:${peer}`, "--initial-advertise-peer-urls", `http://127.0.0.1:${peer}`);
+  flags.push("--initial-cluster", `default=http://127.0.0.1:${peer}`);
+  const etcd = Bun.spawn(["etcd", ...flags], { stdout: "ignore", stderr: "ignore" });
+  try {
+    using channel = connect({ host: "127.0.0.1", port });
+    await channel.ready(AbortSignal.timeout(DEADLINE));
+    const kv = createClient(KV, channel);
+    await kv.put({ key: bytes("before"), value: bytes("v") });
+    expect((await kv.range({ key: bytes("before") })).kvs.map((pair) => text(pair.value))).toEqual(["v"]);
+    const future = await kv.range({ key: bytes("before"), revision: 10_000n }).catch((error) => error as RpcError);
+    expect((future as RpcError).code).toBe(Code.OutOfRange);
+    expect((await createClient(Lease, channel).leaseGrant({ TTL: 60n })).TTL).toBe(60n);
+    const stop = new AbortController();
+    async function* requests() {
+      yield { requestUnion: { case: "createRequest" as const, value: { key: bytes("w"), rangeEnd: bytes("x") } } };
+      await new Promise((resolve) => stop.signal.addEventListener("abort", resolve));
     }
-  },
-  60_000,
-);
+    let events = 0;
+    for await (const response of createClient(Watch, channel).watch(requests())) {
+      // 2 MB of values exceed both the flow control window and etcd's frame size.
+      if (response.created) for (let i = 0; i < 1000; i++) kv.put({ key: bytes(`w${i}`), value: new Uint8Array(2000) });
+      events += response.events.length;
+      if (events === 1000) break;
+    }
+    stop.abort();
+    expect((await kv.range({ key: bytes("w"), rangeEnd: bytes("x") })).kvs.length).toBe(1000);
+  } finally {
+    etcd.kill("SIGKILL");
+    await etcd.exited;
+  }
+});
 
 test.skipIf(lacks("etcd"))(
   "Debian's etcd with TLS authenticates our client, enforces its limits, and fails calls when it exits",
@@ -244,7 +241,7 @@ test.skipIf(lacks("etcd"))(
     const address = { host: "127.0.0.1", port };
     try {
       using channel = connect(address, { tls: { ca: server.cert, ...client }, keepalive: { interval: 1500, timeout: 5000 } });
-      await channel.ready(AbortSignal.timeout(30_000));
+      await channel.ready(AbortSignal.timeout(DEADLINE));
       const kv = createClient(KV, channel);
       await kv.put({ key: bytes("k"), value: bytes("v") });
       const large = await kv.put({ key: bytes("k"), value: new Uint8Array(3_000_000) }).catch((error) => error as RpcError);
@@ -273,94 +270,85 @@ test.skipIf(lacks("etcd"))(
       await etcd.exited;
     }
   },
-  60_000,
 );
 
-test.skipIf(lacks("etcdctl"))(
-  "Debian's etcdctl puts, gets and watches through our server",
-  async () => {
-    const store = new Map<string, Uint8Array>();
-    const watchers = new Set<(key: string) => void>();
-    let revision = 1n;
-    const header = () => ({ revision });
-    const listener = await createRpcServer({
-      services: [
-        service(KV, {
-          put({ key, value }) {
-            revision++;
-            store.set(text(key), value);
-            for (const notify of watchers) notify(text(key));
-            return { header: header() };
-          },
-          range({ key }) {
-            const value = store.get(text(key));
-            return { header: header(), count: value ? 1n : 0n, kvs: value ? [{ key, value, modRevision: revision }] : [] };
-          },
-        }),
-        service(Watch, {
-          async *watch(requests, { signal }) {
-            for await (const _ of requests) {
-              yield { header: header(), created: true };
-              const key = await new Promise<string>((resolve, reject) => {
-                watchers.add(resolve);
-                signal.addEventListener("abort", () => reject(signal.reason));
-              });
-              yield { header: header(), events: [{ kv: { key: bytes(key), value: store.get(key)!, modRevision: revision } }] };
-            }
-          },
-        }),
-      ],
-    }).listen({ host: "127.0.0.1", port: 0 });
-    const endpoint = `--endpoints=http://127.0.0.1:${(listener.address as { port: number }).port}`;
-    const spawn = (...flags: string[]) =>
-      Bun.spawn(["etcdctl", endpoint, ...flags], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe", stderr: "pipe" });
-    const run = async (...flags: string[]) => {
-      const command = spawn(...flags);
-      const [out, err] = await Promise.all([new Response(command.stdout).text(), new Response(command.stderr).text()]);
-      return { out, err, code: await command.exited };
-    };
-    const watch = spawn("watch", "foo");
-    try {
-      while (watchers.size === 0) await Bun.sleep(5);
-      expect((await run("put", "foo", "bar")).out).toBe("OK\n");
-      expect((await run("get", "foo")).out).toBe("foo\nbar\n");
-      // The output may arrive line by line.
-      const expected = "PUT\nfoo\nbar\n";
-      const reader = watch.stdout.getReader();
-      let printed = "";
-      while (printed.length < expected.length) printed += text((await reader.read()).value!);
-      expect(printed).toBe(expected);
-      const refused = await run("del", "foo");
-      expect(refused.code).toBe(1);
-      expect(refused.err).toContain("code = Unimplemented desc = method DeleteRange not implemented");
-    } finally {
-      watch.kill();
-      await watch.exited;
-      await listener.close();
-    }
-  },
-  60_000,
-);
+test.skipIf(lacks("etcdctl"))("Debian's etcdctl puts, gets and watches through our server", async () => {
+  const store = new Map<string, Uint8Array>();
+  const watchers = new Set<(key: string) => void>();
+  let revision = 1n;
+  const header = () => ({ revision });
+  const listener = await createRpcServer({
+    services: [
+      service(KV, {
+        put({ key, value }) {
+          revision++;
+          store.set(text(key), value);
+          for (const notify of watchers) notify(text(key));
+          return { header: header() };
+        },
+        range({ key }) {
+          const value = store.get(text(key));
+          return { header: header(), count: value ? 1n : 0n, kvs: value ? [{ key, value, modRevision: revision }] : [] };
+        },
+      }),
+      service(Watch, {
+        async *watch(requests, { signal }) {
+          for await (const _ of requests) {
+            yield { header: header(), created: true };
+            const key = await new Promise<string>((resolve, reject) => {
+              watchers.add(resolve);
+              signal.addEventListener("abort", () => reject(signal.reason));
+            });
+            yield { header: header(), events: [{ kv: { key: bytes(key), value: store.get(key)!, modRevision: revision } }] };
+          }
+        },
+      }),
+    ],
+  }).listen({ host: "127.0.0.1", port: 0 });
+  const endpoint = `--endpoints=http://127.0.0.1:${(listener.address as { port: number }).port}`;
+  const spawn = (...flags: string[]) =>
+    Bun.spawn(["etcdctl", endpoint, ...flags], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe", stderr: "pipe" });
+  const run = async (...flags: string[]) => {
+    const command = spawn(...flags);
+    const [out, err] = await Promise.all([new Response(command.stdout).text(), new Response(command.stderr).text()]);
+    return { out, err, code: await command.exited };
+  };
+  const watch = spawn("watch", "foo");
+  try {
+    await untilTrue(() => watchers.size > 0);
+    expect((await run("put", "foo", "bar")).out).toBe("OK\n");
+    expect((await run("get", "foo")).out).toBe("foo\nbar\n");
+    // The output may arrive line by line.
+    const expected = "PUT\nfoo\nbar\n";
+    const reader = watch.stdout.getReader();
+    let printed = "";
+    while (printed.length < expected.length) printed += text((await reader.read()).value!);
+    expect(printed).toBe(expected);
+    const refused = await run("del", "foo");
+    expect(refused.code).toBe(1);
+    expect(refused.err).toContain("code = Unimplemented desc = method DeleteRange not implemented");
+  } finally {
+    watch.kill();
+    await watch.exited;
+    await listener.close();
+  }
+});
 
-test.skipIf(lacks("root", "containerd"))(
-  "containerd answers CRI calls over its unix socket",
-  async () => {
-    const [root, socket] = [join(dir, "containerd"), join(dir, "c.sock")];
-    mkdirSync(root);
-    const config = `version = 2\nroot = "${root}/root"\nstate = "${root}/state"\n[grpc]\naddress = "${socket}"\n`;
-    await Bun.write(join(root, "config.toml"), `${config}[plugins."io.containerd.grpc.v1.cri"]\nrestrict_oom_score_adj = true\n`);
-    const containerd = Bun.spawn(["containerd", "-c", join(root, "config.toml")], { stdout: "ignore", stderr: "ignore" });
-    try {
-      using channel = connect({ unix: socket });
-      await channel.ready(AbortSignal.timeout(30_000));
-      const runtime = createClient(RuntimeService, channel);
-      expect((await runtime.version({})).runtimeName).toBe("containerd");
-      const unknown = await runtime.containerStatus({ containerId: "nothing" }).catch((error) => error as RpcError);
-      expect((unknown as RpcError).code).toBe(Code.NotFound);
-    } finally {
-      containerd.kill();
-      await containerd.exited;
-    }
-  },
-  60_000,
-);
+test.skipIf(lacks("root", "containerd"))("containerd answers CRI calls over its unix socket", async () => {
+  const [root, socket] = [join(dir, "containerd"), join(dir, "c.sock")];
+  mkdirSync(root);
+  const config = `version = 2\nroot = "${root}/root"\nstate = "${root}/state"\n[grpc]\naddress = "${socket}"\n`;
+  await Bun.write(join(root, "config.toml"), `${config}[plugins."io.containerd.grpc.v1.cri"]\nrestrict_oom_score_adj = true\n`);
+  const containerd = Bun.spawn(["containerd", "-c", join(root, "config.toml")], { stdout: "ignore", stderr: "ignore" });
+  try {
+    using channel = connect({ unix: socket });
+    await channel.ready(AbortSignal.timeout(DEADLINE));
+    const runtime = createClient(RuntimeService, channel);
+    expect((await runtime.version({})).runtimeName).toBe("containerd");
+    const unknown = await runtime.containerStatus({ containerId: "nothing" }).catch((error) => error as RpcError);
+    expect((unknown as RpcError).code).toBe(Code.NotFound);
+  } finally {
+    containerd.kill();
+    await containerd.exited;
+  }
+});

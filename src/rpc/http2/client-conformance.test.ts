@@ -1,5 +1,6 @@
 // How the client and its gRPC calls handle valid and invalid frames, by section of RFC 9113, over real sockets.
 import { describe, expect, test } from "bun:test";
+import { DEADLINE } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
 import { KV } from "../gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../model/types.ts";
@@ -12,7 +13,7 @@ const respond = (f: Frames, id = 1) =>
   f.headers(id, head, END_HEADERS).frame(DATA, 0, id, [0, 0, 0, 0, 0]).headers(id, ["grpc-status", "0"]);
 
 /** Makes a unary call to a server that replies with the frames from `build`. Returns the call's status and the client's error frames. */
-async function call(build: (f: Frames, peer: RawPeer) => void, options: { settings?: [number, number][]; timeout?: number } = {}) {
+async function call(build: (f: Frames, peer: RawPeer) => void, options: { settings?: [number, number][] } = {}) {
   const peers: RawPeer[] = [];
   const open: RawPeer["handler"]["open"] = (socket) => {
     const peer = new RawPeer(true);
@@ -40,14 +41,14 @@ async function call(build: (f: Frames, peer: RawPeer) => void, options: { settin
   });
   using channel = connect({ host: "127.0.0.1", port: server.port });
   const result = await createClient(KV, channel)
-    .range({}, { timeout: options.timeout ?? 10_000 })
+    .range({}, { timeout: DEADLINE })
     .then(
       () => "OK",
       (error: RpcError) => Code[error.code]!,
     );
   const peer = peers[0]!;
   if (!peer.closed && channel.state === "ready" && peers.length === 1) await peer.pingRoundTrip();
-  else await peer.until(() => peer.closed, 5000).catch(() => {});
+  else await peer.until(() => peer.closed);
   server.stop(true);
   const errorFrames = peer.lines.filter((line) => /^(GOAWAY|RST_STREAM)/.test(line));
   return [result, ...errorFrames];

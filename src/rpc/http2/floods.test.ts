@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as dial } from "node:net";
 import { setImmediate } from "node:timers/promises";
+import { untilTrue } from "../../testing/until.ts";
 import { ErrorCode, Flag, Frames, FrameType, RawPeer, Setting } from "../testing/raw-http2.ts";
 import { type Http2Listener, listen } from "../transport/server.ts";
 
@@ -157,7 +158,7 @@ test("many references to a large field are bounded by the header list size (HPAC
 });
 
 test("reset streams leak nothing, and never exceed the concurrency limit", async () => {
-  while (running > 0) await Bun.sleep(1);
+  await untilTrue(() => running === 0);
   peak = 0;
   const peer = await RawPeer.connect(port);
   peer.send((f) => f.preface().times(1500, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS)));
@@ -165,7 +166,7 @@ test("reset streams leak nothing, and never exceed the concurrency limit", async
   expect(peer.lines.filter((line) => line.endsWith("REFUSED_STREAM")).length).toBe(500);
   expect([running, peak]).toEqual([1000, 1000]);
   peer.terminate();
-  while (running > 0) await Bun.sleep(1);
+  await untilTrue(() => running === 0);
   const other = await RawPeer.connect(port);
   await other.send((f) => f.preface().headers(1, request("/5"))).pingRoundTrip();
   expect(other.lines).toContain("DATA 1 END_STREAM");

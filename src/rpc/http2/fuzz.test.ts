@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
+import { untilTrue } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
 import { KV, Watch } from "../gen/etcd/rpc_pb.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
@@ -265,7 +266,7 @@ describe("a gRPC server on a socket", () => {
     Bun.gc(true);
     const before = process.memoryUsage.rss();
     await fc.assert(fc.asyncProperty(session, play), { numRuns: rounds(400) });
-    while (running > 0) await Bun.sleep(1);
+    await untilTrue(() => running === 0);
     Bun.gc(true);
     expect(process.memoryUsage.rss() - before).toBeLessThan(64 * 1024 * 1024);
   });

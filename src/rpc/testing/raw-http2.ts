@@ -1,5 +1,6 @@
 // An HTTP/2 peer that sends arbitrary frames over a real socket, and records one line per received frame.
 import type { Socket } from "bun";
+import { until } from "../../testing/until.ts";
 import { clientPreface, Flag, FrameReader, FrameType, frameHeader, Setting, settingsFrame, uint32, wordFrame } from "../http2/frame.ts";
 import { HpackDecoder } from "../http2/hpack/decoder.ts";
 import { HpackEncoder } from "../http2/hpack/encoder.ts";
@@ -78,7 +79,6 @@ export class RawPeer {
   readonly #decoder = new HpackDecoder(4096, 1 << 24);
   #socket: Socket<unknown> | undefined;
   #backlog: Uint8Array[] = [];
-  #wake: (() => void)[] = [];
   #block: { head: string; parts: Uint8Array[] } | undefined;
   onFrame: (type: number, flags: number, id: number) => void = () => {};
   onData: (id: number, length: number) => void = () => {};
@@ -102,7 +102,6 @@ export class RawPeer {
     },
     data: (_: unknown, chunk: Uint8Array) => {
       this.#reader.push(chunk);
-      this.#notify();
     },
     drain: () => this.#flush(),
     close: () => this.#onClose(),
@@ -112,11 +111,6 @@ export class RawPeer {
 
   #onClose(): void {
     this.closed = true;
-    this.#notify();
-  }
-
-  #notify(): void {
-    for (const wake of this.#wake.splice(0)) wake();
   }
 
   /** Queues the frames from `build`. */
@@ -143,17 +137,9 @@ export class RawPeer {
     }
   }
 
-  /** Waits until the condition holds or the socket closes. After `ms`, it throws with the received frames. */
-  async until(callback: () => boolean, ms = 20_000): Promise<void> {
-    const deadline = Date.now() + ms;
-    while (!callback() && !this.closed) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      this.#wake.push(resolve);
-      const timer = setTimeout(resolve, Math.max(0, deadline - Date.now()));
-      await promise;
-      clearTimeout(timer);
-      if (Date.now() >= deadline && !callback()) throw new Error(`within ${ms} ms came only: ${this.lines.join(", ")}`);
-    }
+  /** Waits until the condition holds or the socket closes. A timeout reports the received frames. */
+  async until(callback: () => boolean): Promise<void> {
+    await until(String(callback), () => callback() || this.closed, { details: () => this.lines.join(", ") });
   }
 
   /** Sends a PING, and waits for its ACK or for the socket to close. */

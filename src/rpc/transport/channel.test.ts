@@ -1,5 +1,6 @@
 // A channel transparently replaces a connection that has run out of stream IDs.
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { DEADLINE } from "../../testing/until.ts";
 import { type Channel, connect, createClient } from "../client.ts";
 import { KV, Watch } from "../gen/etcd/rpc_pb.ts";
 import { STREAM_ID_LIMIT } from "../http2/streams.ts";
@@ -34,7 +35,7 @@ afterAll(async () => {
 
 /** Returns the peer address, which identifies the call's connection. */
 async function put(over: Channel): Promise<string> {
-  const { prevKv } = await createClient(KV, over).put({}, { timeout: 20_000 });
+  const { prevKv } = await createClient(KV, over).put({}, { timeout: DEADLINE });
   return Buffer.from(prevKv!.key).toString();
 }
 
@@ -53,7 +54,7 @@ test("when stream IDs run out, queued calls move to a new connection and running
     await proceed.promise;
     yield watchRequest(2n);
   }
-  const watch = createClient(Watch, channel).watch(watchRequests(), { timeout: 20_000 })[Symbol.asyncIterator]();
+  const watch = createClient(Watch, channel).watch(watchRequests(), { timeout: DEADLINE })[Symbol.asyncIterator]();
   expect((await watch.next()).value?.watchId).toBe(1n);
 
   const peers = await Promise.all(Array.from({ length: CALLS - 1 + 3 * CALLS + 1 }, () => put(channel)));

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
+import { untilTrue } from "../../testing/until.ts";
 import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../model/types.ts";
 import { createRpcServer, service } from "../server.ts";
@@ -103,7 +104,7 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
           canceled: "Canceled",
         };
         expect(got).toEqual({ "gRPC-Web": all, "Connect with protobuf": all, "Connect with JSON": all, versions: [version] });
-        while (canceled < 3) await Bun.sleep(5);
+        await untilTrue(() => canceled >= 3);
         // ERR_NETWORK_CHANGED and ERR_ABORTED are the only acceptable network errors.
         const netErrors = [...(await Bun.file(log).text()).matchAll(/"net_error":(-\d+)/g)].map(([, code]) => Number(code));
         expect(netErrors.filter((code) => code <= -320 && code > -400)).toEqual([]);
@@ -113,6 +114,6 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
         await browser.exited;
         await listener.close();
       }
-    }, 60_000);
+    });
   }
 });

@@ -4,6 +4,7 @@ import { connect as dial } from "node:net";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
+import { untilTrue } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
 import { KV, Maintenance, RangeRequestSchema } from "../gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../model/types.ts";
@@ -192,7 +193,7 @@ test("deeply pipelined HTTP/1.1 requests are read once the earlier ones are answ
     if (responses === all) done();
   });
   socket.write(Buffer.concat(new Array(all).fill(one)));
-  while (handled === 0) await Bun.sleep(1);
+  await untilTrue(() => handled > 0);
   resolve();
   await answered;
   expect(handled).toBe(all);

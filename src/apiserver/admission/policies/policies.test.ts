@@ -1,6 +1,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import type { ValidatingAdmissionPolicyBinding, ValidatingAdmissionPolicySpec } from "../../../api/gen/admissionregistration/v1.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
+import { eventually, untilTrue } from "../../../testing/until.ts";
 
 const GROUP = "/apis/admissionregistration.k8s.io/v1";
 const MAPS = "/api/v1/namespaces/default/configmaps";
@@ -148,7 +149,7 @@ test("a policy's status has type checking warnings", async () => {
       versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", properties } } }],
     },
   } as never);
-  while ((await s.call("GET", "/apis/example.com/v1/widgets")).code === 404) await Bun.sleep(2);
+  await untilTrue(async () => (await s.call("GET", "/apis/example.com/v1/widgets")).code !== 404);
   const status = async (name: string, [apiGroup, resource]: readonly [string, string], ...expressions: string[]) => {
     const resourceRules = [{ apiGroups: [apiGroup], apiVersions: ["v1"], resources: [resource], operations: ["CREATE"] }];
     const variables = [{ name: "replicas", expression: "object.spec.replicas" }];
@@ -156,11 +157,11 @@ test("a policy's status has type checking warnings", async () => {
     const validations = expressions.map((expression) => ({ expression, messageExpression: "'has ' + string(object.metadata.name)" }));
     const spec = { matchConstraints: { resourceRules }, validations, ...(apiGroup === "apps" ? { variables } : {}) };
     const { body } = await store(path, { metadata: { name }, spec } as never);
-    for (;;) {
+    return eventually(async () => {
       const found = (await s.call("GET", `${path}/${name}`)).body.status;
-      if (found?.observedGeneration === body.metadata.generation) return found.typeChecking;
-      await Bun.sleep(5);
-    }
+      expect(found?.observedGeneration).toBe(body.metadata.generation);
+      return found.typeChecking;
+    });
   };
   const good = ["object.spec.replicas > 1", "variables.replicas < 5", "object.spec.template.spec.containers.all(c, has(c.image))"];
   expect(await status("good", ["apps", "deployments"], ...good)).toEqual({});

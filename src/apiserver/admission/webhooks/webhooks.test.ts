@@ -6,6 +6,7 @@ import type { AdmissionRequest, AdmissionResponse } from "../../../api/gen/admis
 import type { MutatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
 import { issueCertificate } from "../../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
+import { untilTrue } from "../../../testing/until.ts";
 import { parsePolicy } from "../../audit/mod.ts";
 import { send } from "../../testing/raw-requests.ts";
 
@@ -189,7 +190,7 @@ test("a custom resource is converted to the webhook's version, and pruned afterw
   expect((await s.call("POST", definitions, { metadata: { name: "widgets.a.example.com" }, spec })).code).toBe(201);
   created.push(`${definitions}/widgets.a.example.com`);
   const path = "/apis/a.example.com/v2/namespaces/default/widgets";
-  while ((await s.call("GET", path)).code !== 200) await Bun.sleep(5);
+  await untilTrue(async () => (await s.call("GET", path)).code === 200);
   const rules = [{ apiGroups: ["a.example.com"], apiVersions: ["v1"], resources: ["widgets"], operations: ["CREATE", "UPDATE"] as never }];
   answers["/w"] = () => patch({ op: "add", path: "/spec", value: { size: 2, unknown: 1 } });
   await configure("mutating", "m", webhook("w", { rules }));
@@ -302,7 +303,8 @@ test("webhooks are never called for their own configurations", async () => {
   const all = { apiGroups: ["*"], apiVersions: ["*"], resources: ["*/*"], operations: ["*"] as never };
   await configure("validating", "v", webhook("all", { rules: [all] }));
   expect((await s.call("DELETE", created.pop()!)).code).toBe(200);
-  expect(received).toEqual([]);
+  // The webhook also matches the API server's own writes, such as those of its Lease.
+  expect(received.filter(({ request }) => request.resource.group === "admissionregistration.k8s.io")).toEqual([]);
 });
 
 test("an invalid configuration gets upstream's errors", async () => {

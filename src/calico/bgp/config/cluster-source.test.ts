@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { HttpTransport } from "../../../client/http.ts";
 import { defaultConfig } from "../../../client/kubeconfig.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
+import { until, untilTrue } from "../../../testing/until.ts";
 import { bgpDefinitions } from "../../resources/bgp.ts";
 import { ClusterSource } from "./cluster-source.ts";
 import type { Resources } from "./resources.ts";
@@ -14,21 +15,17 @@ test("Calico's resources are watched once their CRD exists, and Services once th
     namespace: "kube-system",
   });
   let latest: Resources | undefined;
-  let onChange = () => {};
-  const until = async (isRight: (r: Resources) => boolean) => {
-    while (!latest || !isRight(latest)) await new Promise<void>((resolve) => (onChange = resolve));
-  };
+  const untilResources = (isRight: (r: Resources) => boolean) => until(String(isRight), () => latest && isRight(latest));
   try {
     latest = await source.open((resources) => {
       latest = resources;
-      onChange();
     });
     expect([latest.nodes.map((n) => n.metadata.name), latest.peers, source.syncError()]).toEqual([["n1"], [], undefined]);
     for (const definition of bgpDefinitions)
       await cluster.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
     const peer = { apiVersion: "projectcalico.org/v3", kind: "BGPPeer", metadata: { name: "p" }, spec: { peerIP: "192.0.2.1" } };
-    while ((await cluster.call("POST", "/apis/projectcalico.org/v3/bgppeers", peer)).code !== 201) await Bun.sleep(20);
-    await until((r) => r.peers[0]?.spec?.peerIP === "192.0.2.1");
+    await untilTrue(async () => (await cluster.call("POST", "/apis/projectcalico.org/v3/bgppeers", peer)).code === 201);
+    await untilResources((r) => r.peers[0]?.spec?.peerIP === "192.0.2.1");
     await cluster.call("POST", "/api/v1/namespaces", { metadata: { name: "default" } });
     const service = { metadata: { name: "web" }, spec: { ports: [{ port: 80 }] } };
     expect((await cluster.call("POST", "/api/v1/namespaces/default/services", service)).code).toBe(201);
@@ -39,10 +36,10 @@ test("Calico's resources are watched once their CRD exists, and Services once th
       metadata: { name: "default" },
       spec: { serviceClusterIPs: [{ cidr: "10.96.0.0/16" }] },
     };
-    while ((await cluster.call("POST", "/apis/projectcalico.org/v3/bgpconfigurations", configuration)).code === 404) await Bun.sleep(20);
-    await until((r) => r.services.some(({ metadata }) => metadata?.name === "web"));
+    await untilTrue(async () => (await cluster.call("POST", "/apis/projectcalico.org/v3/bgpconfigurations", configuration)).code !== 404);
+    await untilResources((r) => r.services.some(({ metadata }) => metadata?.name === "web"));
     await cluster.call("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/bgppeers.projectcalico.org");
-    await until((r) => r.peers.length === 0);
+    await untilResources((r) => r.peers.length === 0);
   } finally {
     await source.close();
   }

@@ -76,7 +76,7 @@ router bgp 64512
       await lab.link(`link set h${host.n} up`);
       await until("the route again", routes, (t) => t.includes(network));
     }
-  }, 60_000);
+  });
 
   test("a graceful restart of the daemon is not a failure to the peer", async () => {
     await ours.run("ip", "address", "add", "10.1.0.1/32", "dev", "lo");
@@ -95,5 +95,5 @@ router bgp 64512
       (t) => t.includes("up and running"),
     );
     expect(await ping.stopAndCountLost()).toBe(0);
-  }, 60_000);
+  });
 });

@@ -152,7 +152,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
       (t) => (t.match(/session established/g) ?? []).length === 4,
     );
     expect(await ping.stopAndCountLost()).toBe(0);
-  }, 60_000);
+  });
 
   test("we restart without a lost packet", async () => {
     const ping = await bird.ping("10.1.0.1");
@@ -165,7 +165,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
       (t) => t.includes("up and running"),
     );
     expect(await ping.stopAndCountLost()).toBe(0);
-  }, 60_000);
+  });
 
   test("shutdown communications are sent and shown by both sides", async () => {
     await ours.birdc('disable Global_10_9_0_2 "new kernel"');

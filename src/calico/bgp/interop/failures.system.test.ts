@@ -57,5 +57,5 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
 
     // BGP alone would take its hold time, which is 90 s.
     expect(silence).toBeLessThan(10_000);
-  }, 60_000);
+  });
 });

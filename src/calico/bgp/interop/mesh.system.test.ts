@@ -72,7 +72,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
     );
     for (const host of hosts) await until(`routes of n${host.n}`, () => routesOf(host), hasAll);
     expect(await Promise.all(pings.map((p) => p.stopAndCountLost()))).toEqual([0, 0, 0]);
-  }, 60_000);
+  });
 
   test("survive the loss of a reflector, and withdraw the routes of a dead node", async () => {
     const [first, , third, fourth] = hosts as [Host, Host, Host, Host];
@@ -88,8 +88,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       "no way to the dead one",
       () => routesOf(third),
       (t) => !t.includes("10.1.0.0") && t.includes("10.4.0.0"),
-      30,
     );
     expect(await ping.stopAndCountLost()).toBe(0);
-  }, 60_000);
+  });
 });

@@ -62,7 +62,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     child.kill();
     await routes(1);
     await expectHealthy();
-  }, 120_000);
+  });
 
   test("that churns its routes continuously leaves nothing behind", async () => {
     const child = flood("churn");
@@ -72,7 +72,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     await expectHealthy();
     child.kill();
     await routes(1);
-  }, 120_000);
+  });
 
   test("that repeatedly disconnects in mid-message leaks no connections", async () => {
     const before = readdirSync(`/proc/${pid}/fd`).length;
@@ -84,5 +84,5 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
       (n) => n <= before + 2,
     );
     await expectHealthy();
-  }, 120_000);
+  });
 });

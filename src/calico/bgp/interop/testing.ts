@@ -6,17 +6,17 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { mustRun, run } from "../../../platform/process.ts";
 import { executable } from "../../../testing/executable.ts";
+import { until as untilHolds } from "../../../testing/until.ts";
 
 /** Waits for a condition. The timeout error includes the last value seen. */
-export async function until<T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean, seconds = 50): Promise<T> {
-  const deadline = performance.now() + seconds * 1000;
-  for (;;) {
-    const found = await poll();
-    if (matches(found)) return found;
-    if (performance.now() > deadline)
-      throw new Error(`not in time: ${what}; last seen: ${typeof found === "string" ? found : JSON.stringify(found)}`);
-    await Bun.sleep(50);
-  }
+export async function until<T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean): Promise<T> {
+  let found!: T;
+  const isMatch = async (): Promise<boolean> => {
+    found = await poll();
+    return matches(found);
+  };
+  await untilHolds(what, isMatch, { details: () => found });
+  return found;
 }
 
 export interface Ping {

@@ -7,7 +7,7 @@ import { builtin, nodes, resource } from "../../../client/resources.ts";
 import { run } from "../../../platform/process.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
 import { executable } from "../../../testing/executable.ts";
-import { untilTrue } from "../../../testing/until.ts";
+import { until, untilTrue } from "../../../testing/until.ts";
 import { Ipam } from "../../ipam/mod.ts";
 import { ipPools } from "../../ipam/model/resources.ts";
 import { datastoreTransport } from "../../model/datastore-transport.ts";
@@ -71,25 +71,22 @@ const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.ku
   ...{ stdin: "ignore", stdout: "ignore", stderr: "inherit" },
 });
 /** Polls until the result is not empty. */
-const until = async (poll: () => Promise<string>) => {
-  for (;;) {
-    const found = await poll();
-    if (found !== "") return found;
+const untilOutput = (poll: () => Promise<string>): Promise<string> =>
+  until(String(poll), () => {
     if (child.exitCode !== null) throw new Error(`calico node ended with exit code ${child.exitCode}`);
-    await Bun.sleep(20);
-  }
-};
-const blackhole = await until(() => ip("route show type blackhole proto 108"));
-const overlay = await until(() => ip("route show dev vxlan.calico proto 80"));
-const nat = await until(async () => (await run(["nft", "list", "table", "ip", "calico-nat"])).stdout);
-const ready = await until(async () =>
+    return poll();
+  });
+const blackhole = await untilOutput(() => ip("route show type blackhole proto 108"));
+const overlay = await untilOutput(() => ip("route show dev vxlan.calico proto 80"));
+const nat = await untilOutput(async () => (await run(["nft", "list", "table", "ip", "calico-nat"])).stdout);
+const ready = await untilOutput(async () =>
   (await fetch("http://127.0.0.1:9091/readyz").catch(() => undefined))?.status === 200 ? "ready" : "",
 );
-await until(async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout);
+await untilOutput(async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout);
 const { metadata } = await resource(api, nodes).get("n1");
 // Without a VXLAN pool, the device is removed and its address is released.
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Never" } });
-const left = await until(async () => {
+const left = await untilOutput(async () => {
   const { metadata: now } = await resource(api, nodes).get("n1");
   const isGone = (await ip("link show vxlan.calico")) === "" && !now.annotations?.["projectcalico.org/IPv4VXLANTunnelAddr"];
   return isGone ? `${(await ipam.addressesOf("vxlan-tunnel-addr-n1")).length} addresses` : "";
