@@ -108,7 +108,7 @@ test("reads and writes fail over when an endpoint is down", async () => {
 
 test("an unresponsive member uses up part of one read's timeout, and none of the next call's", async () => {
   const { endpoint } = await store();
-  const c = client([await silent(), endpoint], { requestTimeout: 9000 });
+  const c = client([await silent(), endpoint], { requestTimeout: 9000, connectTimeout: DEADLINE });
   expect((await c.range(bytes("a"))).count).toBe(0);
   // A write is not retried, so it would fail if it went to the unresponsive member first.
   expect(await put(c, "a")).toBeGreaterThan(1);

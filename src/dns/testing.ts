@@ -170,7 +170,7 @@ export class Relay {
 
 export type DecodedResponse = Packet & { rcode: string; flag_tc: boolean; flag_aa: boolean };
 
-/** Sends one UDP query. Rejects after 20 seconds. */
+/** Sends one UDP query. */
 export async function sendQuery(
   port: number,
   name: string,

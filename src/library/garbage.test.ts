@@ -1,8 +1,14 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { OffsetClock } from "../client/offset-clock.ts";
 import { until } from "../testing/until.ts";
 import { Cluster, collection } from "./mod.ts";
 
 test("dependents of a new CRD's object are collected before the garbage collector's next periodic discovery", async () => {
+  // The periodic discovery, every 30 s, never comes.
+  const { after } = OffsetClock.prototype;
+  using _ = spyOn(OffsetClock.prototype, "after").mockImplementation(function (this: OffsetClock, ms: number, run: () => void) {
+    return ms >= 30_000 ? { cancel() {} } : after.call(this, ms, run);
+  });
   await using cluster = await Cluster.start();
   const schema = { openAPIV3Schema: { type: "object" } };
   const [, owner] = await cluster.apply([
@@ -24,7 +30,6 @@ test("dependents of a new CRD's object are collected before the garbage collecto
   await cluster.in(collection("example.com", "v1", "sites", "Site", "Namespaced"), "default").delete("shop");
 
   const owned = () => cluster.in("v1/ConfigMap", "default").list({ fieldSelector: "metadata.name=owned" });
-  // The garbage collector's discovery period is 30 s.
   await until("the collection", async () => (await owned()).items.length === 0);
   expect((await owned()).items).toEqual([]);
 });
