@@ -26,6 +26,7 @@ const allowList = anyOf(
 );
 const denyList = anyOf("(ip)?(black|block) ?list(ed|s)?|deny(list)?|denied|block(ed)? (ips?|cidrs?|countries)");
 const clientCertificate = anyOf("m ?tls|mutual tls|client (ca|certs?|certificates?)|verify client|tls options|ssl profile");
+const authTls = anyOf("auth tls");
 const restrictions: readonly RegExp[] = [authentication, allowList, denyList, clientCertificate];
 
 /** Annotation keys that contain restriction keywords but do not restrict access, such as "limit-whitelist". */
@@ -36,6 +37,7 @@ const REFERENCE = /[/.](middlewares?|plugins|plugin-config-name|(access|security
 const CONTROLLER_REFERENCE = /\/(policy|policies|modules)$/;
 /** Keys whose value is raw controller configuration. */
 const snippet = anyOf("snippets?|config (backend|frontend)|skipper (filter|predicate|routes)|io conditions");
+const hostSnippet = anyOf("server snippets?", "config frontend");
 const restrictingDirective = anyOf("(return|exit|status) 4(01|03|04|44)|reject|access by lua|secure link|ssl client verify|webhook");
 /**
  * Snippet syntax that restricts access. $remote_user counts because such a snippet overwrites an identity header,
@@ -66,6 +68,19 @@ const keysOf = ({ metadata: { annotations = {} } }: KubeObject, selects: (key: s
 
 /** The annotations that may require authentication, an allowed source address or a client certificate. */
 export const restrictingAnnotations = (object: KubeObject): string[] => keysOf(object, restricts);
+
+/** A client certificate is checked in the TLS handshake, before the path is known. */
+export const isClientCertificateAnnotation = (key: string): boolean =>
+  [authTls, clientCertificate].some((words) => words.test(wordsOf(key)));
+
+/**
+ * The restricting annotations that apply to every path of an Ingress's hosts, also to those of other Ingresses. ingress-nginx puts them
+ * into nginx's `server` block, and all others into a `location`. Of a canary, it takes only those for client certificates.
+ */
+export const hostRestrictingAnnotations = (object: KubeObject): string[] =>
+  restrictingAnnotations(object).filter(
+    (key) => isClientCertificateAnnotation(key) || (hostSnippet.test(wordsOf(key)) && !isCanary(object)),
+  );
 
 /** The annotations that are meant for another controller. */
 export const foreignAnnotations = (object: KubeObject): string[] =>

@@ -1,4 +1,5 @@
 // The rules and certificates of all served Ingresses.
+
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { keyOf } from "../../client/resources.ts";
 import { UnsupportedValue } from "../model/errors.ts";
@@ -6,6 +7,7 @@ import { ingresses } from "../model/ownership.ts";
 import { percentEncode } from "../model/paths.ts";
 import type { Action, Backend, Certificate, FilterStep, Listener, Rule, RuleSource, Target } from "../model/table.ts";
 import { foreignAnnotations, isCanary } from "./annotations.ts";
+import { type ClosedHost, closedHosts } from "./closed-hosts.ts";
 import { invalidRegexFallbackPath, literalPath, type RankedPath, regexPath } from "./ingress-paths.ts";
 import { toByteString } from "./matches.ts";
 import type { Plan, Snapshot } from "./model.ts";
@@ -13,6 +15,7 @@ import { type Affinity, backendsOf } from "./nginx-balancing.ts";
 import { type IngressOptions, readIngressOptions } from "./nginx-options.ts";
 import { literalPrefix } from "./pattern.ts";
 import { isProblem, resolveBackend, resolveSecret } from "./references.ts";
+import { RESTRICTION_REMEDY } from "./refusal.ts";
 
 /** As in ingress-nginx, an ACME challenge path needs neither HTTPS nor a password, so that a certificate can be issued. */
 const ACME_PATH = "/.well-known/acme-challenge";
@@ -33,6 +36,15 @@ const pathsOf = ({ spec }: networking.Ingress) =>
   (spec?.rules ?? []).flatMap(({ host = "", http }) => (http?.paths ?? []).map((path) => ({ host, path })));
 const sourceOf = ({ metadata: { namespace = "", name = "" } }: networking.Ingress): RuleSource => ({ kind: "Ingress", namespace, name });
 
+const anyPath: Rule["match"] = { path: { type: "prefix", value: "" }, singleLabelWildcard: true };
+
+const unavailable = (ingress: networking.Ingress, unavailableReason: string): Action => ({
+  source: sourceOf(ingress),
+  targets: [{ weight: 1, filters: [], backend: 503 }],
+  policy: {},
+  unavailableReason,
+});
+
 /** Whether the set contains the host itself or a matching wildcard, such as *.example.com for app.example.com. */
 const hasHost = (hostnames: ReadonlySet<string>, host: string): boolean =>
   host !== "" && (hostnames.has(host) || hostnames.has(host.replace(/^[^.]+/, "*")));
@@ -47,15 +59,18 @@ export class IngressTable {
   readonly #appRoots = new Map<string, Rule>();
   readonly #regexHosts = new Set<string>();
   readonly #tlsHosts = new Set<string>();
+  readonly #closedHosts: ReadonlyMap<string, ClosedHost>;
 
   /** @param served the Ingresses to serve, oldest first, because the oldest Ingress wins a path conflict */
   constructor(snapshot: Snapshot, plan: Plan, served: readonly networking.Ingress[]) {
     this.#snapshot = snapshot;
     this.#plan = plan;
+    this.#closedHosts = closedHosts(snapshot.ignoreRestrictions ? [] : served);
     const hosts = new Set(served.flatMap(hostsOf));
     const canaries: IngressOptions[] = [];
     for (const ingress of served) {
       const options = readIngressOptions(snapshot, plan, ingress, (host) => hasHost(hosts, host));
+      if (!options.unavailableReason) this.#warnOfClosedHosts(ingress);
       if (options.canary) canaries.push(options);
       else if (!isCanary(ingress)) this.#add(options);
       else this.warn(ingress, "UnsupportedAnnotation", "Sending no requests to this canary Ingress: use an HTTPRoute with weights");
@@ -70,10 +85,28 @@ export class IngressTable {
   listener(): Listener {
     const ranked = [...this.#paths.values()].map((entry) => this.#rankedRule(entry, entry.host, entry.ingressPath));
     const defaults = this.#defaults.flatMap((entry) => hostsOf(entry.options.ingress).map((host) => this.#defaultRule(entry, host)));
-    // The default backend of an Ingress with rules also serves the hosts that no Ingress names.
-    const catchAllRules = this.#defaults.map((entry) => this.#defaultRule(entry, ""));
+    // The default backend of an Ingress with rules also serves the hosts that no Ingress names, but that must not lead around a closed host.
+    const catchAllRules = this.#defaults
+      .filter(({ options }) => !hostsOf(options.ingress).some((host) => this.#closedHosts.has(host)))
+      .map((entry) => this.#defaultRule(entry, ""));
     const rules = [...this.#appRoots.values(), ...ranked.sort((a, b) => b.rank - a.rank).map(({ rule }) => rule)];
-    return { hostname: "", rules, defaults: [...defaults, ...catchAllRules] };
+    return { hostname: "", rules: [...rules, ...this.#closingRules()], defaults: [...defaults, ...catchAllRules] };
+  }
+
+  /** Without these, the other paths of a closed host would go to the rules for a wildcard or for any host. */
+  #closingRules(): Rule[] {
+    return [...this.#closedHosts]
+      .filter(([hostname]) => hostname !== "")
+      .map(([hostname, { ingress, unavailableReason }]) => ({ hostname, match: anyPath, action: unavailable(ingress, unavailableReason) }));
+  }
+
+  #warnOfClosedHosts(ingress: networking.Ingress): void {
+    for (const host of new Set(hostsOf(ingress))) {
+      const closed = this.#closedHosts.get(host);
+      if (!closed) continue;
+      const cause = `${closed.unavailableReason} of Ingress ${keyOf(closed.ingress)}`;
+      this.warn(ingress, "UnenforcedRestriction", `Responding with 503 for ${host || "*"}, because ${cause}. ${RESTRICTION_REMEDY}`);
+    }
   }
 
   #add(options: IngressOptions): void {
@@ -151,24 +184,21 @@ export class IngressTable {
       if (!(error instanceof UnsupportedValue)) throw error;
       this.warn(options.ingress, "InvalidPath", `Responding with 503 below ${literalPrefix(path) || "/"}. ${error.message}`);
       const unavailableReason = "the Ingress has a path that is not a valid RE2 expression";
-      return ranked(invalidRegexFallbackPath(path), {
-        source: sourceOf(options.ingress),
-        targets: [{ weight: 1, filters: [], backend: 503 }],
-        policy: {},
-        unavailableReason,
-      });
+      return ranked(invalidRegexFallbackPath(path), unavailable(options.ingress, unavailableReason));
     }
   }
 
   #defaultRule(entry: Entry, hostname: string): Rule {
-    return { hostname, match: { path: { type: "prefix", value: "" }, singleLabelWildcard: true }, action: this.#action(entry, hostname) };
+    return { hostname, match: anyPath, action: this.#action(entry, hostname) };
   }
 
   /** @throws {UnsupportedValue} */
   #action(entry: Entry, host: string): Action {
     const { options, path, canary } = entry;
-    const { access, affinity, connection, unavailableReason } = options;
+    const { access, affinity, connection } = options;
     const isAcme = path.startsWith(ACME_PATH);
+    const closed = this.#closedHosts.get(host);
+    const unavailableReason = options.unavailableReason ?? (isAcme && closed?.allowsAcme ? undefined : closed?.unavailableReason);
     const filters = options.filters.stepsFor(toByteString(path), isAcme ? "exempt" : hasHost(this.#tlsHosts, host));
     const target = (targetEntry: Entry, { hashBy, cookie }: Affinity): Target => {
       const found = this.#backend(targetEntry);

@@ -4,6 +4,9 @@ import type { Collection } from "../../client/resources.ts";
 import { foreignAnnotations, restrictingAnnotations } from "./annotations.ts";
 import type { Plan, Snapshot } from "./model.ts";
 
+export const RESTRICTION_REMEDY =
+  "To serve it to everyone, remove these annotations or start the cluster with --ingress-ignore-restrictions";
+
 /**
  * Adds the warnings about an object's annotations to the plan. Returns its `Action.unavailableReason`.
  * @param annotations the object's annotations that kubun does not implement
@@ -22,7 +25,6 @@ export function checkAnnotations(
   if (ignored.length > 0) warn("UnsupportedAnnotation", `Ignoring annotations of other Ingress controllers: ${ignored.join(", ")}`);
   if (unenforced.size === 0) return undefined;
   const unavailableReason = `the ${collection.kind} has access restrictions that kubun does not enforce: ${[...unenforced].join(", ")}`;
-  const remedy = "To serve it to everyone, remove these annotations or start the cluster with --ingress-ignore-restrictions";
-  warn("UnenforcedRestriction", `Responding with 503, because ${unavailableReason}. ${remedy}`);
+  warn("UnenforcedRestriction", `Responding with 503, because ${unavailableReason}. ${RESTRICTION_REMEDY}`);
   return unavailableReason;
 }

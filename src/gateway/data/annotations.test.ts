@@ -362,3 +362,44 @@ test("an invalid value is ignored with a warning, a snippet too, and buffer size
     "UnsupportedAnnotation: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/configuration-snippet",
   ]);
 });
+
+describe("the scope of a restriction", () => {
+  const ACME = "/.well-known/acme-challenge/token";
+  const neighbors = [
+    ingress("api", ["x.org Prefix /api a", `x.org Exact ${ACME} a`, "y.org Prefix /api a"]),
+    ingress("wider", ["- Prefix /any a", "*.org Prefix /wildcard a"]),
+  ];
+
+  test.each([
+    [{ "auth-tls-secret": "default/ca" }, "503", "200"],
+    [{ "auth-tls-secret": "default/ca", canary: "true" }, "503", "200"],
+    [{ "auth-tls-secret": "default/ca", "auth-type": "invalid" }, "503", "200"],
+    [{ "server-snippet": "deny all;" }, "503", "503"],
+    [{ "server-snippet": "deny all;", canary: "true" }, "200", "200"],
+    [{ "server-snippet": "gzip on;" }, "200", "200"],
+    [{ "configuration-snippet": "deny all;" }, "200", "200"],
+    [{ "allowlist-source-range": "192.0.2.0/24" }, "200", "200"],
+    [{ "auth-type": "digest" }, "200", "200"],
+  ] as [Annotations, string, string][])(
+    "%j gives other Ingresses of the host a %s, and ACME challenges a %s",
+    async (annotations, status, acme) => {
+      const objects = { ingresses: [annotated(annotations, ["x.org Prefix /own a"]), ...neighbors] };
+      const { get, update } = await open([echo()], objects);
+      for (const path of ["/api", "/any", "/wildcard"]) expect(await outcome(get(path, host))).toBe(status);
+      expect(await outcome(get(ACME, host))).toBe(acme);
+      expect(await outcome(get("/api", { headers: { host: "y.org" } }))).toBe("200");
+      await update({ ...objects, ignoreRestrictions: true });
+      expect(await outcome(get("/api", host))).toBe("200");
+    },
+  );
+
+  test("a closed host's other Ingress gets an Event, and its defaultBackend is not served under another name", async () => {
+    const other = ingress("other", ["x.org Prefix /api a"], { defaultBackend: { service: { name: "a", port: { number: 80 } } } });
+    const objects = { ingresses: [annotated({ "auth-tls-secret": "default/ca" }, ["x.org Prefix /own a"]), other] };
+    const { get } = await open([echo()], objects);
+    expect([await outcome(get("/", host)), await outcome(get("/"))]).toEqual(["503", "404"]);
+    expect(warningsOf(objects)).toContainEqual(
+      expect.stringMatching(/503 for x.org, .*auth-tls-secret of Ingress default\/i-auth-tls-secret/),
+    );
+  });
+});
