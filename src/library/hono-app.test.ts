@@ -43,8 +43,8 @@ test("a service account has only its RBAC permissions, even where no token is re
   }
 });
 
-test("the program can authenticate users itself", async () => {
-  const app = createApp(cluster, { token: "secret", user: ({ req }) => (req.header("cookie") ? { name: "ada" } : undefined) });
+test.each(["secret", false] as const)("with `user` and the token %j, a request without a session gets 401", async (token) => {
+  const app = createApp(cluster, { token, user: ({ req }) => (req.header("cookie") ? { name: "ada" } : undefined) });
   expect(await (await app.request(CONFIG_MAPS, { headers: { cookie: "session" } })).json()).toMatchObject({
     code: 403,
     message: expect.stringContaining('User "ada"'),

@@ -17,8 +17,8 @@ export interface AppUser {
 /** The options of `createApp`. The cluster's service account tokens are always accepted. */
 export interface AppOptions {
   /**
-   * The admin's bearer token. With `false`, every request without a token is the admin's, so only use that where no network reaches the
-   * app, or behind your own authentication.
+   * The admin's bearer token. With `false` and `user`, there is no admin. With `false` alone, every request without a token is the
+   * admin's, so only use that where no network reaches the app, or behind your own authentication.
    */
   token: string | false;
   /** Returns the user of a request, such as one that your middleware has signed in, or undefined to go by the request's token. */
@@ -47,9 +47,11 @@ async function authenticate(context: Context, { token, user }: AppOptions): Prom
   if (signedIn && !signedIn.name) throw unauthorized();
   if (signedIn) return signedIn;
   const presented = bearerTokenOf(context.req.header("authorization"));
-  if (token === false) return presented === undefined ? adminUser : undefined;
-  if (presented === undefined) throw unauthorized();
-  return (await timingSafeEqual(presented, token)) ? adminUser : undefined;
+  if (presented === undefined) {
+    if (token === false && !user) return adminUser;
+    throw unauthorized();
+  }
+  return token !== false && (await timingSafeEqual(presented, token)) ? adminUser : undefined;
 }
 
 /** Splits the request's URL at the end of the mount path. It counts segments, because Hono's paths are decoded and the target must not be. */
