@@ -78,8 +78,8 @@ function createFile(path: string, mode: number): number {
 }
 
 function replace(path: string, data: string | Uint8Array, mode: number, beforeRename: (fd: number) => void): void {
-  // The name is unique across processes.
-  const temporary = `${path}.${process.pid}.${counter++}.tmp`;
+  // The name is unique across processes. No name that a user chooses, such as an image tag, can contain the tilde.
+  const temporary = `${path}.${process.pid}~${counter++}.tmp`;
   try {
     const fd = createFile(temporary, mode);
     try {

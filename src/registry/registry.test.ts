@@ -148,3 +148,11 @@ test("pushed images survive a restart, and unreferenced blobs are garbage-collec
   expect(await text("kept/manifests/1")).toBe(manifestOf("kept layer"));
   expect(JSON.parse(await text("gone/tags/list")).tags).toEqual([]);
 });
+
+test("a tag that looks like a temporary file is listed, and the file of an interrupted write is not", async () => {
+  const digest = await push("temporary", "v1.2.3.tmp", "layer");
+  await push("temporary", "v1", "layer");
+  writeFileSync(join(dir, "repositories/temporary/_tags/v2.7~0.tmp"), digest);
+  writeFileSync(join(dir, "repositories/temporary/_tags/v2.7.0.tmp"), "");
+  expect(JSON.parse(await text("temporary/tags/list")).tags).toEqual(["v1", "v1.2.3.tmp"]);
+});

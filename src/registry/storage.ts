@@ -119,8 +119,9 @@ export class Storage {
   }
 
   tags(repository: string): string[] {
-    // A write that was interrupted leaves a temporary file.
-    return namesIn(this.#path(repository, "_tags")).filter((name) => isTag(name) && !/\.\d+\.\d+\.tmp$/.test(name));
+    // An interrupted write of kubun 0.2.0 could leave an empty file whose name is a valid tag.
+    const isLeftover = (name: string): boolean => name.endsWith(".tmp") && !this.resolveTag(repository, name);
+    return namesIn(this.#path(repository, "_tags")).filter((name) => isTag(name) && !isLeftover(name));
   }
 
   resolveTag(repository: string, tag: string): string | undefined {

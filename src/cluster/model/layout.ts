@@ -44,7 +44,7 @@ const exactly = (pattern: string): RegExp => new RegExp(`^${pattern}$`);
 const rows = Object.entries(layout).map(([path, entry]) => ({ ...entry, parts: path.split("/").map(exactly) }));
 
 /** Whether kubun creates a top-level entry of this name. The temporary files of atomic writes count. */
-export const isClusterFile = (name: string): boolean => rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+\.\d+\.tmp$/, "")));
+export const isClusterFile = (name: string): boolean => rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+[.~]\d+\.tmp$/, "")));
 
 export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name);
 export const isControlPlaneDir = (name: string): boolean => exactly(CONTROL_PLANE_DIR).test(name);
