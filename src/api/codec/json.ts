@@ -91,7 +91,7 @@ const int32: Decode = (d, v, f) => {
   return v;
 };
 /** The largest double in the range of int64. Go's MaxInt64 rounds to 2^63, which clients cannot decode and protobuf makes negative. */
-const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
+export const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
 const int64: Decode = (d, v, f) => {
   if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
   if (!Number.isInteger(v) || Math.abs(v) > 2 ** 63) throw d.mismatch(`number ${v}`, f.goType);

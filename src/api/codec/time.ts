@@ -84,7 +84,7 @@ export const formatTime = (seconds: number): string => timestamp(seconds * 1000)
 
 /** "2006-01-02T15:04:05.000000Z"; nanoseconds are truncated to microseconds. */
 export const formatMicroTime = (i: Instant): string =>
-  `${new Date(i.seconds * 1000).toISOString().slice(0, -5)}.${String(Math.trunc(i.nanos / 1000)).padStart(6, "0")}Z`;
+  `${formatTime(i.seconds).slice(0, -1)}.${String(Math.trunc(i.nanos / 1000)).padStart(6, "0")}Z`;
 
 const CANONICAL_TIME = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ$/;
 const MICRO = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.,]\d{6}(Z|[+-]\d\d:\d\d)$/;

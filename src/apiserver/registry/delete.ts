@@ -1,7 +1,8 @@
 // The generic DELETE: grace periods, finalizers and propagation (k8s.io/apiserver/pkg/registry/rest/delete.go and
 // .../generic/registry/store.go).
 
-import { timestamp } from "../../api/rules/time.ts";
+import { MAX_INT64_DOUBLE } from "../../api/codec/json.ts";
+import { addSeconds, timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { ListOptions } from "../../client/transport.ts";
@@ -88,14 +89,15 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   let period: number;
   if (!meta.deletionTimestamp) {
     if (!mustWait && !strategy.gracePeriod) return "gone";
-    period = strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0;
-    deletionTime = now + period * 1000;
+    // No decoder has checked the options of gRPC and in-process calls.
+    period = Math.min(Math.trunc(strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0), MAX_INT64_DOUBLE);
+    deletionTime = addSeconds(now, period);
   } else if (before > 0) {
     // The grace period of a terminating object can only be shortened, and its deletionTimestamp never moves into the past.
     const { gracePeriodSeconds: requested = before } = options;
-    period = requested < 0 ? 1 : requested;
+    period = requested < 0 ? 1 : Math.trunc(requested);
     if (period >= before) return "unchanged";
-    deletionTime = Date.parse(meta.deletionTimestamp) - (before - period) * 1000;
+    deletionTime = addSeconds(addSeconds(Date.parse(meta.deletionTimestamp), -before), period);
     if (deletionTime < now) [deletionTime, period] = [now, Math.min(period, 1)];
   } else {
     if (!mustWait) return "gone";

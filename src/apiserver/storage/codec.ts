@@ -1,5 +1,6 @@
 // Encodes and decodes stored objects: in upstream's protobuf form, or as compact
 // JSON, without resourceVersion. As upstream, both formats can be read, regardless of --storage-media-type.
+
 import { parseJsonInt64 } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
 import { internFieldSet } from "../../api/codec/raw-json.ts";
@@ -8,6 +9,7 @@ import { kindRowKey, kindRows } from "../../api/kind-rows.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { repairTimes } from "./repair-times.ts";
 
 /** Begins every value in protobuf form. */
 const protobufMagic = [0x6b, 0x38, 0x73, 0x00];
@@ -78,7 +80,7 @@ export class Codec {
     if (protobufMagic.every((b, i) => value[i] === b)) return this.#protobuf.decode(value);
     const stored = text.decode(value);
     const plain = JSON.parse(stored) as KubeObject;
-    const object = isBuiltin(plain) ? plain : (parseJsonInt64(stored) as KubeObject);
+    const object = repairTimes(isBuiltin(plain) ? plain : (parseJsonInt64(stored) as KubeObject), stored);
     // Field sets take most of an object's memory, and are identical in many objects.
     for (const entry of object.metadata?.managedFields ?? []) if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
     return object;

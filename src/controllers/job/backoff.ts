@@ -1,8 +1,10 @@
 // How long a Job waits before it replaces pods that failed
 // (k8s.io/kubernetes/pkg/controller/job, backoff_utils.go).
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
+import { addSeconds } from "../../api/rules/time.ts";
 
 const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 600_000;
@@ -31,7 +33,7 @@ export function finishedAt(pod: coreV1.Pod): number {
   if (finishTimes.length > 0 && !finishTimes.some(Number.isNaN)) return Math.max(...finishTimes);
   const ready = condition(pod, "Ready");
   if (ready?.status === "False" && ready.lastTransitionTime) return Date.parse(ready.lastTransitionTime);
-  if (m.deletionTimestamp) return Date.parse(m.deletionTimestamp) - (m.deletionGracePeriodSeconds ?? 0) * 1000;
+  if (m.deletionTimestamp) return addSeconds(Date.parse(m.deletionTimestamp), -(m.deletionGracePeriodSeconds ?? 0));
   return Date.parse(m.creationTimestamp ?? "") || 0;
 }
 
