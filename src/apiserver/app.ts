@@ -20,6 +20,7 @@ import type { NodeRevocation } from "./auth/node-revocation.ts";
 import type { FlowController, ReleaseSeats } from "./fairness/fairness.ts";
 import { estimateWork, oneSeat } from "./fairness/work-estimator.ts";
 import type { FaultInjector } from "./faults/injector.ts";
+import type { KubectlDeletions } from "./faults/kubectl-deletions.ts";
 import type { DiscoveryDocuments } from "./http/documents.ts";
 import { ErrorReply } from "./http/failure.ts";
 import { injectFaults } from "./http/faults.ts";
@@ -60,6 +61,7 @@ export interface AppOptions {
   stalls: StallMonitor;
   /** Absent unless the cluster was started for testing. */
   faults?: FaultInjector | undefined;
+  kubectlDeletions?: KubectlDeletions | undefined;
   connect: ConnectHandler;
   aggregation: AggregationProxy;
   /** The optional components that have their own metrics. */
@@ -175,6 +177,7 @@ export class App {
         isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.isLongRunning(requestInfo);
       const authenticatedUser = await this.#authenticateAndAudit(incoming, requestInfo);
       const user = await this.#impersonate(incoming, requestInfo, authenticatedUser);
+      this.#options.kubectlDeletions?.observe(incoming.method, target, incoming.header("user-agent"));
       const dropResponse = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
       if (!incoming.longRunning) release = inflight.acquire(!isRead(incoming.method));
       const seats = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);

@@ -88,6 +88,7 @@ export class SecureServing {
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#components.storageSizes },
           stalls: this.#stalls,
           faults: this.#options.testing?.faults,
+          kubectlDeletions: this.#options.testing?.kubectlDeletions,
           aggregation: new AggregationProxy(this.#components.api, this.#components.clientTls.proxy, this.#components.peers),
           connect: new ConnectHandler(
             this.#components.api,

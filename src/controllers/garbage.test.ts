@@ -28,7 +28,13 @@ afterEach(async () => {
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
   for (const of of [configMaps, secrets, pods, replicaSets, deployments, jobs, namespaces, nodes]) api.resources.push(of);
-  const manager = new ControllerManager({ transport: api, controllers, rootCaPem: "PEM", clusterCidr: "10.244.0.0/16" });
+  const manager = new ControllerManager({
+    transport: api,
+    controllers,
+    mayEmptyNamespaceEarly: () => true,
+    rootCaPem: "PEM",
+    clusterCidr: "10.244.0.0/16",
+  });
   running.push(manager);
   await manager.start();
   return api;
@@ -204,7 +210,7 @@ describe("a namespace", () => {
       };
       return { ...found, items: [{ ...old, status: { phase: "Terminating" } }] as T[] };
     };
-    const manager = new ControllerManager({ transport: api, controllers: ["namespace-controller"] });
+    const manager = new ControllerManager({ transport: api, controllers: ["namespace-controller"], mayEmptyNamespaceEarly: () => true });
     running.push(manager);
     await manager.start();
     await api.idle();

@@ -95,6 +95,7 @@ export class ControllerManager implements Component {
       components,
       externalLoadBalancers,
       deleteHostPath: this.#options.deleteHostPath,
+      mayEmptyNamespaceEarly: this.#options.mayEmptyNamespaceEarly,
     };
     const build = async (name: string) => {
       const descriptor = controllerDescriptors[name]!;

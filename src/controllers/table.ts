@@ -91,7 +91,7 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "namespace-controller": {
     serviceAccount: "namespace-controller",
     aliases: ["namespace"],
-    create: async (ctx, s) => (await import("./namespace/controller.ts")).namespaceController(ctx, s.concurrentNamespaceSyncs),
+    create: async (ctx, s) => (await import("./namespace/controller.ts")).namespaceController(ctx, s),
   },
   "serviceaccount-controller": {
     serviceAccount: "service-account-controller",

@@ -1,5 +1,7 @@
 // The control plane of `kubun up`, in this process and in memory. The API server opens a socket only on request.
+
 import { FaultInjector } from "../apiserver/faults/injector.ts";
+import { KubectlDeletions } from "../apiserver/faults/kubectl-deletions.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import {
@@ -53,7 +55,7 @@ export async function startControlPlane(
     dataDir,
     listen: [],
     clock,
-    testControls: { faults, clock },
+    testControls: { faults, clock, kubectlDeletions: new KubectlDeletions() },
     serviceAccountIssuer: "https://kubernetes.default.svc",
     useServiceAccountCredentials: true,
   };

@@ -21,7 +21,13 @@ beforeAll(async () => {
   await untilCode(`${at("default")}/fleets`, 200);
   const transport = s.api.transport({ name: "system:kube-controller-manager", groups: ["system:masters"] });
   const controllers = ["garbage-collector-controller", "namespace-controller"];
-  manager = new ControllerManager({ transport, controllers, rootCaPem: s.ca, clusterCidr: "10.244.0.0/16" });
+  manager = new ControllerManager({
+    transport,
+    controllers,
+    mayEmptyNamespaceEarly: () => true,
+    rootCaPem: s.ca,
+    clusterCidr: "10.244.0.0/16",
+  });
   await manager.start();
 });
 afterAll(async () => {

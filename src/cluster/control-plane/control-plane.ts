@@ -169,6 +169,7 @@ async function controllersOf(
     ? await (await loadFlagParsers()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
   const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
+  const deletions = options.testControls?.kubectlDeletions;
   return () =>
     new ControllerManager({
       transport: transport("system:kube-controller-manager"),
@@ -176,6 +177,7 @@ async function controllersOf(
       tokenKeyPem: pki.serviceAccountKeys.privateKey,
       signingCaOf: () => pki.ca,
       approvesNodeJoins: true,
+      mayEmptyNamespaceEarly: deletions && ((name) => !deletions.isInProgress(name)),
       clusterCidr: cidrsOf(spec, "podCidr").join(),
       loadBalancerCidr: isAddonEnabled(spec, "load-balancers") ? cidrsOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",

@@ -1,5 +1,7 @@
 // kube-apiserver for envtest: with the clock, fault injection and, if asked, the rest of a control plane.
+
 import { featuresOf } from "../../api/features/gates.ts";
+import { KubectlDeletions } from "../../apiserver/faults/kubectl-deletions.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
 import { scaleOffloadThresholds } from "../../apiserver/offload/weight.ts";
 import type { ControlPlaneOptions } from "../../cluster/control-plane/control-plane.ts";
@@ -15,7 +17,7 @@ async function startAll(
   apiServer: ApiServer,
   options: ApiServerOptions,
   { mode, nodes }: EnvtestSettings,
-  { group, clock }: Pick<ControlPlaneOptions, "group" | "clock">,
+  { group, clock, testControls }: Pick<ControlPlaneOptions, "group" | "clock" | "testControls">,
 ): Promise<void> {
   if (mode === "api") return void (await group.start(apiServer));
   const [{ controlPlane }, { specFromValues }] = await Promise.all([
@@ -36,6 +38,7 @@ async function startAll(
   const { transport } = await controlPlane(spec, pki, options.store, {
     group,
     clock,
+    testControls,
     listen: options.listen,
     apiServer,
     controllerOptions,
@@ -51,11 +54,12 @@ export function envtestServer(options: ApiServerOptions): { server: ApiServer; c
   const settings = envtestSettings();
   scaleOffloadThresholds(OFFLOAD_THRESHOLD_FACTOR);
   const { store, clock, testing } = testParts(options.store, { hasRealNodes: false });
-  const server = new ApiServer({ ...options, store, testing, now: clock && (() => clock.now()) });
+  const testControls = { ...testing, kubectlDeletions: new KubectlDeletions() };
+  const server = new ApiServer({ ...options, store, testing: testControls, now: clock && (() => clock.now()) });
   const group = new ComponentGroup();
   const component: Component = {
     name: server.name,
-    start: () => startAll(server, options, settings, { group, clock }),
+    start: () => startAll(server, options, settings, { group, clock, testControls }),
     notReady: () => server.notReady(),
     stop: () => group.stop(),
   };

@@ -128,6 +128,8 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly deleteHostPath?: (path: string) => Promise<void>;
   /** Whether to approve the certificates of `kubun join`. Default: false. */
   readonly approvesNodeJoins?: boolean;
+  /** Whether a deleted namespace may be emptied before upstream's grace period has ended. Default: never. */
+  readonly mayEmptyNamespaceEarly?: (name: string) => boolean;
   /** Components that run as host processes. Services that select their usual pod labels get endpoints for them. */
   readonly components?: readonly MonitoredComponent[];
 }

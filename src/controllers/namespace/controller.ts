@@ -1,12 +1,14 @@
 // Deletes the contents of terminating namespaces, then finalizes them.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { GroupVersionResource, KubeObject } from "../../api/object.ts";
 import { isConflict, isNotFound, isReason } from "../../api/status.ts";
 import { keyOf, namespaces, pods } from "../../client/resources.ts";
-import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { BucketLimiter, ExponentialLimiter, MaxLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, type Discovery, discover } from "../framework/discovery.ts";
+import type { ManagerSettings } from "../framework/settings.ts";
 import { type DeletionResult, nextConditions } from "./core.ts";
 
 const FINALIZER = "kubernetes";
@@ -14,14 +16,38 @@ const FINALIZER = "kubernetes";
 const DISCOVERY_LIFETIME = 5_000;
 /** The number of resources that are deleted in parallel. */
 const DELETE_CONCURRENCY = 8;
+/**
+ * Milliseconds until a deleted namespace is emptied (upstream's namespaceDeletionGracePeriod). Other API servers stop admitting
+ * objects meanwhile, and `kubectl delete -f` still finds the objects that follow the Namespace in its file.
+ */
+const GRACE_PERIOD = 5_000;
+/** Milliseconds between the calls of `mayEmptyNamespaceEarly`. */
+const EARLY_POLL_INTERVAL = 20;
+/** Upstream retries a failed deletion at least once a minute. */
+const MAX_RETRY_DELAY = 60_000;
 
-export function namespaceController(ctx: ControllerContext, workers: number): Controller {
+export function namespaceController(ctx: ControllerContext, settings: ManagerSettings): Controller {
+  const { concurrentNamespaceSyncs, mayEmptyNamespaceEarly } = settings;
   const all = ctx.informers.for(namespaces);
-  const queue = new WorkQueue("namespace", (name) => reconcile(ctx, all.lister.get(name)), queueOptions(ctx, workers));
-  const enqueue = (n: coreV1.Namespace) => {
-    if (n.metadata.deletionTimestamp) queue.add(keyOf(n));
+  /** When each terminating namespace's grace period ends. deletionTimestamp would be too coarse, and from another machine's clock. */
+  const gracePeriods = new Map<string, { uid: string | undefined; endsAt: number }>();
+
+  const sync = (name: string): Outcome | Promise<Outcome> => {
+    const left = (gracePeriods.get(name)?.endsAt ?? 0) - ctx.clock.elapsed();
+    if (left <= 0 || mayEmptyNamespaceEarly?.(name)) return reconcile(ctx, all.lister.get(name));
+    return { requeueAfter: mayEmptyNamespaceEarly ? EARLY_POLL_INTERVAL : left };
   };
-  all.on({ add: enqueue, update: (_, n) => enqueue(n) });
+  const limiter = new MaxLimiter(new ExponentialLimiter(5, MAX_RETRY_DELAY), new BucketLimiter(10, 100, ctx.clock));
+  const queue = new WorkQueue("namespace", sync, { ...queueOptions(ctx, concurrentNamespaceSyncs), limiter });
+
+  const enqueue = (namespace: coreV1.Namespace): void => {
+    const { deletionTimestamp, uid } = namespace.metadata;
+    if (!deletionTimestamp) return;
+    const name = keyOf(namespace);
+    if (gracePeriods.get(name)?.uid !== uid) gracePeriods.set(name, { uid, endsAt: ctx.clock.elapsed() + GRACE_PERIOD });
+    queue.add(name);
+  };
+  all.on({ add: enqueue, update: (_, n) => enqueue(n), delete: (n) => gracePeriods.delete(keyOf(n)) });
   // Pods take longest to delete, so each pod's deletion requeues its namespace.
   ctx.informers.for(pods).on({
     delete: (pod) => {

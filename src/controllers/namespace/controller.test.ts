@@ -1,0 +1,34 @@
+import { expect, onTestFinished, test } from "bun:test";
+import { configMaps, namespaces, pods, resource } from "../../client/resources.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
+import { MemoryApi } from "../../testing/memory-api.ts";
+import { eventually } from "../../testing/until.ts";
+import { ControllerManager } from "../mod.ts";
+
+test("each deletion of a namespace has a grace period of five seconds, which a pod's deletion does not shorten", async () => {
+  const api = new MemoryApi();
+  api.resources.push(configMaps, pods, namespaces);
+  const clock = new SimulatedClock();
+  const manager = new ControllerManager({ transport: api, clock, controllers: ["namespace-controller"] });
+  onTestFinished(() => manager.stop());
+  await manager.start();
+
+  for (let round = 0; round < 2; round++) {
+    await resource(api, namespaces).create({ metadata: { name: "app" }, spec: { finalizers: ["kubernetes"] } });
+    await resource(api, configMaps, "app").create({ metadata: { name: "settings" } });
+    await resource(api, pods, "app").create({ metadata: { name: "web" }, spec: { containers: [] } });
+    await api.delete({ ...namespaces, name: "app" });
+    await eventually(() => expect(clock.nextTimerDelay).toBe(5000));
+
+    clock.advance(4999);
+    await api.delete({ ...pods, namespace: "app", name: "web" });
+    // The in-memory API does no I/O, so the controller needs only turns of the event loop.
+    for (let turn = 0; turn < 50; turn++) await nextTurn();
+    expect((await api.list(configMaps)).items).toHaveLength(1);
+
+    clock.advance(1);
+    await eventually(async () => expect((await api.list(namespaces)).items).toEqual([]));
+    expect((await api.list(configMaps)).items).toEqual([]);
+  }
+});
