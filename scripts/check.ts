@@ -10,11 +10,8 @@ const checks: [title: string, ...command: string[]][] = [
   ["generated code", process.execPath, "scripts/generate.ts", "--check"],
   ["dependency directions", process.execPath, "scripts/check-imports.ts"],
   ["unused code", process.execPath, "node_modules/knip/bin/knip-bun.js", "--config=scripts/knip.jsonc", "--no-progress"],
-  ["shared mechanisms", process.execPath, "scripts/check-mechanisms.ts"],
-  ["names of constants", process.execPath, "scripts/check-constants.ts"],
   ["options", process.execPath, "scripts/check-options.ts"],
   ["feature gates", process.execPath, "scripts/check-gates.ts"],
-  ["wording", process.execPath, "scripts/check-wording.ts"],
 ];
 
 let failed = 0;

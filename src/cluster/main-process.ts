@@ -1,5 +1,6 @@
 // How `up` and `join` run the main process of a data directory: in the foreground, or detached.
 
+// biome-ignore lint/style/noRestrictedImports: the process outlives this one
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";

@@ -1,5 +1,6 @@
 // `kubun console`: opens the web console, signed in with the permissions of a kubeconfig.
 
+// biome-ignore lint/style/noRestrictedImports: the browser outlives this process
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { HttpTransport, type RestConfig } from "../client/http.ts";

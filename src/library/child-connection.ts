@@ -1,4 +1,6 @@
 // Spawns the child process that hosts a program's clusters, and sends RPC calls to it over stdin and stdout.
+
+// biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { join } from "node:path";

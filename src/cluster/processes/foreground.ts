@@ -1,4 +1,6 @@
 // Runs a command as a shell would: on the same terminal, with the same exit codes.
+
+// biome-ignore lint/style/noRestrictedImports: the process gets the terminal
 import { spawn } from "node:child_process";
 import { accessSync, constants as fs, statSync } from "node:fs";
 import { constants } from "node:os";

@@ -1,4 +1,6 @@
 // Spawns the processes that run parts of a cluster.
+
+// biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync } from "node:fs";
 import { basename } from "node:path";

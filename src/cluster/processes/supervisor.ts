@@ -1,5 +1,7 @@
 // Restarts the main process of a detached cluster. The supervisor is a shell that blocks on a pipe from that
 // process, so it uses no CPU and almost no memory. The main process in turn restarts the supervisor.
+
+// biome-ignore lint/style/noRestrictedImports: the processes are long-lived
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,6 @@
 // Starts programs as root of a new user namespace, which has the user's subordinate IDs (subuid(5)).
+
+// biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";

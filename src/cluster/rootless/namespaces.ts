@@ -1,6 +1,8 @@
 // Creates the Linux namespaces of a rootless cluster, in which an ordinary user is root. The whole cluster runs in them, unchanged.
 // A cluster that root runs with isolated nodes gets the same namespaces, except for the user namespace.
 // There is no PID namespace, and paths are the same, so commands outside find its processes and sockets.
+
+// biome-ignore lint/style/noRestrictedImports: the process outlives this one
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";

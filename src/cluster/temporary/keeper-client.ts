@@ -1,4 +1,6 @@
 // The client through which `kubun run` controls the process that starts and deletes its cluster (keeper.ts).
+
+// biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";

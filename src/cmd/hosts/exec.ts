@@ -1,4 +1,6 @@
 // `kubun hosts exec`: runs a program in the network of a cluster's host.
+
+// biome-ignore lint/style/noRestrictedImports: the process gets the terminal
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";

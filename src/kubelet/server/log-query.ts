@@ -1,4 +1,6 @@
 // GET /logs/?query=NAME: the log of a service of the node, from the journal or from /var/log (KEP-2258).
+
+// biome-ignore lint/style/noRestrictedImports: the journal is streamed
 import { spawn } from "node:child_process";
 import { Errors } from "../../api/validation/errors.ts";
 import { HttpError } from "./http.ts";

@@ -1,4 +1,6 @@
 // Runs Docker, Podman and Buildah, as this user or as the one who called sudo.
+
+// biome-ignore lint/style/noRestrictedImports: the builder's output is streamed
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type RunResult, run } from "../../../platform/process.ts";
