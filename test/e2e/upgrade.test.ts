@@ -66,7 +66,7 @@ spec:
       containers: [{ name: box, image: ${BOX}, imagePullPolicy: Never, command: [echo, result] }]
 `;
 
-for (const released of [releases.first, releases.second]) {
+for (const released of [releases.first, releases.second, releases.latest]) {
   const inHistory = await releaseInHistory(released);
   describe.skipIf(lacks(inHistory))(`a cluster of ${released}`, () => upgradeTests(released, []));
   describe.skipIf(lacks(inHistory, exhaustive))(`in test:all, one of ${released} with three control planes`, () =>
@@ -74,8 +74,8 @@ for (const released of [releases.first, releases.second]) {
   );
 }
 
-describe.skipIf(lacks(await releaseInHistory(releases.latest), exhaustive))(`in test:all, a cluster of ${releases.latest}`, () =>
-  upgradeTests(releases.latest, []),
+describe.skipIf(lacks(await releaseInHistory(releases.third), exhaustive))(`in test:all, a cluster of ${releases.third}`, () =>
+  upgradeTests(releases.third, []),
 );
 
 function upgradeTests(released: string, flags: readonly string[]): void {

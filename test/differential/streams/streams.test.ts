@@ -10,7 +10,7 @@ import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
 import { startContainerd } from "../../../src/kubelet/testing/containerd.ts";
 import { withTimeout } from "../../../src/platform/time/wait.ts";
-import { containerdContainers, exhaustive, lacks } from "../../../src/testing/needs.ts";
+import { containerdContainers, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { until } from "../../../src/testing/until.ts";
 import { Random } from "../api/edits.ts";
@@ -39,7 +39,7 @@ async function startNodes({ ours, upstream, versions }: Servers, cleanUp: AsyncD
   return [cleanUp.use(await startOurs(dir, api, parseKubernetesVersion(versions.kubun), options)).name, theirs.name];
 }
 
-test.skipIf(lacks(exhaustive, ...containerdContainers, "etcd", upstreamProgram("kube-apiserver"), upstreamProgram("kubelet")))(
+test.skipIf(lacks(...containerdContainers, "etcd", upstreamProgram("kube-apiserver"), upstreamProgram("kubelet")))(
   "generated streams have the same negotiation, data, order and end",
   async () => {
     await using cleanUp = new AsyncDisposableStack();

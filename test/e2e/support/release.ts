@@ -14,7 +14,13 @@ export interface Release extends AsyncDisposable {
 }
 
 /** The commits whose clusters the tests upgrade. */
-export const releases = { first: "b3dfc06", highlyAvailable: "d0f1e5f", second: "597c5941", latest: "81ae7b28" } as const;
+export const releases = {
+  first: "b3dfc06",
+  highlyAvailable: "d0f1e5f",
+  second: "597c5941",
+  third: "81ae7b28",
+  latest: "f5a6a5db",
+} as const;
 
 /** A shallow clone lacks earlier releases. */
 export async function releaseInHistory(commit: string): Promise<Need> {
