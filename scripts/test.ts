@@ -1,9 +1,11 @@
 // The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See docs/internals/testing.md.
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ExecutableCache } from "../src/cmd/executable/cache.ts";
-import { type Outcome, root, runJob } from "./tests/job.ts";
+import { coverageTable, formatLcov, mergeLcov } from "./tests/coverage.ts";
+import { type Outcome, root, runJob, watch } from "./tests/job.ts";
 import { Journal } from "./tests/journal.ts";
 import { conflicts, type Job, type Part, partOf, parts, plan, type Tier, tierOf, tiers } from "./tests/plan.ts";
 import { countsOf, progressLine, summary } from "./tests/report.ts";
@@ -18,7 +20,9 @@ Runs the test files whose path contains a PATH, or all files of the tiers.
   --resume       with --all, keep the last run's seed and skip the jobs that passed in it
   --jobs N       test processes at a time (default: two per CPU)
   -t PATTERN     only tests whose name matches
-  --strict       install the programs that tests use, and fail on skips that are not listed
+  --watch        run unit tests again after each change (without a PATH: those that uncommitted changes affect)
+  --coverage     print each package's line coverage, and write .cache/coverage/lcov.info
+  --strict       fail if a program that tests use cannot be installed, and on skips that are not listed
   --verbose      print the tests' output (default when there is one job)`;
 
 function fail(message: string): never {
@@ -37,6 +41,8 @@ function parse() {
         resume: { type: "boolean", default: false },
         jobs: { type: "string", default: String(2 * availableParallelism()) },
         "test-name-pattern": { type: "string", short: "t" },
+        watch: { type: "boolean", default: false },
+        coverage: { type: "boolean", default: false },
         strict: { type: "boolean", default: false },
         verbose: { type: "boolean", default: false },
         help: { type: "boolean", short: "h" },
@@ -70,6 +76,13 @@ if (paths.length > 0 && others.length > 0)
     `${others.length} more matching files are in other tiers: ${[...new Set(others.map(tierOf))].map((tier) => `--tier ${tier}`).join(" ")}`,
   );
 
+const pattern = flags["test-name-pattern"];
+const args = pattern === undefined ? [] : ["-t", pattern, "--pass-with-no-tests"];
+if (flags.watch) {
+  if (selected.some(({ tier }) => tier !== "unit")) fail("--watch runs only unit tests");
+  process.exit(await watch(chosen, paths.length > 0 ? args : [...args, "--changed"]));
+}
+
 const journal = flags.all
   ? new Journal(join(root, ".cache/test-all.json"), { resume: flags.resume, seed: process.env.KUBUN_SEED })
   : undefined;
@@ -83,7 +96,7 @@ if (flags.strict || jobs.some(({ tier }) => tier !== "unit")) {
   if (process.getuid?.() !== 0)
     fail(`These tests need root. Run them with: sudo env "PATH=$PATH" npm run ${process.env.npm_lifecycle_event ?? "test"}`);
   const { prepare } = await import("./tests/prepare.ts");
-  await prepare(jobs, flags.all);
+  await prepare(jobs, { isExhaustive: flags.all, isStrict: flags.strict });
 }
 // A few unit tests should not have to wait for the compiler.
 if (paths.length === 0 || jobs.some(({ tier }) => tier !== "unit")) await new ExecutableCache(root).build();
@@ -91,10 +104,15 @@ if (paths.length === 0 || jobs.some(({ tier }) => tier !== "unit")) await new Ex
 const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interrupted.abort());
 
-const pattern = flags["test-name-pattern"];
+const coverageDir = flags.coverage ? join(root, ".cache/coverage") : undefined;
+if (coverageDir) {
+  rmSync(coverageDir, { recursive: true, force: true });
+  mkdirSync(coverageDir, { recursive: true });
+}
 const options = {
   isVerbose: flags.verbose || jobs.length === 1,
-  args: pattern === undefined ? [] : ["-t", pattern, "--pass-with-no-tests"],
+  args,
+  coverageDir,
   signal: interrupted.signal,
 };
 const outcomes: Outcome[] = [];
@@ -130,6 +148,12 @@ console.log(
   `\nRan ${new Set(outcomes.flatMap(({ job }) => job.files)).size} files in ${((performance.now() - started) / 1000).toFixed(0)} s`,
 );
 if (journal) console.log(["", "== parts", ...journal.overview(planned)].join("\n"));
+if (coverageDir) {
+  const reports = [...new Bun.Glob("*/lcov.info").scanSync({ cwd: coverageDir, absolute: true })];
+  const coverage = mergeLcov(reports.map((report) => readFileSync(report, "utf8")));
+  writeFileSync(join(coverageDir, "lcov.info"), formatLcov(coverage));
+  console.log(["", "== coverage of the files that the tests loaded", ...coverageTable(coverage)].join("\n"));
+}
 const { text, failed } = summary(outcomes, flags.strict);
 console.log(text);
 process.exitCode = failed > 0 ? 1 : 0;

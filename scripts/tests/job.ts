@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type FileResult, readJunit } from "./junit.ts";
 import type { Job, Tier } from "./plan.ts";
 import { Sandbox } from "./sandbox.ts";
@@ -39,11 +39,13 @@ export interface RunOptions {
   isVerbose: boolean;
   /** Further arguments of `bun test`. */
   args: readonly string[];
+  /** The directory below which the job writes an LCOV report. */
+  coverageDir?: string;
   /** Kills the job. */
   signal: AbortSignal;
 }
 
-export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions): Promise<Outcome> {
+export async function runJob(job: Job, { isVerbose, args, coverageDir, signal }: RunOptions): Promise<Outcome> {
   const logFile = join(".cache/test-logs", `${job.title.replaceAll(/[^\w.]+/g, "-")}.log`);
   const report = join(root, logFile.replace(/log$/, "xml"));
   mkdirSync(join(root, ".cache/test-logs"), { recursive: true });
@@ -53,6 +55,7 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   const command = [
     ...[process.execPath, "test", `--timeout=${timeout.test * 1000}`, "--reporter=junit", `--reporter-outfile=${report}`],
     ...args,
+    ...(coverageDir ? ["--coverage-reporter=lcov", `--coverage-dir=${join(coverageDir, basename(logFile, ".log"))}`] : []),
     ...job.files.map((file) => `./${file}`),
   ];
   await using sandbox = job.tier === "system" || job.tier === "e2e" ? new Sandbox(job.cpu === "first" ? 10 : 1) : undefined;
@@ -84,4 +87,14 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
     logFile,
     log: readFileSync(join(root, logFile), "utf8"),
   };
+}
+
+/** Runs unit test files, and again after each change, until it is interrupted. Returns the exit code. */
+export function watch(files: readonly string[], args: readonly string[]): Promise<number> {
+  const command = [process.execPath, "test", "--watch", `--timeout=${timeouts.unit.test * 1000}`, ...args];
+  return Bun.spawn([...unprivileged, ...command, ...files.map((file) => `./${file}`)], {
+    cwd: root,
+    env: { ...process.env, KUBUN_HOME: join(root, ".cache/watch-home") },
+    stdio: ["inherit", "inherit", "inherit"],
+  }).exited;
 }

@@ -24,37 +24,46 @@ import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts"
 import { machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
 
-/** Upstream's programs from conda-forge, where micromamba is installed and KUBUN_UPSTREAM names no others. */
-async function fetchUpstream(isRequired: boolean): Promise<void> {
-  if (process.env.KUBUN_UPSTREAM || !Bun.which("micromamba") || existsSync(upstream("kubelet"))) return;
-  console.log("Downloading kubernetes-server from conda-forge ...");
-  const command = ["micromamba", "create", "-y", "-p", downloadDirectory, "-c", "conda-forge", "kubernetes-server=1.34"];
-  await ok(command, { timeout: isRequired ? 900_000 : 120_000 }).catch((error: Error) => {
-    if (isRequired) throw error;
-    console.log(`Failed to download kubernetes-server; skipping the differential tests: ${error.message}`);
-    rmSync(downloadDirectory, { recursive: true, force: true });
+async function installFromCondaForge(condaPackage: string, dir: string): Promise<void> {
+  const failure = `Failed to download ${condaPackage} from conda-forge`;
+  if (!Bun.which("micromamba")) throw new Error(`${failure}: install micromamba`);
+  console.log(`Downloading ${condaPackage} from conda-forge ...`);
+  await ok(["micromamba", "create", "-y", "-p", dir, "-c", "conda-forge", condaPackage], { timeout: 900_000 }).catch((error: Error) => {
+    rmSync(dir, { recursive: true, force: true });
+    throw new Error(`${failure}: ${error.message}`);
   });
 }
 
-/** Puts a program from conda-forge on PATH, where micromamba is installed. */
-async function fetchProgram(program: string, condaPackage: string): Promise<void> {
-  if (Bun.which(program) || !Bun.which("micromamba")) return;
-  const dir = join(root, ".cache/tools", program);
-  if (!existsSync(join(dir, "bin", program)))
-    await ok(["micromamba", "create", "-y", "-p", dir, "-c", "conda-forge", condaPackage], { timeout: 900_000 });
-  process.env.PATH = `${process.env.PATH}:${join(dir, "bin")}`;
+export interface PrepareOptions {
+  isExhaustive: boolean;
+  /** Whether a peer that cannot be had is an error. Otherwise its tests are skipped. */
+  isStrict: boolean;
 }
 
-export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Promise<void> {
+export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: PrepareOptions): Promise<void> {
+  const fetchPeer = (condaPackage: string, dir: string): Promise<void> =>
+    installFromCondaForge(condaPackage, dir).catch((error: Error) => {
+      if (isStrict || isExhaustive) throw error;
+      console.log(`${error.message}\nSkipping the tests that need it`);
+    });
+  const fetchUpstream = async (): Promise<void> => {
+    if (!process.env.KUBUN_UPSTREAM && !existsSync(upstream("kubelet"))) await fetchPeer("kubernetes-server=1.34", downloadDirectory);
+  };
+  const fetchProgram = async (program: string, condaPackage: string): Promise<void> => {
+    if (Bun.which(program)) return;
+    const dir = join(root, ".cache/tools", program);
+    if (!existsSync(join(dir, "bin", program))) await fetchPeer(condaPackage, dir);
+    process.env.PATH = `${process.env.PATH}:${join(dir, "bin")}`;
+  };
+
   // scripts/machine has no network, and has installed what it can.
   if (!process.env.KUBUN_MACHINE) installPackages(testPackages);
   if (jobs.some(({ tier }) => tier === "machine")) installPackages(machinePackages);
   if (!Bun.which("kubectl")) process.env.PATH = `${process.env.PATH}:${dirname(kubectl135())}`;
   const differential = jobs.flatMap(({ files }) => files.filter((file) => file.startsWith("test/differential/")));
   const isProxyTest = (file: string) => file.startsWith("test/differential/proxy/");
-  if (!differential.every(isProxyTest)) await fetchUpstream(isExhaustive);
-  if (differential.some(isProxyTest))
-    await fetchProgram("traefik", "traefik").catch((error: Error) => console.log(`Failed to download traefik: ${error.message}`));
+  if (!differential.every(isProxyTest)) await fetchUpstream();
+  if (differential.some(isProxyTest)) await fetchProgram("traefik", "traefik");
   if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
   if (process.env.KUBUN_WEB || jobs.some(({ env }) => env.KUBUN_WEB)) onDeno();
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
@@ -66,10 +75,10 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (e2e.some((file) => /\/(edge|web)\.test/.test(file))) workerd();
   if (e2e.includes("test/e2e/grpc-clients.test.ts")) {
     grpcWeb();
-    await fetchProgram("grpcurl", "grpcurl").catch((error: Error) => console.log(`Failed to download grpcurl: ${error.message}`));
+    await fetchProgram("grpcurl", "grpcurl");
   }
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
-  if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
+  if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
   if (isExhaustive && e2e.includes("test/e2e/ingress.test.ts")) await fetchProgram("oauth2-proxy", "oauth2-proxy");
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();

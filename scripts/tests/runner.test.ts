@@ -33,6 +33,13 @@ test("every allowed skip names a file that exists", () => {
   expect(allowedSkips.filter(({ file }) => !existsSync(join(root, file)))).toEqual([]);
 });
 
+test.each(["api/api", "api/generated", "controllers/scenarios", "kubelet/kubelet", "proxy/proxy", "streams/streams"])(
+  "CI may not skip the comparison %s",
+  (name) => {
+    expect(allowedSkips.filter((row) => !row.name && `test/differential/${name}.test.ts`.startsWith(row.file))).toEqual([]);
+  },
+);
+
 /** Runs a test file with this source, as the runner does. */
 function outcomeOf(source: string): Outcome {
   const dir = mkdtempSync(join(tmpdir(), "kubun-runner-"));
