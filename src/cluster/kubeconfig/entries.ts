@@ -19,7 +19,7 @@ export interface ClusterAccess {
   keyPem: string;
 }
 
-type Identity = Pick<ClusterAccess, "caPem" | "formerCas" | "restoredClusterId">;
+export type Identity = Pick<ClusterAccess, "caPem" | "formerCas" | "restoredClusterId">;
 export type Credentials = Identity & Pick<ClusterAccess, "certPem" | "keyPem">;
 
 const RESTORED_EXTENSION = "kubun.dev/restored";
@@ -65,6 +65,10 @@ export class KubeconfigDocument {
     const clusters = access.formerCas ? this.#clustersOf(access) : [];
     for (const cluster of clusters) cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
     return users.length + clusters.length > 0;
+  }
+
+  has(identity: Identity): boolean {
+    return this.#clustersOf(identity).length > 0;
   }
 
   /** The name of the context that `add` wrote, which the user may have changed. */

@@ -22,6 +22,7 @@ import { issueCertificate, type KeyPair } from "../../platform/crypto/certificat
 import { lacks } from "../../testing/needs.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
+import { caHashOf } from "../tokens/text.ts";
 import type { ClusterAccess } from "./entries.ts";
 import {
   addKubeconfig,
@@ -113,8 +114,8 @@ test("a user's file keeps its entries, and the new cluster becomes the current c
   expect(readdirSync(join(file, ".."))).toEqual(["config"]);
   expect(await loadKubeconfig(file, { context: one.name })).toMatchObject({ ca: one.caPem, cert: one.certPem, key: one.keyPem });
 
-  await removeFromKubeconfig(file, one.caPem);
-  await removeFromKubeconfig(file, two.caPem);
+  await removeFromKubeconfig(file, one);
+  await removeFromKubeconfig(file, two);
   expect(readFileSync(file, "utf8")).toBe(THEIRS.replace("current-context: prod", 'current-context: ""'));
 });
 
@@ -123,11 +124,11 @@ test("a file that only kubun wrote is deleted with its cluster, and a missing on
   await writeKubeconfig(file, one);
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
   expect(statSync(file).mode & 0o777).toBe(0o600);
-  await removeFromKubeconfig(file, two.caPem);
+  await removeFromKubeconfig(file, two);
   expect(existsSync(file)).toBe(true);
-  await removeFromKubeconfig(file, one.caPem);
+  await removeFromKubeconfig(file, one);
   expect(existsSync(file)).toBe(false);
-  await removeFromKubeconfig(join(dir, "none", "config"), one.caPem);
+  await removeFromKubeconfig(join(dir, "none", "config"), one);
   expect(existsSync(join(dir, "none"))).toBe(false);
 });
 
@@ -237,7 +238,7 @@ test.each([
   link(file, `${file}.link`);
   await writeKubeconfig(`${file}.link`, one);
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
-  await removeFromKubeconfig(`${file}.link`, one.caPem);
+  await removeFromKubeconfig(`${file}.link`, one);
   expect(readFileSync(file, "utf8")).toEndWith("users: []\n");
   expect([statSync(`${file}.link`).ino, statSync(file).mode & 0o777]).toEqual([statSync(file).ino, 0o640]);
 });
@@ -262,3 +263,12 @@ test.skipIf(lacks(["a user other than root", process.getuid?.() !== 0]))(
     expect(read(file)["current-context"]).toBe(one.name);
   },
 );
+
+test("an entry from before a rotation is removed with its cluster, and other clusters' entries stay", async () => {
+  const file = fresh();
+  const { cert: caPem } = issueCertificate({ commonName: "kubernetes-new", isCa: true, ...times });
+  for (const access of [one, two]) await writeKubeconfig(file, access);
+  await removeFromKubeconfig(file, { caPem, formerCas: [caHashOf(one.caPem)] });
+  expect(readFileSync(file, "utf8")).not.toContain(one.name);
+  expect(readFileSync(file, "utf8")).toContain(two.name);
+});

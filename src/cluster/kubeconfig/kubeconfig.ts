@@ -9,7 +9,7 @@ import type { Certificate } from "../certificates/renewal.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { Owner } from "../model/owner.ts";
-import { type ClusterAccess, type Credentials, KubeconfigDocument, restoredClusterExtension } from "./entries.ts";
+import { type ClusterAccess, type Credentials, type Identity, KubeconfigDocument, restoredClusterExtension } from "./entries.ts";
 import { updateSharedFile, updateSharedFileIfExists } from "./shared-file.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
@@ -124,6 +124,7 @@ export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, 
   const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
   const credentials = {
     caPem: read("ca.crt"),
+    formerCas: cluster.formerCas,
     restoredClusterId: restoredClusterIdOf(cluster),
     certPem: read("admin.crt"),
     keyPem: read("admin.key"),
@@ -141,9 +142,10 @@ export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunStat
 export async function removeFromKubeconfigs(dir: DataDir): Promise<string[]> {
   const [cluster, caPem] = [dir.read(), readText(dir.file("pki/ca.crt"))];
   if (!cluster || !caPem) return [];
+  const identity = { caPem, formerCas: cluster.formerCas, restoredClusterId: restoredClusterIdOf(cluster) };
   const problems: string[] = [];
   for (const file of cluster.kubeconfigs ?? [cluster.kubeconfig ?? ""]) {
-    if (file) await removeFromKubeconfig(file, caPem, restoredClusterIdOf(cluster)).catch((error: Error) => problems.push(error.message));
+    if (file) await removeFromKubeconfig(file, identity).catch((error: Error) => problems.push(error.message));
   }
   return problems;
 }
@@ -168,12 +170,14 @@ export async function checkKubeconfig(file: string): Promise<void> {
 }
 
 /** Removes the cluster with this CA from a file. Deletes a file that kubun created if it becomes empty. */
-export async function removeFromKubeconfig(file: string, caPem: string, restoredClusterId?: string): Promise<void> {
+export async function removeFromKubeconfig(file: string, identity: Identity): Promise<void> {
   if (!existsSync(file)) return;
   const remove = async (before: string | undefined) => {
-    if (!before?.includes(base64(caPem))) return before;
+    // Only the hashes of former CAs are known, so the text cannot be searched for them.
+    if (!before?.includes(identity.formerCas ? "certificate-authority-data" : base64(identity.caPem))) return before;
     const entries = await KubeconfigDocument.read(file, before);
-    entries.remove({ caPem, restoredClusterId });
+    if (!entries.has(identity)) return before;
+    entries.remove(identity);
     return entries.text();
   };
   await updateSharedFile(file, remove, { deleteIfEquals: EMPTY });

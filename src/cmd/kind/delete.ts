@@ -23,8 +23,7 @@ export async function deleteIfExists(name: string, kubeconfig: string | undefine
   }
   log(`Deleted nodes: ${quoted(nodeNames(found))}`);
   // The cluster has no record of the files that `export kubeconfig` wrote.
-  if (access)
-    for (const file of userKubeconfigs(kubeconfig || undefined)) await removeFromKubeconfig(file, access.caPem, access.restoredClusterId);
+  if (access) for (const file of userKubeconfigs(kubeconfig || undefined)) await removeFromKubeconfig(file, access);
 }
 
 export const cluster = subcommand({
