@@ -38,7 +38,8 @@ function u32(n: number): Buffer {
 }
 
 /** The lowest format version that can hold this cluster's settings, so that older releases can restore the backup when that is safe. */
-const formatFor = (cluster: ClusterFile): number => (hasPerNodeSettings(cluster) ? 3 : needsVersionedFormat(cluster) ? 2 : 1);
+const formatFor = (cluster: ClusterFile): number =>
+  hasPerNodeSettings(cluster) || cluster.rotating ? 3 : needsVersionedFormat(cluster) ? 2 : 1;
 
 export async function* encodeArchive(parts: AsyncIterable<BackupPart>): AsyncGenerator<Uint8Array> {
   let checksum: Buffer = Buffer.alloc(0);

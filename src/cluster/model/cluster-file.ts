@@ -18,6 +18,8 @@ export interface ClusterConfig extends ClusterSpec {
   restoredFrom?: string;
   /** Hashes of the CAs that this machine had before rotations. Kubeconfigs, and the token of its `join` line, may still have them. */
   formerCas?: string[];
+  /** Set from the first stage of a rotation to its last, while this machine trusts several CAs. */
+  rotating?: boolean | undefined;
   /** The user who can access a cluster that root runs. */
   owner?: Owner;
   /** Set if the cluster's node runs without root. The fields identify the cluster's Linux namespaces, until `down` removes them. */

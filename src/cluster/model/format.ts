@@ -19,7 +19,8 @@ export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile):
 /** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
 export function formatOf(cluster: ClusterFile): number {
   if (hasPerNodeSettings(cluster)) return 6;
-  if (cluster.generation) return 5;
+  // Releases before format 5 take a bundle of CAs for a damaged CA, and offer to delete it.
+  if (cluster.generation || cluster.rotating) return 5;
   if (cluster.wireguard) return 4;
   if (needsVersionedFormat(cluster)) return 3;
   if (roleOf(cluster) !== "first" || cluster.rootless || cluster.encryptionKey || cluster.storePrefix || cluster.network?.name === "none")

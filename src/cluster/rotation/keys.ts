@@ -50,7 +50,7 @@ export function generateKeys(current: Pki): ClusterKeys {
 
 function rememberCas(dir: DataDir, trusted: string): void {
   const cluster = dir.read()!;
-  dir.write({ ...cluster, formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])] });
+  dir.write({ ...cluster, rotating: true, formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])] });
 }
 
 /** Each stage changes either the trust bundle or the signing key, never both, so a crash after any write is safe. Idempotent. */
@@ -65,10 +65,12 @@ export function writeControlPlaneKeys(dir: DataDir, stage: Stage, keys: ClusterK
     if (stage === "switch") writeDurable(dir.file("pki", keyFile), keys[name].key, 0o600);
     else writeDurable(dir.file("pki", trustFile), trustedAfter(stage, trusted, keys[name].cert));
   }
+  if (stage === "retire") dir.write({ ...dir.read()!, rotating: undefined });
 }
 
 export function writeWorkerCa(dir: DataDir, stage: Stage, ca: string): void {
   const worker = dir.read()!.worker!;
   if (stage === "trust") rememberCas(dir, worker.ca);
-  dir.write({ ...dir.read()!, worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) } });
+  const rotating = stage === "retire" ? undefined : true;
+  dir.write({ ...dir.read()!, rotating, worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) } });
 }
