@@ -169,8 +169,8 @@ export class HttpTransport implements ApiTransport {
   }
 
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
-    const { gracePeriodSeconds, propagationPolicy, preconditions, ...selection } = options;
-    const body = deleteBody({ gracePeriodSeconds, propagationPolicy, preconditions });
+    const { gracePeriodSeconds, propagationPolicy, preconditions, dryRun, ...selection } = options;
+    const body = deleteBody({ gracePeriodSeconds, propagationPolicy, preconditions, dryRun });
     await this.#json("DELETE", pathOf(target) + queryOf({ ...selection }), body, "application/json");
   }
 

@@ -54,6 +54,7 @@ export interface DeleteOptions {
   gracePeriodSeconds?: number;
   propagationPolicy?: "Orphan" | "Background" | "Foreground";
   preconditions?: { uid?: string; resourceVersion?: string };
+  dryRun?: readonly ["All"];
 }
 
 /** An event of a watch. ERROR events are thrown instead. */

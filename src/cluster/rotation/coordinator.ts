@@ -6,9 +6,9 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { ROTATION_BEGUN_KEY, ROTATION_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { StatusError } from "../../api/status.ts";
+import type { RestConfig } from "../../client/http.ts";
 import { configMaps, nodes, pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { pollUntil, retry } from "../../platform/time/wait.ts";
 import { Pki } from "../certificates/pki.ts";
@@ -19,11 +19,13 @@ import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { updateSecrets } from "../spec/encryption.ts";
+import { allBootstrapTokens } from "../tokens/secrets.ts";
 import { caHashOf } from "../tokens/text.ts";
+import { dryRunRotation } from "./dry-run.ts";
 import { type ClusterKeys, generateKeys } from "./keys.ts";
 import type { MachineReport, RotationRequest } from "./messages.ts";
 import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, verifyMessage } from "./messages.ts";
-import { externalCredentials, publishCas, resetLegacyTokens, revokeJoinTokens } from "./objects.ts";
+import { clearNodeReports, externalCredentials, publishCas, remainingCredentials, resetLegacyTokens, revokeJoinTokens } from "./objects.ts";
 import { nextStep, type Stage } from "./plan.ts";
 
 /** In milliseconds: the polling interval, the timeout for a machine's first report, and the timeout for a machine's restart. */
@@ -80,6 +82,8 @@ export class Rotation {
     const external = await this.#call((api) => externalCredentials(api, this.#cluster));
     if (external.length > 0 && !this.#options.keepsExternal)
       throw new UsageError(`kubun cannot replace ${external.join("; ")}: ${remedy("rotate --keep-external")} replaces all other keys`);
+    await this.#dryRun();
+    const earlierTokens = await this.#call(allBootstrapTokens);
     await this.#call((api) => api.patch(target, "merge", { data: this.#request({}) }));
     const machines = await this.#awaitReports([], FIRST_REPORT_TIMEOUT).catch(async (error: Error) => {
       await this.#deleteRequest();
@@ -88,7 +92,22 @@ export class Rotation {
     await this.#replaceKeys(machines).catch((error: Error) => {
       throw new Error(`${error.message}\nThe rotation is unfinished, and old keys may still be valid: run ${remedy("rotate")} again.`);
     });
-    return external;
+    return [...external, ...(await this.#call((api) => remainingCredentials(api, this.#cluster, earlierTokens)))];
+  }
+
+  async #dryRun(): Promise<void> {
+    const controlPlanes = await this.#call((api) => this.#controlPlaneNames(api));
+    const nodeNames = (await this.#call(realNodes)).map(({ metadata }) => metadata.name!);
+    await dryRunRotation((work, impersonate) => this.#call(work, impersonate), {
+      keys: this.#keys,
+      rewritesSecrets: this.#cluster.encryptionKey !== undefined,
+      workers: nodeNames.filter((name) => !controlPlanes.has(name)),
+    });
+  }
+
+  async #controlPlaneNames(api: ApiTransport): Promise<Set<string>> {
+    const records = await readMachineRecords(api);
+    return new Set([nodeName(this.#cluster, 0), ...records.keys(), ...this.#options.members]);
   }
 
   async #replaceKeys(machines: Machine[]): Promise<void> {
@@ -153,12 +172,11 @@ export class Rotation {
 
   /** Returns the reports by machine, with undefined for one that has not answered this run. */
   async #readReports(api: ApiTransport): Promise<Map<string, Machine | undefined>> {
-    const [{ data = {} }, records, all] = await Promise.all([this.#read(api), readMachineRecords(api), realNodes(api)]);
+    const [{ data = {} }, controlPlanes, all] = await Promise.all([this.#read(api), this.#controlPlaneNames(api), realNodes(api)]);
     const reports = new Map<string, Machine | undefined>();
     const add = (name: string, report: MachineReport | undefined, isControlPlane: boolean) =>
       reports.set(name, report?.id === this.#id && report.name === name ? { ...report, isControlPlane } : undefined);
-    for (const name of new Set([nodeName(this.#cluster, 0), ...records.keys(), ...this.#options.members]))
-      add(name, verifyMessage(data[reportKey(name)], this.#signers), true);
+    for (const name of controlPlanes) add(name, verifyMessage(data[reportKey(name)], this.#signers), true);
     const knownNodes = new Set([...reports].flatMap(([name, report]) => [name, ...(report?.nodes ?? [])]));
     for (const { metadata } of all)
       if (!knownNodes.has(metadata.name!)) add(metadata.name!, parseMessage(metadata.annotations?.[REPORT_ANNOTATION]), false);
@@ -183,18 +201,17 @@ export class Rotation {
   async #deleteRequest(more: Record<string, null> = {}): Promise<void> {
     const { data = {} } = await this.#call((api) => this.#read(api));
     await this.#call(async (api) => {
-      const patch = { metadata: { annotations: { [REPORT_ANNOTATION]: null } } };
-      for (const { metadata } of await realNodes(api))
-        await api.patch({ ...nodes, name: metadata.name! }, "merge", patch).catch(ignoreNotFound);
+      const reporters = (await realNodes(api)).flatMap(({ metadata }) => (metadata.annotations?.[REPORT_ANNOTATION] ? metadata.name! : []));
+      await clearNodeReports(api, reporters);
     });
     const reports = Object.keys(data).filter((key) => key.startsWith(reportKey("")));
     await this.#write({ ...Object.fromEntries([ROTATION_KEY, ...reports].map((key) => [key, null])), ...more });
   }
 
   /** Each attempt reads the administrator's certificate again, which the rotation replaces too. */
-  #call<T>(work: (api: ApiTransport) => Promise<T>): Promise<T> {
+  #call<T>(work: (api: ApiTransport) => Promise<T>, impersonate?: RestConfig["impersonate"]): Promise<T> {
     const attempt = async (): Promise<T> => {
-      using api = adminApi(this.#dir, this.#cluster, [this.#dir.read()!.server!]);
+      using api = adminApi(this.#dir, this.#cluster, [this.#dir.read()!.server!], undefined, impersonate);
       return await work(api);
     };
     return retry(attempt, { interval: INTERVAL, timeout: RESTART_TIMEOUT, isRetriable });

@@ -76,6 +76,16 @@ export async function listTokens(api: ApiTransport, isLocal = false): Promise<St
   return items.map(tokenFromSecret).filter(({ groups }) => groups.includes(JOIN_GROUP));
 }
 
+/** Lists every token that the API server may accept, including those of kubeadm and of users' own Secrets. */
+export async function allBootstrapTokens(api: ApiTransport): Promise<StoredToken[]> {
+  const { items } = await systemSecrets(api).list({ fieldSelector: `type=${BOOTSTRAP_TOKEN}` });
+  return items
+    .filter(
+      (secret) => secret.metadata.name === BOOTSTRAP_PREFIX + bootstrapField(secret, "token-id") && !secret.metadata.deletionTimestamp,
+    )
+    .map(tokenFromSecret);
+}
+
 /** Deletes a token. Returns false if there is no such token. Nodes that joined with it are not affected. */
 export const revokeToken = async (api: ApiTransport, id: string): Promise<boolean> =>
   (await systemSecrets(api)

@@ -1,7 +1,7 @@
 // API server clients for CLI commands on a control plane machine. They fail over to other machines if the local servers are down.
 
 import { ServerPool } from "../../../client/failover.ts";
-import { HttpTransport } from "../../../client/http.ts";
+import { HttpTransport, type RestConfig } from "../../../client/http.ts";
 import { adminAccess } from "../../kubeconfig/kubeconfig.ts";
 import { isOwnAddress } from "../../machine/address.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
@@ -15,11 +15,17 @@ const TIMEOUT = 20_000;
 export const PROBE_TIMEOUT = 5000;
 
 /** Throws EACCES unless this user may read the cluster's keys. */
-export function adminApi(dir: DataDir, cluster: ClusterFile, servers: readonly string[], timeout = TIMEOUT): HttpTransport & Disposable {
+export function adminApi(
+  dir: DataDir,
+  cluster: ClusterFile,
+  servers: readonly string[],
+  timeout = TIMEOUT,
+  impersonate?: RestConfig["impersonate"],
+): HttpTransport & Disposable {
   const pool = new ServerPool({ servers, acceptsGeneration: (generation) => generation === (cluster.generation ?? 0) });
   const { caPem: ca, certPem: cert, keyPem: key } = adminAccess(dir, { ...cluster, server: pool.current });
   const api = new HttpTransport(
-    { server: pool.current, ca, cert, key, tlsServerName: "kubernetes.default.svc" },
+    { server: pool.current, ca, cert, key, impersonate, tlsServerName: "kubernetes.default.svc" },
     { fetch: pool.fetch, timeout },
   );
   return Object.assign(api, { [Symbol.dispose]: () => pool[Symbol.dispose]() });
