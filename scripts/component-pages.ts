@@ -1,16 +1,17 @@
-// Generates the tables of flags and metrics between the markers in docs/components. Run it to update the pages.
+// Generates the tables between the markers in docs/reference. Run it to update the pages.
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { problemKinds } from "../src/cluster/model/problems.ts";
 import { settingRows } from "../src/cluster/model/spec.ts";
 import { formatDefault } from "../src/cmd/model/help.ts";
-import { commands } from "../src/cmd/table.ts";
+import { commandGroups, commands } from "../src/cmd/table.ts";
 import { flagOf } from "../src/cmd/up/flags.ts";
 import { specSchema } from "../src/cmd/up/schema.ts";
 import { acceptedDifferences } from "../test/differential/accepted.ts";
 
 const root = join(import.meta.dirname, "..");
-const directory = join(root, "docs/components");
+const directory = join(root, "docs/reference/components");
 
 /** Matches from "<!-- flags of store -->" or "<!-- metrics of src/store -->" to "<!-- end -->". */
 const PART = /<!-- (flags|metrics) of (.+?) -->\n[\s\S]*?<!-- end -->/g;
@@ -61,15 +62,36 @@ function page(name: string, update: (before: string) => string): Page {
   return { file: join(root, name), before, after: update(before) };
 }
 
+/** Replaces the lines between "<!-- NAME -->" and "<!-- end -->". */
+function withPart(text: string, name: string, lines: readonly string[]): string {
+  const start = `<!-- ${name} -->`;
+  const end = "<!-- end -->";
+  return text.replace(new RegExp(`${start}.*?${end}`, "s"), () => [start, ...lines, end].join("\n"));
+}
+
 function differencesPage(): Page {
   const rows = acceptedDifferences
     .filter(({ onlyAgainst }) => !onlyAgainst)
     .map(({ area, difference, reason }) => `| ${area} | ${difference} | ${reason} |`);
-  const table = ["<!-- accepted -->", "| Component | Difference | Reason |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join("\n");
-  return page("docs/internals/differences.md", (before) => before.replace(/<!-- accepted -->[\s\S]*?<!-- end -->/, () => table));
+  const table = ["| Component | Difference | Reason |", "| --- | --- | --- |", ...rows];
+  return page("docs/internals/differences.md", (before) => withPart(before, "accepted", table));
 }
 
-/** The schema of a ClusterSpec, and the table of its fields in docs/configuration.md. */
+function commandsPage(): Page {
+  const sections = commandGroups
+    .filter(({ label }) => label)
+    .flatMap(({ title, rows }) => ["", `## ${title}`, "", ...rows.map(({ name, summary }) => `- \`${name}\`: ${summary}`)]);
+  return page("docs/reference/commands.md", (before) => withPart(before, "commands", [...sections, ""]));
+}
+
+function problemsPage(): Page {
+  const rows = Object.entries(problemKinds).map(
+    ([code, kind]) => `| \`${code}\` | ${kind.severity}${"preventsStart" in kind ? ", prevents a start" : ""} |`,
+  );
+  return page("docs/reference/health.md", (before) => withPart(before, "problems", ["| Code | Severity |", "| --- | --- |", ...rows]));
+}
+
+/** The schema of a ClusterSpec, and the table of its fields in docs/reference/cluster-spec.md. */
 function specPages(): Page[] {
   const rows = settingRows
     .map(([key, row]) => ({ ...row, flag: flagOf(key) }))
@@ -78,12 +100,10 @@ function specPages(): Page[] {
       ({ field, flag, hidden, change }) =>
         `| \`${field}\` | ${hidden ? "" : `\`--${flag}\``} | ${change === "restart" ? "default" : "kept"} |`,
     );
-  const table = ["<!-- fields -->", "| Field | Flag | If the file leaves it out |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join(
-    "\n",
-  );
+  const table = ["| Field | Flag | If the file leaves it out |", "| --- | --- | --- |", ...rows];
   return [
     page(SCHEMA, () => `${JSON.stringify(specSchema(), null, 2)}\n`),
-    page("docs/configuration.md", (before) => before.replace(/<!-- fields -->[\s\S]*?<!-- end -->/, table)),
+    page("docs/reference/cluster-spec.md", (before) => withPart(before, "fields", table)),
   ];
 }
 
@@ -108,7 +128,7 @@ export async function upToDate(): Promise<Page[]> {
       return { file, before, after };
     }),
   );
-  return [...pages, ...specPages(), differencesPage()];
+  return [...pages, ...specPages(), differencesPage(), commandsPage(), problemsPage()];
 }
 
 if (import.meta.main) for (const { file, after } of await upToDate()) writeFileSync(file, after);

@@ -85,8 +85,8 @@ describe("the flows that move", () => {
     return `| ${count} | ${gone} | ${percent(gone / count)} | ${percent(mean("flow-hash"))} | ${percent(mean("client-hash"))} |`;
   }
 
-  test("are those that docs/components/proxy.md lists", async () => {
+  test("are those that docs/reference/components/proxy.md lists", async () => {
     const rows = [row(3, 1), row(6, 1), row(10, 1), row(20, 1), row(100, 1), row(12, 4), row(100, 10), row(7, 1)];
-    expect(await Bun.file(new URL("../../docs/components/proxy.md", import.meta.url)).text()).toContain(rows.join("\n"));
+    expect(await Bun.file(new URL("../../docs/reference/components/proxy.md", import.meta.url)).text()).toContain(rows.join("\n"));
   });
 });

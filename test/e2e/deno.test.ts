@@ -98,7 +98,7 @@ test("a command that needs Bun is rejected with a message", async () => {
 });
 
 test("the manual lists exactly the commands that need Bun", async () => {
-  const rows = (await Bun.file(join(root, "docs/install.md")).text()).match(/^\| (Commands|Components) \|.*/gm)!.join();
+  const rows = (await Bun.file(join(root, "docs/reference/machine.md")).text()).match(/^\| (Commands|Components) \|.*/gm)!.join();
   const listed = [...rows.matchAll(/`(.+?)`/g)].map(([, name]) => name!);
   const shown = commandGroups.filter(({ title }) => !title.startsWith("Internal")).flatMap((group) => group.rows);
   const isListed = (name: string) => listed.some((each) => `${name} `.startsWith(`${each} `));

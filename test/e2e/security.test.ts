@@ -1,4 +1,4 @@
-// docs/security.md against a cluster with all add-ons: its open ports, and where marked values end up.
+// docs/reference/security.md against a cluster with all add-ons: its open ports, and where marked values end up.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -104,7 +104,7 @@ test("the cluster opens exactly the ports of the first table", async () => {
   await kubectl("wait", "--for=condition=Ready", "pod/shell", "--timeout=100s");
   await kubectl("exec", "shell", "--", "true");
   await kubectl("delete", "pod/shell", "--now");
-  const table = /^\| ---.*\n((?:\|.*\n)+)/m.exec(fs.readFileSync(join(root, "docs/security.md"), "utf8"))![1]!;
+  const table = /^\| ---.*\n((?:\|.*\n)+)/m.exec(fs.readFileSync(join(root, "docs/reference/security.md"), "utf8"))![1]!;
   const documented = table
     .trim()
     .split("\n")

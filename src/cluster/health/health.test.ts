@@ -1,23 +1,17 @@
 import { expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { type Problem, problemKinds } from "../model/problems.ts";
+import type { Problem } from "../model/problems.ts";
 import { certificateProblems, stateProblems, usageProblems } from "./data-dir.ts";
 import { nodeProblems } from "./nodes.ts";
 
 const DAY = 86_400_000;
 const codes = (problems: readonly Problem[]): string[] => problems.map((p) => p.code);
-
-test("the manual lists every code with its severity", () => {
-  const manual = readFileSync(join(import.meta.dir, "../../../docs/monitoring.md"), "utf8");
-  for (const [code, kind] of Object.entries(problemKinds))
-    expect(manual).toContain(`| \`${code}\` | ${kind.severity}${"preventsStart" in kind ? ", prevents a start" : ""} |`);
-});
 
 interface Damage {
   write?: Record<string, string>;

@@ -47,7 +47,7 @@ export async function buildWith(name: BuilderName, build: ExternalBuild): Promis
   const { instructions, images } = targetDependencies(dockerfile, { buildArgs, target, platform });
   const { builder, stripLinkFlag } = await chooseBuilder(name, { dockerfile, instructions, flags, scratch });
   if (builder.kind === "buildah" && valuesOf(flags, "quiet").length === 0)
-    process.stderr.write(`Building with ${await builder.title()}. Its images can differ from Docker's: see docs/images.md.\n`);
+    process.stderr.write(`Building with ${await builder.title()}. Its images can differ from Docker's: see docs/reference/images.md.\n`);
   const changed = new Map<Instruction, Instruction>();
   const provided = new Map<string, string>();
   for (const use of usesCustomFrontend(dockerfile) ? [] : images) {
