@@ -19,7 +19,14 @@ export interface ApplyOptions {
   subresource?: string;
 }
 
-/** A connection to a cluster. Create one with `Client.connect`. */
+/**
+ * A connection to a cluster. Create one with `Client.connect`.
+ *
+ * ```ts
+ * using client = await Client.connect("my-program");
+ * const { items } = await client.in(builtin("v1/Pod"), "default").list();
+ * ```
+ */
 export class Client implements Disposable {
   readonly transport: ApiTransport;
   /** The field manager and User-Agent. */

@@ -13,6 +13,7 @@ const TURNS = 5;
 /** Limits the waits for I/O after one timer, so that a client that keeps writing cannot stop the clock. */
 const MAX_ROUNDS = 20;
 
+/** A clock that runs in real time, and that a test can advance. Timers that fall due meanwhile run in order. */
 export class OffsetClock implements Clock {
   #offset: number;
   readonly #pendingTimers = new Set<PendingTimer>();

@@ -12,7 +12,14 @@ export interface Collection<T = KubeObject> extends GroupVersionResource {
   readonly item?: T;
 }
 
-/** Describes the collection of a kind that is not in proto/. `scope` is "Namespaced" or "Cluster". */
+/**
+ * Describes the collection of a kind that is not in proto/. `scope` is "Namespaced" or "Cluster".
+ *
+ * ```ts
+ * const websites = collection<Website>("example.com", "v1", "websites", "Website");
+ * const { items } = await client.in(websites, "default").list();
+ * ```
+ */
 export function collection<T = KubeObject>(
   group: string,
   version: string,

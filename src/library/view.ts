@@ -46,6 +46,11 @@ function encode(object: KubeObject): Buffer {
 /**
  * Returns an unauthenticated, read-only API server for these objects: get, list, tables, watch and discovery. It needs
  * no sockets or files, so an edge function can serve it.
+ *
+ * ```ts
+ * const settings = { apiVersion: "v1", kind: "ConfigMap", metadata: { namespace: "default", name: "settings" } };
+ * export default { fetch: await view([settings]) };
+ * ```
  * @param objects the `items` of `kubectl get KINDS -A -o json`
  */
 export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {

@@ -3,7 +3,16 @@ import { BaseCluster } from "./base-cluster.ts";
 import { type AppOptions, apiServerApp } from "./hono-app.ts";
 import { startWebBackend, type WebBackend, type WebClusterOptions } from "./web-backend.ts";
 
-/** A cluster that needs only Web APIs: the API server, the controllers, the scheduler and simulated nodes. */
+/**
+ * A cluster that needs only Web APIs: the API server, the controllers, the scheduler and simulated nodes.
+ *
+ * ```ts
+ * import { Cluster, indexedDbStorage } from "kubun/web";
+ *
+ * const cluster = await Cluster.start({ nodes: 3, simulated: true, storage: indexedDbStorage("demo") });
+ * await cluster.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "settings" } });
+ * ```
+ */
 export class Cluster extends BaseCluster<WebBackend> {
   private constructor(backend: WebBackend) {
     super(backend);

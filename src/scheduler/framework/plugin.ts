@@ -71,7 +71,16 @@ export interface Handle {
   nodes(): Iterable<NodeState>;
 }
 
-/** Creates a plugin once per profile. Configurations refer to it by `name`. */
+/**
+ * Creates a plugin once per profile. Configurations refer to it by `name`.
+ *
+ * ```ts
+ * const plugin: PluginFactory = {
+ *   name: "NoSpot",
+ *   create: () => ({ filter: (_, { node }) => (node.metadata.labels?.spot ? "node(s) were spot instances" : undefined) }),
+ * };
+ * ```
+ */
 export interface PluginFactory {
   readonly name: string;
   /** `args` comes from the profile's `pluginConfig`. Throw if it is invalid. */

@@ -68,6 +68,7 @@ export interface StageSpec {
   steps?: StageStep[];
 }
 
+/** KWOK's Stage: one transition of simulated objects, with a selector, a delay and the change to make. */
 export interface Stage extends KubeObject {
   spec: StageSpec;
 }
