@@ -20,6 +20,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "src/testing/kubelet-memory.system.test.ts", name: "swap", reason: IN_MACHINE },
   { file: "src/testing/kubelet-nfs.system.test.ts", reason: IN_MACHINE },
   { file: "src/apiserver/older-etcd.system.test.ts", name: "without progress requests", reason: "needs an etcd as old as Debian 12's" },
+  { file: "src/client/etcd-grpc.test.ts", name: "missed events were compacted", reason: "needs an etcd as old as Debian 12's" },
   { file: "src/provisioner/provisioner.test.ts", name: "can't hold a volume", reason: "needs a disk without project quotas" },
   { file: "src/playground/", name: "in test:all", reason: "starts further clusters in Chromium; test:all runs it" },
   { file: "src/calico/truth-table.system.test.ts", reason: "needs upstream's Felix, which no package registry has" },

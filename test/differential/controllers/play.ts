@@ -18,8 +18,8 @@ import { workloadScenarios } from "./workloads.ts";
 const settledAfter = ({ family }: Scenario): number => ({ Job: 1500, DaemonSet: 1000 })[family] ?? 400;
 /** Milliseconds without a change after which a difference stays. Upstream's volume binder retries every 15 s. */
 const DIFFERENT_AFTER = 20_000;
-/** Upstream's result can depend on which of its controllers is first. A difference counts if it shows in every attempt. */
-const ATTEMPTS = 3;
+/** Upstream's result can depend on which of its controllers is first. So it is sampled up to this often, but kubun's only once. */
+const UPSTREAM_SAMPLES = 3;
 const SETTLES_WITHIN = 120_000;
 const TURN = 100;
 const SCENARIOS_AT_ONCE = 80;
@@ -30,6 +30,12 @@ interface Failure {
   /** The steps up to the difference. */
   scenario: Scenario;
   differences: Difference[];
+}
+
+interface Played {
+  failure: Failure | undefined;
+  /** kubun's objects each time that the clusters had settled. */
+  states: unknown[];
 }
 
 export function generate(seed: number, version: string): Scenario {
@@ -74,38 +80,54 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
   return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
 }
 
-async function play(pair: Pair, seed: number, versions: Versions): Promise<Failure | undefined> {
+async function play(pair: Pair, seed: number, versions: Versions): Promise<Played> {
   const scenario = generate(seed, versions.kubun);
   const sides = await pair.newScope();
   const onBoth = <T>(act: (side: Side) => Promise<T>): Promise<T[]> => Promise.all(sides.map(act));
+  const states: unknown[] = [];
+  const compare = async (): Promise<Difference[]> => {
+    const found = await settle(sides, scenario, versions);
+    states.push(sides[0].snapshot());
+    return found;
+  };
   for (const step of scenario.setup) if (step.do !== "runKubelets") await onBoth((side) => side.take(step));
-  let found = await settle(sides, scenario, versions);
+  let found = await compare();
   let taken = 0;
   while (found.length === 0 && taken < scenario.steps.length) {
     const step = scenario.steps[taken++]!;
     if (step.do !== "runKubelets") {
       await onBoth((side) => side.take(step));
-      found = await settle(sides, scenario, versions);
+      found = await compare();
       continue;
     }
     for (let left = step.times; left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true); left--)
-      found = await settle(sides, scenario, versions);
+      found = await compare();
   }
   // Another sync must change nothing.
   if (found.length === 0 && scenario.family === "Job") {
     await onBoth((side) => side.resync("batch/v1/Job"));
-    found = await settle(sides, scenario, versions);
+    found = await compare();
   }
   const patterns = found.map((difference) => patternFor(difference, sides[1], versions.upstream));
   found = found.filter(({ path }, i) => !patterns[i] && !patterns.some((pattern) => pattern?.follows?.test(path)));
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
-  return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
+  const failure = { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found };
+  return { failure: found.length > 0 ? failure : undefined, states };
+}
+
+/** Whether upstream, in another run, reaches the very state in which kubun differed from it. A kubun that varies does not pass. */
+async function upstreamVaries(pair: Pair, seed: number, versions: Versions, { states }: Played): Promise<boolean> {
+  for (let sample = 1; sample < UPSTREAM_SAMPLES; sample++) {
+    const again = await play(pair, seed, versions);
+    if (!again.failure && Bun.deepEquals(again.states[states.length - 1], states.at(-1))) return true;
+  }
+  return false;
 }
 
 export interface Outcome {
   failures: Findings;
-  /** The first attempts of scenarios that were equal in a later one. */
+  /** The scenarios in which upstream gave kubun's result only in another run. */
   races: Findings;
 }
 
@@ -116,11 +138,11 @@ export async function playAll(seeds: readonly number[], versions: Versions): Pro
     const queue = seeds.slice(first, first + SCENARIOS_PER_PAIR).values();
     const work = async (): Promise<void> => {
       for (const seed of queue) {
-        const failure = await play(pair, seed, versions);
-        let stays = failure !== undefined;
-        for (let attempt = 1; stays && attempt < ATTEMPTS; attempt++) stays = (await play(pair, seed, versions)) !== undefined;
+        const played = await play(pair, seed, versions);
+        const { failure } = played;
+        const stays = failure !== undefined && !(await upstreamVaries(pair, seed, versions, played));
         outcome.failures.add(`scenario ${seed}`, failure?.scenario, stays ? failure!.differences : []);
-        if (failure && !stays) outcome.races.add(`the first attempt of scenario ${seed}`, failure.scenario, failure.differences);
+        if (failure && !stays) outcome.races.add(`upstream's first run of scenario ${seed}`, failure.scenario, failure.differences);
       }
     };
     await Promise.all(Array.from({ length: SCENARIOS_AT_ONCE }, work));

@@ -1,7 +1,9 @@
 // Plays a case through one proxy, as its client and as its backends, and records what both saw.
+
 import { once } from "node:events";
 import http2 from "node:http2";
 import net from "node:net";
+import { until } from "../../../src/testing/until.ts";
 import { BACKENDS, type Case, type Header, type Request } from "./generate.ts";
 import type { RunningProxy } from "./proxies.ts";
 import { type Head, headerValue, Reader, serialize } from "./wire.ts";
@@ -73,6 +75,11 @@ export class Backends implements AsyncDisposable {
       headers,
     );
     return { ...seen, status, "response body": summary(body), "response has a date": String(headerValue(headers, "date") !== undefined) };
+  }
+
+  /** Waits until the proxies have dropped each connection that a backend has closed. */
+  async untilClosed(): Promise<void> {
+    await until("the proxies to close their connections", () => ![...this.#sockets].some((socket) => socket.writableEnded));
   }
 
   async #serve(index: number, socket: net.Socket): Promise<void> {

@@ -11,8 +11,6 @@ import { startKubun, startNginx, startTraefik } from "./proxies.ts";
 
 const cases = Number(process.env.KUBUN_CASES ?? (isExhaustive ? 20_000 : 600));
 const CONCURRENCY = 8;
-/** A proxy can meet a pooled connection that the backend is just closing. */
-const ATTEMPTS = 3;
 
 function differencesOf(ours: Observation, nginx: Observation, traefik: Observation): Difference[] {
   const agreed = Object.keys(nginx).filter((path) => nginx[path] === traefik[path]);
@@ -59,33 +57,35 @@ test.skipIf(lacks("nginx", "traefik"))(
 
     const findings = new Findings();
     const counts = { agreed: 0, accepted: 0 };
-    const compare = async (index: number) => {
-      const played = generateCase(sites, seed * 1_000_003 + index);
-      for (let attempt = 1; ; attempt++) {
-        const [ours, first, second] = await Promise.all([
-          backends.play(kubun, played),
-          backends.play(nginx, played),
-          backends.play(traefik, played),
-        ]);
-        const all = differencesOf(ours, first, second);
-        const differences = all.filter((difference) => !isAccepted(played, difference));
-        if (differences.length > 0 && attempt < ATTEMPTS) continue;
-        if (first.status === second.status) counts.agreed++;
-        if (all.length > differences.length) counts.accepted++;
-        const { method, target, version } = played.request;
-        return findings.add(
-          `case ${index}`,
-          [played.traits, method, target.slice(0, 100), version, played.response.statusLine],
-          differences,
-        );
-      }
+    const compare = async (index: number, played: Case) => {
+      const [ours, first, second] = await Promise.all([
+        backends.play(kubun, played),
+        backends.play(nginx, played),
+        backends.play(traefik, played),
+      ]);
+      const all = differencesOf(ours, first, second);
+      const differences = all.filter((difference) => !isAccepted(played, difference));
+      if (first.status === second.status) counts.agreed++;
+      if (all.length > differences.length) counts.accepted++;
+      const { method, target, version } = played.request;
+      findings.add(`case ${index}`, [played.traits, method, target.slice(0, 100), version, played.response.statusLine], differences);
     };
+    const closing = new Map<number, Case>();
     const indexes = Array.from({ length: cases }, (_, i) => i).values();
     await Promise.all(
       Array.from({ length: CONCURRENCY }, async () => {
-        for (const index of indexes) await compare(index);
+        for (const index of indexes) {
+          const played = generateCase(sites, seed * 1_000_003 + index);
+          if (played.response.closes) closing.set(index, played);
+          else await compare(index, played);
+        }
       }),
     );
+    // These run alone, because another request could take the pooled connection that the backend is just closing.
+    for (const [index, played] of closing) {
+      await compare(index, played);
+      await backends.untilClosed();
+    }
     console.log(`The peers agreed on the status in ${counts.agreed} of ${cases} cases; ${counts.accepted} had an accepted difference`);
     expect(findings.summary()).toEqual([]);
     expect(backends.strays).toEqual([]);
