@@ -14,7 +14,7 @@ import { TypedError, validateTyped } from "./validate.ts";
 
 type Json = Record<string, unknown>;
 
-const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+export const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 const annotationsOf = (metadata: unknown): Json => (metadata as { annotations?: Json } | undefined)?.annotations ?? {};
 

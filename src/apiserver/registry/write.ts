@@ -4,6 +4,7 @@
 import { differsOnlyInManagerTimes } from "../../api/apply/mod.ts";
 import { copy, deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { isUnchangedDefault, withoutDefaultsManager } from "../../api/rules/default-objects.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
 import { alreadyExists, conflict, isAlreadyExists, notFound, unknownError } from "../../api/status.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
@@ -43,6 +44,8 @@ export const convertForStorage = ({ strategy }: Resource, object: MutableObject)
 interface CreateOptions extends Pick<WriteOptions, "skipManagedFields" | "requestBody"> {
   /** The object name from the request URL. Set only when a PUT or a server-side apply creates the object. */
   readonly name?: string;
+  /** Lets a dry run succeed although the name is taken, because the caller will delete that object. */
+  readonly ignoresExisting?: boolean;
 }
 
 /** Stores a new object, and takes ownership of it. */
@@ -73,7 +76,7 @@ async function createNamed(
   resource: Resource,
   context: RequestContext,
   given: MutableObject,
-  { skipManagedFields, requestBody, name }: CreateOptions,
+  { skipManagedFields, requestBody, name, ignoresExisting = false }: CreateOptions,
   hasGeneratedName = false,
 ): Promise<Entry> {
   const write: Write = {
@@ -93,7 +96,7 @@ async function createNamed(
   let stored: boolean | undefined = false;
   try {
     await runWritePipeline(write);
-    const entry = await insert(write);
+    const entry = await insert(write, ignoresExisting);
     stored = !context.dryRun;
     return entry;
   } catch (error) {
@@ -105,7 +108,7 @@ async function createNamed(
 }
 
 /** Stores an object that has passed the pipeline, with its hook's allocations. */
-async function insert({ registry, resource, context, object, attempt: firstAttempt }: Write): Promise<Entry> {
+async function insert({ registry, resource, context, object, attempt: firstAttempt }: Write, ignoresExisting: boolean): Promise<Entry> {
   const { info, storage, watchCache } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
   const hook = allocationHookOf(registry, resource);
@@ -118,7 +121,7 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
       if (reservation) attempt.onFinish((wasStored) => reservation.settle(wasStored));
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
-        if (await storage.get(watchCache, key)) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
+        if (!ignoresExisting && (await storage.get(watchCache, key))) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
         return loadServedView(resource, new Entry(key, 0, await convertForStorage(resource, candidate)));
       }
       // Upstream checks this in storage, so validation errors come first and a dry run skips it.
@@ -225,6 +228,7 @@ export async function update(
         if (outdated) return { put: outdated, ttl: info.usesEventTtl && registry.dependencies.eventTtlSeconds };
         return { keep: true };
       }
+      if (isUnchangedDefault(old)) next.metadata.managedFields &&= withoutDefaultsManager(next.metadata.managedFields);
       const reservation = options.subresource ? undefined : await hook?.update?.(next, old, context);
       if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
       if (context.dryRun) {

@@ -27,6 +27,7 @@ import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
 import { scale } from "../subresources/scale.ts";
 import { readWholeObject } from "../subresources/subresource.ts";
+import { type FailedWrite, lastAppliedManifest, replaceDefaultObject } from "./default-objects.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 export interface Authorizer {
@@ -231,7 +232,14 @@ export class Api {
     if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.logRequestObject(resource.info, object);
-    return { entry: await create(this.registry, resource, context, target.namespace, object, { requestBody: body.value }), created: true };
+    try {
+      return {
+        entry: await create(this.registry, resource, context, target.namespace, object, { requestBody: body.value }),
+        created: true,
+      };
+    } catch (error) {
+      return this.#replaceDefault(error, context, resource, { ...target, name: object.metadata.name ?? "" }, body);
+    }
   }
 
   async update(context: RequestContext, target: NamedTarget, lazyBody: LazyBody<Body>): Promise<WriteResult> {
@@ -269,7 +277,7 @@ export class Api {
         requestBody: body.value,
         authorizeCreate: resource.info.createOnUpdate ? () => this.authorize(context, "create", target) : undefined,
       },
-    );
+    ).catch((error: unknown) => this.#replaceDefault(error, context, resource, target, body));
   }
 
   async patch(context: RequestContext, target: NamedTarget, type: PatchType, lazyBody: LazyBody<Body>): Promise<WriteResult> {
@@ -300,7 +308,36 @@ export class Api {
       if (!next.metadata.name) throw missingNameError(target.name);
       return next;
     };
-    return update(this.registry, resource, context, target.namespace, target.name, transform, { ...options, ...applyOptions });
+    return update(this.registry, resource, context, target.namespace, target.name, transform, { ...options, ...applyOptions }).catch(
+      (error: unknown) => this.#replaceDefault(error, context, resource, target, body, type),
+    );
+  }
+
+  /** Handles the error of a write, which succeeds after all if only a default object was in its way. */
+  async #replaceDefault(
+    error: unknown,
+    context: RequestContext,
+    resource: Resource,
+    target: NamedTarget,
+    body: Body,
+    type?: PatchType,
+  ): Promise<WriteResult> {
+    if (target.subresource) throw error;
+    const scope = this.#scope(resource.info, context);
+    const write: FailedWrite = {
+      resource,
+      context,
+      namespace: target.namespace,
+      name: target.name,
+      isApply: type === "apply",
+      authorize: (verb) => this.authorize({ user: context.user }, verb, target),
+      manifest: () => {
+        if (type === "apply") return patch(this.registry.resources, scope, { type, current: undefined, body, subresource: undefined });
+        const whole = type ? lastAppliedManifest(body) : body;
+        return whole && decode(scope, whole);
+      },
+    };
+    return { entry: await replaceDefaultObject(this.registry, write, error), created: true };
   }
 
   async delete(context: RequestContext, target: NamedTarget, lazyBody: LazyBody<DeleteOptions>): Promise<DeleteResult> {

@@ -2,7 +2,7 @@
 // created once: it is not restored if a user edits or deletes it.
 import type { ApiTransport } from "../../client/transport.ts";
 import { PROVISIONER } from "../../provisioner/settings.ts";
-import { type AddonObject, createIfMissing, dnsSliceTarget, getIfExists, kubeSystem } from "./objects.ts";
+import { type AddonObject, createDefault, dnsSliceTarget, getIfExists, kubeSystem } from "./objects.ts";
 
 type Kind = "StorageClass" | "RuntimeClass";
 
@@ -50,7 +50,7 @@ async function hasDefaultClass(api: ApiTransport): Promise<boolean> {
 
 export async function createClassOnce(api: ApiTransport, kind: Kind): Promise<void> {
   if (await wasCreated(api, kind)) return;
-  await createIfMissing(api, kind === "RuntimeClass" ? runtimeClass : storageClass(!(await hasDefaultClass(api))));
+  await createDefault(api, kind === "RuntimeClass" ? runtimeClass : storageClass(!(await hasDefaultClass(api))));
   await record(api, kind, true);
 }
 

@@ -1,7 +1,8 @@
 // Reads and writes of the API objects that add-ons manage.
 import type { KubeObject } from "../../api/object.ts";
+import { DEFAULTS_MANAGER } from "../../api/rules/default-objects.ts";
 import { isAlreadyExists, isNotFound } from "../../api/status.ts";
-import type { ApiTransport, Target } from "../../client/transport.ts";
+import type { ApiTransport, Target, WriteOptions } from "../../client/transport.ts";
 
 export type NamedTarget = Target & { name: string };
 export type UnstructuredObject = KubeObject & Record<string, unknown>;
@@ -26,13 +27,17 @@ export const getIfExists = (api: ApiTransport, target: NamedTarget): Promise<Uns
   });
 
 /** Reads first, because admission may refuse a create even if the object exists. */
-export async function createIfMissing(api: ApiTransport, { target, object }: AddonObject): Promise<void> {
+export async function createIfMissing(api: ApiTransport, { target, object }: AddonObject, options?: WriteOptions): Promise<void> {
   if (await getIfExists(api, target)) return;
   const { name: _, ...collection } = target;
-  await api.create(collection, object).catch((e: unknown) => {
+  await api.create(collection, object, options).catch((e: unknown) => {
     if (!isAlreadyExists(e)) throw e;
   });
 }
+
+/** Creates an object that gives way to a user's object of the same name, as long as it is unchanged and unused. */
+export const createDefault = (api: ApiTransport, object: AddonObject): Promise<void> =>
+  createIfMissing(api, object, { fieldManager: DEFAULTS_MANAGER });
 
 export const kubeSystem: NamedTarget = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
 

@@ -9,7 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { type AddonObject, createIfMissing, getIfExists, kubeSystem, runOnce, undoOnce } from "./objects.ts";
+import { type AddonObject, createDefault, createIfMissing, getIfExists, kubeSystem, runOnce, undoOnce } from "./objects.ts";
 
 const NAMESPACE = "kube-system";
 const ROLE = "node-role.kubernetes.io/control-plane";
@@ -93,7 +93,7 @@ const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const)
 );
 
 export const createMetricsServices = (api: ApiTransport): Promise<void> =>
-  runOnce(api, kubeSystem, SERVICES_CREATED, () => Promise.all(metricsServices.map((service) => createIfMissing(api, service))));
+  runOnce(api, kubeSystem, SERVICES_CREATED, () => Promise.all(metricsServices.map((service) => createDefault(api, service))));
 
 export function removeMetricsServices(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
