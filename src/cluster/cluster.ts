@@ -10,7 +10,7 @@ import { rewriteSecrets } from "./spec/encryption.ts";
 import { saveStorageSettings } from "./spec/save.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
-import { startControlPlaneStep, startMembership, startRotationParticipant } from "./steps/control-plane.ts";
+import { revokeControlPlaneTokens, startControlPlaneStep, startMembership, startRotationParticipant } from "./steps/control-plane.ts";
 import { publishPorts } from "./steps/host-ports.ts";
 import { prepareMachine } from "./steps/machine.ts";
 import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
@@ -43,6 +43,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   const plane = await startControlPlaneStep(start, machine);
   await saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
+  await revokeControlPlaneTokens(start, addons);
   await prepareNodes(start, machine, plane, addons.runSetupTask);
   const firstNodeStarted = Promise.all([startFirstNode(start, machine, plane), startAddons("onApiServerReady", addons)]);
   // Nodes that are not isolated share the machine's mounts, so worker nodes must wait until the first node has set up the mounts.

@@ -137,6 +137,7 @@ export async function startControlPlane(
       store,
       fence,
       version: versionOf(cluster),
+      hasEncryptionKey: cluster.encryptionKey !== undefined,
       enableLeaderElection,
     });
     return {

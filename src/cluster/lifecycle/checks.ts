@@ -10,7 +10,7 @@ import { readText } from "../../platform/files.ts";
 import { isDeno } from "../../platform/runtime/name.ts";
 import { isLinux } from "../../platform/system.ts";
 import { gateWarnings } from "../components/model/gate-warnings.ts";
-import { checkMemberSpec, readMembership } from "../control-plane/machines/membership.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
 import { checkScaleDown } from "../deletion.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
@@ -93,12 +93,23 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
 
 /** Checks the files, addresses and arguments that a spec names. Returns warnings, as templates of a SpecError; throws a UsageError. */
 export async function checkSpec(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
-  if (stored) checkMemberSpec(dir, stored, spec);
+  if (stored && (stored.joinedControlPlane || readMembership(dir)))
+    (await import("../control-plane/machines/shared-settings.ts")).checkMemberSpec(dir, stored, spec);
   if (stored) checkScaleDown(dir, stored, spec.nodes);
-  checkEncryption(spec, stored, dir);
   checkAddress("bindAddress", boundAddress(spec), "local");
   checkAddress("nodeIp", spec.nodeIp, '"" for the default');
   checkPaths(dir, stored, spec);
+  return checkSpecForAnyMachine(dir, stored, spec, request);
+}
+
+/** The part of `checkSpec` that does not depend on this machine's addresses and directories. */
+export async function checkSpecForAnyMachine(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  request: SpecValues,
+): Promise<string[]> {
+  checkEncryption(spec, stored, dir);
   if (spec.etcd) checkEndpoints(spec.etcd.servers);
   if (spec.runtime !== "none") chooseMtu(spec, undefined);
   return [

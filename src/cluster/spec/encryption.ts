@@ -67,10 +67,6 @@ export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec 
     throw new UsageError(
       `${dir.file(ENCRYPTION_FILE)} is missing or damaged, and Secrets can't be read without its key ${spec.encryptionKey}: restore the file from a backup`,
     );
-  if (spec.secretsEncryption && !spec.encryptionKey && stored && existsSync(dir.file("membership.json")))
-    throw new SpecError(
-      "{apiServer.secretsEncryption}: the other control plane machines would not have the key: switch it on before they join",
-    );
 }
 
 /** Writes the EncryptionConfiguration, before anything is encrypted with it. Returns the name of its key, if there is one. */
@@ -92,12 +88,14 @@ export function prepareEncryptionForEmptyStore(spec: ClusterSpec, dir: DataDir):
   return key;
 }
 
+export const isRewritePending = (dir: DataDir): boolean => existsSync(dir.file(REWRITE_MARKER));
+
 /** How many Secrets are rewritten at the same time. */
 const BATCH = 64;
 
 /** After encryption was switched on or off, rewrites every Secret, so that it is stored encrypted or in plain text accordingly. */
 export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<void> {
-  if (!existsSync(dir.file(REWRITE_MARKER))) return;
+  if (!isRewritePending(dir)) return;
   await updateSecrets(api);
   rmSync(dir.file(REWRITE_MARKER));
 }

@@ -2,8 +2,10 @@
 
 import { familyOf } from "../../api/rules/ip.ts";
 import { backgroundComponent } from "../../platform/component.ts";
+import type { ControlPlaneContext } from "../addons/addon.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
 import { watchMachineAddress } from "../control-plane/machine-address.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { BIND_LOCAL, boundAddress, isWildcard, listenHosts } from "../model/bind-address.ts";
@@ -49,6 +51,14 @@ export async function startControlPlaneStep(
     await listener.start();
   }
   return plane;
+}
+
+/** Revokes the control plane tokens that hold settings which this start has changed. */
+export async function revokeControlPlaneTokens({ dir, previous, cluster }: StartupContext, addons: ControlPlaneContext): Promise<void> {
+  if (!readMembership(dir)) return;
+  const { outdatesTokens, revokeOutdatedTokens } = await import("../control-plane/machines/shared-settings.ts");
+  if (outdatesTokens(dir, previous, cluster))
+    await addons.runSetupTask("control-plane-tokens", () => revokeOutdatedTokens(addons.api, dir, cluster));
 }
 
 /** This step comes last: a joining machine's etcd learner is promoted only when everything else on it works. */

@@ -54,6 +54,7 @@ export interface MachineOptions extends StoreMemberOptions {
   fence: Fence;
   /** The Kubernetes version. */
   version: string;
+  hasEncryptionKey: boolean;
   /** Makes the controllers and the scheduler depend on leader election. Idempotent. */
   enableLeaderElection(identity: string): Promise<void>;
 }
@@ -96,6 +97,8 @@ export class ControlPlaneMachine implements Component {
     }
     const { joining, ...membership } = stored;
     if (joining) {
+      const { checkJoiningRecord } = await import("./shared-settings.ts");
+      checkJoiningRecord(this.#record(), await readMachineRecords(api));
       await this.#member?.promote();
       writeMembership(dir, membership);
     }
@@ -201,13 +204,19 @@ export class ControlPlaneMachine implements Component {
     const { dir, name } = this.#options;
     const { [name]: _, ...peers } = Object.fromEntries(Array.from(records, ([machine, { server }]) => [machine, server]));
     const membership = readMembership(dir);
-    if (membership && !deepEqual(membership.peers, peers)) writeMembership(dir, { ...membership, peers });
+    if (!membership) return;
+    const members = this.#member?.store.member.state.membership.members ?? [];
+    const joiningPeers = members
+      .filter((member) => member.id !== this.#member?.store.member.identity.memberId && !records.has(member.name))
+      .map((member) => member.name || new URL(member.peerUrls[0]!).hostname);
+    const current = { ...membership, peers, joiningPeers };
+    if (!deepEqual(membership, current)) writeMembership(dir, current);
   }
 
   #record(): MachineRecord {
-    const { name, hasJoined, address, port, endpoint, version } = this.#options;
+    const { name, hasJoined, address, port, endpoint, version, hasEncryptionKey } = this.#options;
     const dns = this.#dns && { slice: hasJoined ? `${DNS_SERVICE_NAME}-${name}` : DNS_SERVICE_NAME, ...this.#dns };
-    return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, version, dns };
+    return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, version, hasEncryptionKey, dns };
   }
 
   async #stop(): Promise<void> {

@@ -20,6 +20,8 @@ export interface MachineRecord {
   etcd?: string;
   /** The Kubernetes version, such as "1.36". Earlier releases publish none. */
   version?: string;
+  /** Whether the machine has a key of `--secrets-encryption`. Earlier releases do not publish this. */
+  hasEncryptionKey?: boolean;
   /** The machine's DNS server, and the name of its EndpointSlice. */
   dns?: { slice: string; host: string; port: number };
 }

@@ -44,7 +44,7 @@ function startGeneration(dir: DataDir): void {
   const cluster = dir.read()!;
   const { joining, supersededBy, ...membership } = readMembership(dir)!;
   dir.write({ ...cluster, generation: nextGeneration(cluster.generation ?? 0, Date.now()) });
-  writeMembership(dir, { ...membership, peers: {} });
+  writeMembership(dir, { ...membership, peers: {}, joiningPeers: [] });
   rmSync(dir.file(SERVERS_FILE), { force: true });
 }
 
