@@ -4,7 +4,9 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { closestMatch } from "../api/options/nearest.ts";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
+import { WORKER_TOKEN_MESSAGE } from "../cluster/control-plane/machines/bundle.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
+import { parseServer } from "../cluster/join/discovery.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { environmentVersion } from "../cluster/model/default-version.ts";
@@ -26,12 +28,13 @@ import {
   unitNameOf,
   workingDirOf,
 } from "../cluster/service/service.ts";
+import { parseToken } from "../cluster/tokens/text.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { shellQuote } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
 import { installedDataDir, parseRawFlags, settingsText } from "./install/settings-file.ts";
-import { readFlags, withConfigFlag } from "./model/flag-file.ts";
+import { type FlagSource, readFlags, withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
 import { initFlag, rootFlag } from "./model/shared-flags.ts";
@@ -100,23 +103,39 @@ async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
   );
 }
 
-/** Throws a UsageError, before anything is changed, for a service that would not start. */
-async function planUnit(root: string, service: Service, settings: string | undefined, shouldStart: boolean): Promise<Unit> {
-  const { name, load } = service;
-  const parsedFlags =
-    commandsWithDataDir.includes(name) &&
-    (shouldStart || settings) &&
-    (await readFlags(withConfigFlag(await load()), settingsFileOf(name), settings ?? savedSettings(root, name) ?? ""));
-  if (!parsedFlags) return { ...service, settings, shouldStart };
-  const dir = shouldStart
-    ? new DataDir(resolve(workingDirOf(name), String(parsedFlags.values["data-dir"] ?? (name === "up" ? ".kubun" : ""))))
-    : undefined;
-  if (dir && settings) await checkSameDirectory(name, dir);
-  if (name === "up") await checkService(parsedFlags, dir?.path);
-  return { ...service, settings, shouldStart, dir };
+const parseSettings = async (root: string, { name, load }: Service, settings: string | undefined): Promise<FlagSource> =>
+  readFlags(withConfigFlag(await load()), settingsFileOf(name), settings ?? savedSettings(root, name) ?? "");
+
+const dataDirOf = (name: string, { values }: FlagSource): string =>
+  resolve(workingDirOf(name), String(values["data-dir"] ?? (name === "up" ? ".kubun" : "")));
+
+function checkJoinFlags(flags: FlagSource): void {
+  const { server, token, "control-plane": isControlPlane } = flags.values;
+  if (typeof server === "string") parseServer(server);
+  const parsedToken = typeof token === "string" ? parseToken(token) : undefined;
+  if (isControlPlane && parsedToken && !parsedToken.key) throw new UsageError(WORKER_TOKEN_MESSAGE);
 }
 
-function printCluster(dir: DataDir | undefined, isNew: boolean): void {
+/** Throws a UsageError, before anything is changed, for a service that would not start. */
+export async function planUnit(root: string, service: Service, settings: string | undefined, shouldStart: boolean): Promise<Unit> {
+  const { name } = service;
+  if (!commandsWithDataDir.includes(name) || !(shouldStart || settings)) return { ...service, settings, shouldStart };
+  const flags = await parseSettings(root, service, settings);
+  const dir = new DataDir(underRoot(root, dataDirOf(name, flags)));
+  if (shouldStart && settings) await checkSameDirectory(name, dir);
+  if (name === "up") await checkService(flags, dir, shouldStart);
+  if (name === "join") checkJoinFlags(flags);
+  return { ...service, settings, shouldStart, dir: shouldStart ? dir : undefined };
+}
+
+/** The kubeconfig that the cluster's service writes when it starts. */
+export async function kubeconfigOf(root: string, service: Service, settings: string | undefined): Promise<string> {
+  const flags = await parseSettings(root, service, settings);
+  const given = flags.given.has("kubeconfig") && String(flags.values.kubeconfig);
+  return resolve(workingDirOf(service.name), given || join(dataDirOf(service.name, flags), "admin.kubeconfig"));
+}
+
+function printCluster(dir: DataDir | undefined, isNew: boolean, kubeconfig: string): void {
   const cluster = dir?.read();
   if (cluster)
     process.stdout.write(
@@ -127,7 +146,7 @@ function printCluster(dir: DataDir | undefined, isNew: boolean): void {
     process.stdout.write(
       `It is a new cluster. To start ${others.join(" or ")} at boot instead, run ${asRoot("uninstall up")} and then ${asRoot(`install up --name ${others[0]}`)}.\n`,
     );
-  process.stdout.write(`\nexport KUBECONFIG=${shellQuote(cluster?.kubeconfig ?? `${SETTINGS_DIR}/admin.kubeconfig`)}\n`);
+  process.stdout.write(`\nexport KUBECONFIG=${shellQuote(kubeconfig)}\n`);
 }
 
 export default command({
@@ -173,6 +192,8 @@ export default command({
     process.stdout.write(`\ninstalled: ${names}; flags are in ${SETTINGS_DIR}, and 'kubun uninstall' removes all of it\n`);
     if (!linkProgram(root))
       process.stdout.write(`${PATH_SYMLINK} belongs to another program; kubun is installed as ${INSTALLED_EXECUTABLE}\n`);
-    if (cluster) printCluster(cluster.dir, isNew);
+    if (!cluster) return;
+    const { service } = parseServiceCommand(["up"]);
+    printCluster(cluster.dir, isNew, cluster.dir?.read()?.kubeconfig ?? (await kubeconfigOf(root, service, cluster.settings)));
   },
 });

@@ -1,6 +1,7 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
 import { UsageError } from "../../api/options/usage-error.ts";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
@@ -9,6 +10,7 @@ import type { PreloadedProcess } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
 import { type ClusterFile, namespacesOf, type RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
+import { podCidrOf } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
@@ -18,8 +20,9 @@ import { checkUpgrade, versionOf } from "../model/upgrade.ts";
 import { isInClusterNamespaces, isRoot, sudoUser } from "../model/user.ts";
 import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
+import { resolveSpec } from "../spec/resolve.ts";
 import { allocateCidrsAndPort, reserveCidrsAndPort } from "./allocate.ts";
-import { checkData, checkNode, checkPlatform, checkRestartable, checkServiceSpec, checkSpec } from "./checks.ts";
+import { checkData, checkNode, checkPlatform, checkRestartable, checkServiceSpec, checkSpec, checkSpecForAnyMachine } from "./checks.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { fetchPeerVersions, isRunningAndResponsive, readAfterStart, upgradeTargetVersion } from "./version.ts";
@@ -132,4 +135,15 @@ export async function checkServiceStart(dir: DataDir, request: SpecValues): Prom
   await checkData(dir, stored, spec);
   allocateCidrsAndPort(dir, stored, spec, changes);
   return warnings;
+}
+
+/** Like `checkServiceStart`, for a service that starts later or on another machine. It rejects only what `up` would reject anywhere. */
+export async function checkLaterServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
+  const stored = dir.read();
+  if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, new Map());
+  const spec = resolveSpec(stored, request, { path: dir.path, state: "stopped", nodeName: nodeNameOf() });
+  checkServiceSpec(spec);
+  // Throws if the pod CIDR has no room for the last node.
+  podCidrOf(spec.podCidr, spec.nodes - 1);
+  return checkSpecForAnyMachine(dir, stored, spec, request);
 }

@@ -54,9 +54,10 @@ test("uninstalling removes the installed files, and keeps the user's files", () 
   );
   expect(installed).toMatchObject({ status: 0, output: expect.stringContaining("installed: kubun;") });
   const program = join(root, INSTALLED_EXECUTABLE);
+  const token = `abcdef.0123456789abcdef.${"0".repeat(64)}.0`;
   // From the installed program there is nothing to compile.
-  expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "join", "https://192.0.2.1:6443", "--token", "a.b").status).toBe(0);
-  expect(readFileSync(join(root, "etc/kubun/join.yaml"), "utf8")).toMatch(/^server: https:\/\/192\.0\.2\.1:6443\ntoken: a\.b$/m);
+  expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "join", "https://192.0.2.1:6443", "--token", token).status).toBe(0);
+  expect(readFileSync(join(root, "etc/kubun/join.yaml"), "utf8")).toContain(`\nserver: https://192.0.2.1:6443\ntoken: ${token}\n`);
   expect(readFileSync(join(root, "etc/systemd/system/kubun-join.service"), "utf8")).toContain("KillMode=process");
   expect(kubun(program, "uninstall", `--root=${root}`, "--init=systemd", "join").status).toBe(0);
   expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "store", "--name=one").status).toBe(0);

@@ -1,13 +1,11 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
 import { kebabCase } from "../../api/options/settings.ts";
 import { checkServiceSpec } from "../../cluster/lifecycle/checks.ts";
-import { checkServiceStart } from "../../cluster/lifecycle/up.ts";
+import { checkLaterServiceStart, checkServiceStart } from "../../cluster/lifecycle/up.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
-import { specFromValues } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
 import { workingDirOf } from "../../cluster/service/service.ts";
-import { checkArguments } from "../../cluster/spec/check.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import { clusterToStart } from "../model/find-cluster.ts";
 import type { FlagSource } from "../model/flag-file.ts";
@@ -48,15 +46,15 @@ export async function adoptedCluster(texts: RawFlagValues): Promise<DataDir | un
 /**
  * Throws a UsageError for the flags of a settings file that `up` would refuse.
  *
- * @param dataDir undefined if the service starts later, so that only the spec itself can be checked
+ * @param startsNow false if the service starts later, perhaps on another machine, so that this machine is not checked
  */
-export function checkService(flagSource: FlagSource, dataDir: string | undefined): Promise<void> {
+export function checkService(flagSource: FlagSource, dataDir: DataDir, startsNow: boolean): Promise<void> {
   return withSpecValues(
     flagSource,
     async (request) => {
       checkServiceSpec(request);
-      if (dataDir === undefined) return void (await checkArguments(specFromValues(request), "."));
-      const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir });
+      if (!startsNow) return (await checkLaterServiceStart(dataDir, request)).forEach(reporter.warn);
+      const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir.path });
       (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);
     },
     workingDirOf("up"),

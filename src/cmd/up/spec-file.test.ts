@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
 import { resolveSpec } from "../../cluster/spec/resolve.ts";
@@ -123,7 +124,7 @@ test("a service gets absolute paths in arguments, and none that up would refuse"
   const saved = await flagsForService(new Map([["kubelet-arg", ["pod-manifest-path=pods", "max-pods=5"]]]));
   expect(saved.get("kubelet-arg")).toEqual([`pod-manifest-path=${resolve("pods")}`, "max-pods=5"]);
   const file = save(`${HEAD}apiServer: { args: { secure-port: 1 } }\n`);
-  await expect(checkService(parseFlags(up, [`--config=${file}`]), undefined)).rejects.toThrow(
+  await expect(checkService(parseFlags(up, [`--config=${file}`]), new DataDir(join(dir, "data")), false)).rejects.toThrow(
     `${file}:3: apiServer.args: --secure-port=1 is not supported`,
   );
 });
