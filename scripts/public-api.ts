@@ -1,12 +1,15 @@
-// Lists the names that other programs can import from kubun. Run it before a release, to add the new ones to public-api.txt.
+// Lists the names that other programs can import from kubun. Run it before a release, to add the new ones to public-api.txt,
+// and new table columns to public-columns.txt.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { API, type Checker, SymbolFlags, type Symbol as TsSymbol, type Type } from "typescript/unstable/async";
 import manifest from "../package.json";
+import { tableColumns } from "../src/cmd/model/table-columns.ts";
 
 const root = join(import.meta.dirname, "..");
 const recordFile = join(import.meta.dirname, "public-api.txt");
+const columnsFile = join(import.meta.dirname, "public-columns.txt");
 
 /** The examples of a release import these by their paths. */
 const publicSources = ["src/rpc/gen/kubelet/dra_pb.ts", "src/rpc/gen/kubelet/registration_pb.ts", "src/rpc/server.ts"];
@@ -68,7 +71,15 @@ export function recordedApi(): PublicApi {
   return new Map(lines.map((line) => line.split(" ")).map(([module, name, ...members]) => [`${module} ${name}`, members]));
 }
 
+/** A line "TABLE POSITION HEADING" for each column of the commands' tables. */
+export const currentColumns = (): string[] =>
+  Object.entries(tableColumns).flatMap(([table, headings]) => headings.map((heading, index) => `${table} ${index + 1} ${heading}`));
+
+export const recordedColumns = (): string[] => readFileSync(columnsFile, "utf8").split("\n").filter(Boolean);
+
 if (import.meta.main) {
+  const columns = new Set([...recordedColumns(), ...currentColumns()]);
+  writeFileSync(columnsFile, `${[...columns].sort().join("\n")}\n`);
   const api = recordedApi();
   for (const [name, members] of await currentApi()) api.set(name, [...new Set([...(api.get(name) ?? []), ...members])].sort());
   const lines = [...api].map(([name, members]) => `${[name, ...members].join(" ")}\n`);

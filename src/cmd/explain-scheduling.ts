@@ -14,6 +14,7 @@ import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { command, optionalText, UsageError } from "./model/flags.ts";
 import { clusterKubeconfigFlag, output } from "./model/shared-flags.ts";
+import { tableColumns } from "./model/table-columns.ts";
 
 /** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
 async function fromFile(api: ApiTransport, file: string, objectName: string | undefined, defaultNamespace: string): Promise<coreV1.Pod> {
@@ -53,7 +54,7 @@ function formatExplanation(e: Explanation): string {
     ...plugins.map((plugin) => String(n.scores[plugin] ?? "-")),
     n.refused.map((r) => `${r.plugin}: ${r.reason}`).join("; "),
   ]);
-  return `${e.pod}: ${summary}\n\n${formatColumns([["NODE", "SCORE", ...headings, "REJECTED BY"], ...rows])}\n`;
+  return `${e.pod}: ${summary}\n\n${formatColumns([[...tableColumns.explainScheduling, ...headings, "REJECTED BY"], ...rows])}\n`;
 }
 
 export default command({

@@ -8,6 +8,7 @@ import { versionOf } from "../cluster/model/upgrade.ts";
 import { formatColumns } from "../platform/text-table.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
+import { tableColumns } from "./model/table-columns.ts";
 
 const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: boolean) => ({
   name: name ?? "",
@@ -51,8 +52,6 @@ export default command({
       ].map((cell) => cell || "-"),
       c.current ? "*" : "",
     ]);
-    process.stdout.write(
-      `${formatColumns([["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "VERSION", "CURRENT"], ...rows])}\n`,
-    );
+    process.stdout.write(`${formatColumns([tableColumns.list, ...rows])}\n`);
   },
 });

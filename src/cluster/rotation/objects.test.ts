@@ -35,7 +35,7 @@ beforeEach(async () => {
     type: "kubernetes.io/service-account-token",
     stringData: { token: "old" },
   });
-  await resource(admin, nodes).create({ metadata: { name: "worker" } });
+  await resource(admin, nodes).create({ metadata: { name: "worker" }, spec: {} });
   await createToken(admin, { ttl: 0, nodeName: "worker", isLocal: true });
   await publishClusterInfo(admin, server.server, server.ca);
 });

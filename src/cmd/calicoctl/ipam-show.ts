@@ -7,6 +7,7 @@ import { resource } from "../../client/resources.ts";
 import { formatBorderedTable } from "../../platform/text-table.ts";
 import { apiFlags } from "../model/api-config.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { openCluster } from "./common.ts";
 
 const withPercentage = (part: bigint, { total }: Utilization) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
@@ -58,7 +59,7 @@ export default command({
     const [pools, reservations] = await Promise.all([resource(api, ipPools).list(), resource(api, ipReservations).list()]);
     const reserved = reservations.items.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseNetwork);
     const uses = utilization(pools.items, blocks, reserved).filter(({ grouping }) => o["show-blocks"] || grouping === "IP Pool");
-    const header = ["GROUPING", "CIDR", "IPS TOTAL", "IPS IN USE", "IPS RESERVED", "IPS FREE"];
+    const header = tableColumns.calicoctlIpamShow;
     process.stdout.write(`${formatBorderedTable(header, uses.map(rowOf), "left")}\n`);
     return 0;
   },

@@ -5,6 +5,7 @@ import { formatColumns } from "../../platform/text-table.ts";
 import { apiFlags } from "../model/api-config.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { withTestServices } from "../model/test-services.ts";
 
 export default command({
@@ -25,6 +26,6 @@ export default command({
         .map(([field, value]) => `${field}=${value}`)
         .join(" "),
     ]);
-    process.stdout.write(`${formatColumns([["ID", "TYPE", "HITS", "RULE"], ...rows])}\n`);
+    process.stdout.write(`${formatColumns([tableColumns.faultList, ...rows])}\n`);
   },
 });

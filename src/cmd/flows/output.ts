@@ -1,9 +1,10 @@
 // Flows as text and as JSON.
 import { endpointText, portText, reasonText, stagedText } from "../../client/flow-text.ts";
 import { type Flow, type FlowEnd, FlowEnd_Kind } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { localTime } from "../model/time.ts";
 
-export const headings = ["LAST SEEN", "SOURCE", "DESTINATION", "PORT", "COUNT", "VERDICT", "REASON"];
+export const headings = tableColumns.flows;
 
 export function flowAsRow(flow: Flow): string[] {
   const { lastSeen, source, destination, connections, verdict, staged } = flow;

@@ -5,6 +5,7 @@ import { type Change, Change_Type, type Gap } from "../../client/services.ts";
 import { diffLines, hunks } from "../../platform/diff.ts";
 import { singleLine } from "../../platform/output.ts";
 import { formatColumns } from "../../platform/text-table.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { localTime } from "../model/time.ts";
 
 const MAX_FIELDS = 3;
@@ -26,7 +27,7 @@ export function changesAsTable(changes: readonly Change[]): string {
     const fieldList = fields.slice(0, MAX_FIELDS).join(", ") + (fields.length > MAX_FIELDS ? `, +${fields.length - MAX_FIELDS}` : "");
     return [localTime(Number(time)), typeOf(change), namespace, `${resource}/${name}`, userOf(change), problem || fieldList];
   });
-  return `${formatColumns([["TIME", "CHANGE", "NAMESPACE", "OBJECT", "USER", "FIELDS"], ...rows])}\n`;
+  return `${formatColumns([tableColumns.history, ...rows])}\n`;
 }
 
 export function changesAsDiffs(changes: readonly Change[], isColored: boolean): string {

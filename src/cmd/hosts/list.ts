@@ -12,6 +12,7 @@ import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { findHosts } from "./arguments.ts";
 
 /** A node's port mappings, as `docker ps` shows them. */
@@ -41,7 +42,7 @@ export default command({
       ports: cluster.isolateNodes ? portsOf(cluster, index === 0 ? firstNodeAddress(cluster) : address) : undefined,
     }));
     const table = [
-      ["HOST", "ADDRESS", "NAMESPACE", "FAULTS", ...(cluster.isolateNodes ? ["PORTS"] : [])],
+      tableColumns.hostsList.filter((heading) => heading !== "PORTS" || cluster.isolateNodes),
       ...rows.map((r) => [
         r.name,
         r.address || "-",

@@ -5,6 +5,7 @@ import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { describeTransfers } from "./progress.ts";
 import { openAllNodes } from "./targets.ts";
 
@@ -31,7 +32,7 @@ export default command({
     const rows = images.flatMap((i) =>
       (i.names.length > 0 ? i.names : ["<none>"]).map((name) => [name, i.id.slice(7, 19), formatMebibytes(i.size, 1), i.nodes.join(",")]),
     );
-    const sorted = [["NAME", "ID", "SIZE", "NODES"], ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
+    const sorted = [tableColumns.imageList, ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
     // With a single node, the column that lists each image's nodes is omitted.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
     process.stdout.write(`${formatColumns(table)}\n`);

@@ -5,6 +5,7 @@ import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { runningControlPlane } from "./common.ts";
 
 interface MachineRow {
@@ -42,10 +43,7 @@ export default command({
   async run(values) {
     const { cluster, status } = await runningControlPlane(values);
     const rows = machineRows(status, nodeName(cluster, 0));
-    const table = [
-      ["MACHINE", "ROLE", "STATUS", "ADDRESS", "ETCD"],
-      ...rows.map((r) => [r.name, r.role, r.status, r.address || "-", r.etcd || "-"]),
-    ];
+    const table = [tableColumns.machinesList, ...rows.map((r) => [r.name, r.role, r.status, r.address || "-", r.etcd || "-"])];
     process.stdout.write(values.output === "json" ? `${JSON.stringify(rows, null, 2)}\n` : `${formatColumns(table)}\n`);
   },
 });

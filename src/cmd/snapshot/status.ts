@@ -4,6 +4,7 @@ import { formatBorderedTable } from "../../platform/text-table.ts";
 import type { SnapshotStatus } from "../../store/backup/status.ts";
 import { snapshotStatus } from "../../store/backup/status.ts";
 import { choice, command } from "../model/flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { requireFileArgument, toFileUsageError } from "./arguments.ts";
 
 const units = ["B", "kB", "MB", "GB", "TB", "PB"];
@@ -29,7 +30,7 @@ const formats: Record<"simple" | "json" | "fields" | "table", (s: SnapshotStatus
   json: (s) => JSON.stringify(s),
   fields: ({ hash, revision, totalKey, totalSize, version }) =>
     [`"Hash" : ${hash}`, `"Revision" : ${revision}`, `"Keys" : ${totalKey}`, `"Size" : ${totalSize}`, `"Version" : ${version}`].join("\n"),
-  table: (s) => formatBorderedTable(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"], [cellsOf(s)], "right"),
+  table: (s) => formatBorderedTable(tableColumns.snapshotStatus, [cellsOf(s)], "right"),
 };
 
 const flags = {

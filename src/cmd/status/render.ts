@@ -6,6 +6,7 @@ import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
 import type { ClusterStatus, ComponentStatus, MemberStatus, NodeStatus } from "../../cluster/processes/status-socket.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
+import { tableColumns } from "../model/table-columns.ts";
 
 /** Above this number, problems with the same code, or instances of the same component, are collapsed into one entry with a count. */
 const MAX_UNGROUPED = 3;
@@ -54,12 +55,12 @@ function componentTable(
     const title = [rowTitle(c.name), c.version === kubunVersion ? "" : c.version].join(" ").trim();
     return [[title, node || "-", c.healthy ? "ok" : c.message, address || "-", pid || "-", sizes.length > 0 ? `${sum(sizes)} MiB` : ""]];
   });
-  return formatColumns([["COMPONENT", "NODE", "HEALTH", "ADDRESS", "PID", "MEMORY"], ...rows]);
+  return formatColumns([tableColumns.statusComponents, ...rows]);
 }
 
 const memberTable = (members: readonly MemberStatus[]): string =>
   formatColumns([
-    ["CONTROL PLANE", "HEALTH", "API SERVER", "ETCD ROLE", "ETCD"],
+    tableColumns.statusControlPlanes,
     ...members.map((m) => [m.name, m.healthy ? "ok" : "unreachable", m.server || "-", m.etcd, m.etcdUrl || "-"]),
   ]);
 
@@ -70,7 +71,7 @@ function nodeTable(nodes: readonly NodeStatus[]): string {
   const count = nodes.length > MAX_NODE_ROWS ? MAX_NODE_ROWS - 2 : nodes.length;
   const statusOf = ({ ready }: NodeStatus) => (ready ? "Ready" : "NotReady");
   return formatColumns([
-    ["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME", "PODS"],
+    tableColumns.statusNodes,
     ...sorted.slice(0, count).map((n) => [n.name, statusOf(n), n.address, n.version, n.runtime, String(n.pods)]),
     ...[...Map.groupBy(sorted.slice(count), statusOf)].map(([status, rest]) => [
       ...[`${rest.length} more`, status, "", "", ""],

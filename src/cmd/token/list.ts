@@ -6,6 +6,7 @@ import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
 import { openAdminSession } from "./api.ts";
 
 export default command({
@@ -33,6 +34,6 @@ export default command({
       role,
       description,
     ]);
-    process.stdout.write(`${formatColumns([["ID", "EXPIRES", "NODE", "ROLE", "DESCRIPTION"], ...rows])}\n`);
+    process.stdout.write(`${formatColumns([tableColumns.tokenList, ...rows])}\n`);
   },
 });
