@@ -4,13 +4,21 @@ export interface Timer {
   cancel(): void;
 }
 
+export interface TimerOptions {
+  /** Whether the pending timer keeps the process alive. Default true. */
+  readonly ref?: boolean;
+}
+
+/** For background work, which must not keep the process alive. */
+export const UNREF: TimerOptions = { ref: false };
+
 export interface Clock {
   /** Milliseconds since the epoch, which jump when the machine's clock is set. */
   now(): number;
   /** Monotonic milliseconds, for measuring durations. They do not advance while the machine is suspended. */
   elapsed(): number;
   /** Calls `fn` once, `ms` milliseconds from now at the earliest. */
-  after(ms: number, fn: () => void): Timer;
+  after(ms: number, fn: () => void, options?: TimerOptions): Timer;
 }
 
 /** setTimeout fires at once past this many milliseconds (about 24.8 days). */
@@ -19,11 +27,12 @@ export const MAX_TIMER_DELAY = 2 ** 31 - 1;
 export const realClock: Clock = {
   now: () => Date.now(),
   elapsed: () => performance.now(),
-  after(ms, fn) {
+  after(ms, fn, options) {
     let handle: ReturnType<typeof setTimeout>;
-    const due = performance.now() + ms;
-    const arm = (left: number) => {
-      handle = left > MAX_TIMER_DELAY ? setTimeout(() => arm(due - performance.now()), MAX_TIMER_DELAY) : setTimeout(fn, Math.max(0, left));
+    const arm = (left: number): void => {
+      handle = left > MAX_TIMER_DELAY ? setTimeout(() => arm(left - MAX_TIMER_DELAY), MAX_TIMER_DELAY) : setTimeout(fn, Math.max(0, left));
+      // A browser's timer is a number.
+      if (options?.ref === false) handle.unref?.();
     };
     arm(ms);
     return { cancel: () => clearTimeout(handle) };
@@ -87,8 +96,30 @@ export class SimulatedClock implements Clock {
   }
 }
 
+/**
+ * Calls `work` every `ms` milliseconds (at least 1) until the timer is canceled. If it returns a promise, no call is made
+ * until that has settled, so slow work does not pile up.
+ */
+export function every(clock: Clock, ms: number, work: () => unknown, options?: TimerOptions): Timer {
+  const period = Math.max(1, ms);
+  let isRunning = false;
+  const tick = (): void => {
+    // Before the work, which may cancel the timer.
+    timer = clock.after(period, tick, options);
+    if (isRunning) return;
+    const result = work();
+    if (!(result instanceof Promise)) return;
+    isRunning = true;
+    void result.finally(() => {
+      isRunning = false;
+    });
+  };
+  let timer = clock.after(period, tick, options);
+  return { cancel: () => timer.cancel() };
+}
+
 /** Resolves after `ms`, or at once when the signal aborts. */
-export function wait(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
+export function wait(clock: Clock, ms: number, signal?: AbortSignal, options?: TimerOptions): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
     const done = () => {
@@ -96,7 +127,7 @@ export function wait(clock: Clock, ms: number, signal?: AbortSignal): Promise<vo
       signal?.removeEventListener("abort", done);
       resolve();
     };
-    const timer = clock.after(ms, done);
+    const timer = clock.after(ms, done, options);
     signal?.addEventListener("abort", done, { once: true });
   });
 }

@@ -1,5 +1,6 @@
 // The client side of a gRPC call on an HTTP/2 stream.
 import type { DescMethod, Message } from "@bufbuild/protobuf";
+import type { Timer } from "../../platform/time/clock.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { appendHeaders, toHeaders } from "../model/metadata.ts";
 import { create, toBinary } from "../model/protobuf.ts";
@@ -49,7 +50,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     this.waitForReady = options.waitForReady === true;
     this.#maxSize = channel.options.maxReceiveSize ?? DEFAULT_MAX_MESSAGE;
     this.#deframer = new Deframer(this.#maxSize, this);
-    this.#deadline = options.timeout === undefined ? undefined : performance.now() + options.timeout;
+    this.#deadline = options.timeout === undefined ? undefined : channel.clock.elapsed() + options.timeout;
   }
 
   start(): void {
@@ -62,7 +63,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     }
     if (timeout !== undefined) {
       const expire = () => this.cancel(new RpcError(Code.DeadlineExceeded, "context deadline exceeded"));
-      this.#timer = setTimeout(expire, Math.min(Math.max(0, timeout), 0x7fffffff));
+      this.#timer = this.#channel.clock.after(timeout, expire);
     }
     this.#channel.start(this);
   }
@@ -144,7 +145,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     fields.push(":authority", authority, "content-type", "application/grpc", "te", "trailers", "user-agent", "grpc-kubun/0.1");
     fields.push("grpc-accept-encoding", ENCODINGS);
     if (options.compressFrom !== undefined) fields.push("grpc-encoding", "gzip");
-    if (this.#deadline !== undefined) fields.push("grpc-timeout", formatTimeout(this.#deadline - performance.now()));
+    if (this.#deadline !== undefined) fields.push("grpc-timeout", formatTimeout(this.#deadline - this.#channel.clock.elapsed()));
     if (options.headers) appendHeaders(fields, options.headers);
     if (this.#options.headers) appendHeaders(fields, this.#options.headers);
     return fields;
@@ -219,7 +220,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   #end(error: RpcError | undefined): void {
     if (this.#done) return;
     this.#done = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     if (this.#abort) this.#options.signal?.removeEventListener("abort", this.#abort);
     this.#requests = [];
     this.drain();

@@ -1,5 +1,6 @@
 // A gRPC channel: it connects on demand, and reconnects after a failure (grpc/grpc, doc/connectivity-semantics-and-api.md).
 
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
 import { TooManyPings } from "../http2/pings.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
@@ -29,6 +30,8 @@ export interface ChannelOptions {
   /** Metadata of every call. */
   headers?: Record<string, string>;
   http2?: ConnectionOptions;
+  /** The clock of timeouts, keepalive pings and backoff. */
+  clock?: Clock;
 }
 
 /** A call that waits to be started. */
@@ -48,6 +51,8 @@ export class Channel {
   readonly address: Address;
   readonly options: ChannelOptions;
   readonly authority: string;
+  readonly clock: Clock;
+  readonly #closing = new AbortController();
   #state: ChannelState = "idle";
   #client: Http2Client | undefined;
   /** Connections that accept no new calls, but still have running ones. */
@@ -64,6 +69,7 @@ export class Channel {
   constructor(address: Address, options: ChannelOptions = {}) {
     this.address = address;
     this.options = options;
+    this.clock = options.clock ?? realClock;
     this.authority = options.authority ?? ("unix" in address ? "localhost" : `${options.tls?.serverName ?? address.host}:${address.port}`);
   }
 
@@ -109,7 +115,8 @@ export class Channel {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#generation++;
-    clearTimeout(this.#retry);
+    this.#retry?.cancel();
+    this.#closing.abort();
     const client = this.#client;
     this.#client = undefined;
     client?.terminate();
@@ -139,6 +146,8 @@ export class Channel {
     dial(this.address, {
       ...this.options.http2,
       tls: this.options.tls,
+      clock: this.clock,
+      signal: this.#closing.signal,
       connectTimeout: this.options.connectTimeout,
       keepalive: keepalive && { ...keepalive, interval: keepalive.interval * this.#keepaliveFactor },
       settings: () => isCurrent() && this.#startPending(),
@@ -184,12 +193,12 @@ export class Channel {
     this.#pending = waiting;
     const { initial, max } = this.options.backoff ?? { initial: 100, max: 5000 };
     const delay = Math.min(max, initial * 1.6 ** this.#failures++) * (0.8 + Math.random() * 0.4);
-    this.#retry = setTimeout(() => {
+    const retry = (): void => {
       // If no call is waiting, go idle. The next call triggers the reconnect.
       if (this.#pending.length === 0) this.#state = "idle";
       else this.#connect();
-    }, delay);
-    if (waiting.length === 0) this.#retry.unref();
+    };
+    this.#retry = this.clock.after(delay, retry, { ref: waiting.length > 0 });
     for (const call of failing) call.onUnavailable(unavailable);
   }
 

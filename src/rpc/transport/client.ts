@@ -3,6 +3,7 @@
 import type { Socket, SocketHandler } from "bun";
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionEvents, ConnectionOptions } from "../http2/options.ts";
 import type { Address, TlsClientOptions } from "../model/types.ts";
@@ -17,6 +18,9 @@ export interface DialOptions extends ConnectionOptions {
   settings?: ConnectionEvents["settings"];
   goingAway?: ConnectionEvents["goingAway"];
   streamEnded?: ConnectionEvents["streamEnded"];
+  /** Aborts the attempt. It has no effect on an established connection. */
+  signal?: AbortSignal | undefined;
+  clock?: Clock;
 }
 
 export interface Http2Client {
@@ -27,10 +31,14 @@ export interface Http2Client {
 
 /** Connects, and resolves once the peer's SETTINGS prove that it speaks HTTP/2. */
 export async function dial(address: Address, options: DialOptions = {}): Promise<Http2Client> {
+  const { connectTimeout = 20_000, signal, clock = realClock } = options;
+  signal?.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<Http2Client>();
   let session: Session | undefined;
   let settled = false;
+  let hasFailed = false;
   const fail = (error: Error) => {
+    hasFailed = true;
     settled = true;
     reject(error);
   };
@@ -43,7 +51,7 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
         settings() {
           if (!settled) {
             settled = true;
-            clearTimeout(timer);
+            timer.cancel();
             resolve({ connection, terminate: () => created.terminate() });
           }
           options.settings?.();
@@ -58,7 +66,7 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     );
     const created = new Session(socket, connection);
     session = created;
-    if (options.keepalive) created.keepAlive(options.keepalive);
+    if (options.keepalive) created.keepAlive(options.keepalive, clock);
     created.wake();
   };
 
@@ -92,10 +100,14 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     },
   };
   let opened: Socket<undefined> | undefined;
-  const timer = setTimeout(() => {
-    fail(new Error(`no HTTP/2 connection within ${options.connectTimeout ?? 20_000} ms`));
+  const giveUp = (error: Error): void => {
+    if (settled) return;
+    fail(error);
     opened?.terminate();
-  }, options.connectTimeout ?? 20_000);
+  };
+  const abort = (): void => giveUp(signal?.reason);
+  signal?.addEventListener("abort", abort);
+  const timer = clock.after(connectTimeout, () => giveUp(new Error(`no HTTP/2 connection within ${connectTimeout} ms`)));
   try {
     const socket = handler;
     const connecting =
@@ -112,12 +124,13 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     connecting.then(
       (created) => {
         opened = created;
-        if (settled && !session) created.terminate();
+        if (hasFailed) created.terminate();
       },
       (error) => fail(error as Error),
     );
     return await promise;
   } finally {
-    clearTimeout(timer);
+    signal?.removeEventListener("abort", abort);
+    timer.cancel();
   }
 }

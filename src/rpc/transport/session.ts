@@ -1,5 +1,6 @@
 // Binds a connection to a socket. The output of one event loop turn is sent in a single write.
 import type { Socket } from "bun";
+import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { scheduleFlush } from "./flush.ts";
@@ -81,7 +82,7 @@ export class Session<P extends Protocol = Protocol> {
   onSocketClosed(error?: Error): void {
     if (this.#closed) return;
     this.#closed = true;
-    clearInterval(this.#keepalive);
+    this.#keepalive?.cancel();
     this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, error ? error.message : "the connection was closed", { cause: error }));
   }
 
@@ -95,7 +96,7 @@ export class Session<P extends Protocol = Protocol> {
   /** Releases the socket without closing it. */
   detach(): void {
     this.#closed = true;
-    clearInterval(this.#keepalive);
+    this.#keepalive?.cancel();
   }
 
   terminate(): void {
@@ -103,33 +104,37 @@ export class Session<P extends Protocol = Protocol> {
   }
 
   /** Pings an idle peer, and closes the connection if it does not respond. */
-  keepAlive({ interval, timeout, withoutStreams }: Keepalive): void {
+  keepAlive({ interval, timeout, withoutStreams }: Keepalive, clock: Clock = realClock): void {
     let waited = 0;
     let pinged = false;
     const step = Math.max(1, Math.min(interval, timeout));
-    let last = performance.now();
-    this.#keepalive = setInterval(() => {
-      const now = performance.now();
-      const late = now - last > step * LATE_TICK_FACTOR;
-      last = now;
-      // This process was stalled, so input may be waiting unread, and the peer may have been stalled too.
-      if (late) return;
-      if (this.#receivedData || (!withoutStreams && this.connection.streams === 0)) {
-        this.#receivedData = pinged = false;
-        waited = 0;
-        return;
-      }
-      waited += step;
-      if (pinged && waited >= timeout) {
-        this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, "keepalive ping failed to receive ACK within timeout"));
-        this.terminate();
-      } else if (!pinged && waited >= interval) {
-        pinged = true;
-        waited = 0;
-        this.connection.ping?.();
-      }
-    }, step);
-    this.#keepalive.unref();
+    let last = clock.elapsed();
+    this.#keepalive = every(
+      clock,
+      step,
+      () => {
+        const now = clock.elapsed();
+        const late = now - last > step * LATE_TICK_FACTOR;
+        last = now;
+        // This process was stalled, so input may be waiting unread, and the peer may have been stalled too.
+        if (late) return;
+        if (this.#receivedData || (!withoutStreams && this.connection.streams === 0)) {
+          this.#receivedData = pinged = false;
+          waited = 0;
+          return;
+        }
+        waited += step;
+        if (pinged && waited >= timeout) {
+          this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, "keepalive ping failed to receive ACK within timeout"));
+          this.terminate();
+        } else if (!pinged && waited >= interval) {
+          pinged = true;
+          waited = 0;
+          this.connection.ping?.();
+        }
+      },
+      UNREF,
+    );
   }
 
   readonly #flush = (): void => {
