@@ -21,6 +21,7 @@ import { readProviders } from "../kubelet/images/provider-config.ts";
 import { issueCertificate } from "../platform/crypto/certificate.ts";
 import type { Logger } from "../platform/log.ts";
 import { readTextFile } from "../platform/text-file.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { ignoreLines } from "../runtime/build/patterns.ts";
 import { loadConfig } from "../runtime/cni/config.ts";
 import { hostsOf } from "../runtime/images/registry-hosts.ts";
@@ -163,7 +164,7 @@ spec:
     async read(path) {
       const { promise, resolve, reject } = Promise.withResolvers<unknown>();
       const log = { error: (_: string, error: unknown) => reject(error) } as unknown as Logger;
-      const pods = new StaticPods({ path, nodeName: "n", put: resolve, delete() {}, log });
+      const pods = new StaticPods({ path, nodeName: "n", put: resolve, delete() {}, log, clock: realClock });
       return (await Promise.all([promise, pods.start().then(() => pods.stop())]))[0];
     },
     expected: {

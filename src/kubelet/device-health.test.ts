@@ -33,7 +33,13 @@ test.each([DRAResourceHealth, OlderHealth].map((s) => [s.typeName, s] as const))
     const endpoint = join(dir, "dra.sock");
     cleanUp.adopt(await createRpcServer({ services: [health] }).listen({ unix: endpoint }), (listener) => listener.close());
     let changes = 0;
-    const drivers = new DeviceDrivers({ transport: new MemoryApi(), nodeName: "n1", log: logger("test"), onHealthChange: () => changes++ });
+    const drivers = new DeviceDrivers({
+      transport: new MemoryApi(),
+      nodeName: "n1",
+      log: logger("test"),
+      onHealthChange: () => changes++,
+      clock: new SimulatedClock(),
+    });
     cleanUp.defer(() => drivers.stop());
     await drivers.register({ name: "gpu.example.com", endpoint, versions: ["v1.DRAPlugin", name] });
     await until("the report", () => changes === 1);

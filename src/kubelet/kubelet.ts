@@ -20,6 +20,7 @@ import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
 import { retry } from "../platform/time/wait.ts";
 import { SysctlAllowlist } from "../pod/sysctls.ts";
 import type { RpcListener } from "../rpc/server.ts";
@@ -68,6 +69,7 @@ export class Kubelet implements Component {
   readonly name = "kubelet";
   readonly #options: KubeletOptions & KubeletSettings;
   readonly #log = logger("kubelet");
+  readonly #clock: Clock;
   readonly #requests = new RestClientMetrics();
   readonly #nativeHistograms: readonly Histogram[] | undefined;
   readonly #machine: Machine;
@@ -98,6 +100,7 @@ export class Kubelet implements Component {
   constructor(options: KubeletOptions) {
     const transport = this.#requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
+    this.#clock = options.clock ?? realClock;
     this.#nativeHistograms = enableNativeHistograms(gatesOf(this.#options), { histograms }, this.#requests);
     this.#machine = readMachineInfo(options.kubernetesVersion);
     if (this.#options.failSwapOn && this.#machine.info.swap)
@@ -112,12 +115,13 @@ export class Kubelet implements Component {
       this.#log.warn("--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37");
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
-    this.#drivers = new CsiDrivers(transport, options.nodeName);
+    this.#drivers = new CsiDrivers(transport, options.nodeName, this.#clock);
     this.#deviceDrivers = new DeviceDrivers({
       transport,
       nodeName: options.nodeName,
       onHealthChange: gatesOf(this.#options).enabled("ResourceHealthStatus") ? () => this.#deviceHealthChanged() : undefined,
       log: this.#log,
+      clock: this.#clock,
     });
     this.#devices = new DeviceManager({
       rootDir: this.#options.rootDir,
@@ -128,6 +132,7 @@ export class Kubelet implements Component {
         this.#deviceHealthChanged();
       },
       log: this.#log,
+      clock: this.#clock,
     });
   }
 
@@ -157,7 +162,7 @@ export class Kubelet implements Component {
     this.#podInformer = informer;
     this.#services = serviceInformer;
 
-    const objects = new ObjectCache(o.transport, (uid) => this.#pods?.objectChanged(uid));
+    const objects = new ObjectCache(o.transport, (uid) => this.#pods?.objectChanged(uid), this.#clock);
     this.#objects = objects;
     const paths = o.paths ?? new NodePaths();
     const links = new ContainerLogLinks(logDirectories(o).containerLogsDir, paths, this.#log);
@@ -165,6 +170,7 @@ export class Kubelet implements Component {
     const pleg = new Pleg({
       cri,
       log: this.#log,
+      clock: this.#clock,
       onPodChanged: (uid) => this.#pods?.runtimeChanged(uid),
       // An external runtime may have pods of other kubelets.
       onPodObserved: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
@@ -180,6 +186,7 @@ export class Kubelet implements Component {
     const context = podContext(o, {
       machine: this.#machine,
       log: this.#log,
+      clock: this.#clock,
       csiDrivers: this.#drivers,
       deviceDrivers: this.#deviceDrivers,
       devices: this.#devices,
@@ -208,6 +215,7 @@ export class Kubelet implements Component {
       cri,
       events,
       log: this.#log,
+      clock: this.#clock,
       machine: this.#machine,
       name: o.nodeName,
       ips: hostIPs,
@@ -278,10 +286,11 @@ export class Kubelet implements Component {
       cri,
       pleg,
       log: this.#log,
+      clock: this.#clock,
       maxSize: o.containerLogMaxSize,
       maxFiles: o.containerLogMaxFiles,
     });
-    const collector = new ImageCollector(cri, context.images, o, this.#log);
+    const collector = new ImageCollector(cri, context.images, o, this.#log, this.#clock);
     const eviction = new EvictionManager({
       context,
       thresholds: isEnforced ? withAllocatable(this.#thresholds) : this.#thresholds,
@@ -308,8 +317,9 @@ export class Kubelet implements Component {
       paths,
       handlers: { CSIPlugin: this.#drivers, DevicePlugin: this.#devices, DRAPlugin: this.#deviceDrivers },
       log: this.#log,
+      clock: this.#clock,
     });
-    const volumeReconciler = new VolumeReconciler(context.volumes, this.#drivers, this.#log);
+    const volumeReconciler = new VolumeReconciler(context.volumes, this.#drivers, this.#log, this.#clock);
     this.#background.push(plugins, volumeReconciler);
     if (this.#stopped) return;
     volumeReconciler.start();
@@ -334,7 +344,11 @@ export class Kubelet implements Component {
     const { TopologyManager } = await import("./topology/manager.ts");
     const { memory, hugePages } = this.#machine;
     return new TopologyManager({
-      ...{ ...this.#options, cri, pleg, log: this.#log },
+      ...this.#options,
+      cri,
+      pleg,
+      log: this.#log,
+      clock: this.#clock,
       totalReservedMemory: Object.values(hugePages).reduce((left, bytes) => left - bytes, memory - toBytes(nodeAllocatable.memory!)),
       devices: () => this.#devices.countsByNumaNode(),
       isActive: (uid) => this.#isActive(uid),
@@ -353,6 +367,7 @@ export class Kubelet implements Component {
       onReadinessChanged: () => void node.update(),
       recordEvent: (reason, message) => node.recordEvent(reason, message),
       log: this.#log,
+      clock: this.#clock,
     });
     this.#background.push(shutdown);
     shutdown.start();
@@ -376,12 +391,14 @@ export class Kubelet implements Component {
       new MirrorPods(transport, () => node.node?.metadata.uid, this.#log),
       context.statuses,
       nodeName,
+      this.#clock,
     );
     const files = new StaticPods({
       path,
       nodeName,
       gates: gatesOf(this.#options),
       log: this.#log,
+      clock: this.#clock,
       put: (pod) => {
         manager.put(pod);
         reconciler.putStatic(pod);
@@ -407,7 +424,10 @@ export class Kubelet implements Component {
           cause,
         });
       });
-    return [cri, await retry(version, { interval: DIAL_PERIOD, timeout: DIAL_TIMEOUT, isRetriable: () => !this.#stopped })] as const;
+    return [
+      cri,
+      await retry(version, { interval: DIAL_PERIOD, timeout: DIAL_TIMEOUT, clock: this.#clock, isRetriable: () => !this.#stopped }),
+    ] as const;
   }
 
   #setRuntimeError(text: string | undefined): void {

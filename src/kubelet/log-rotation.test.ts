@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../platform/log.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { container, exited, runtimePod } from "../pod/testing.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
@@ -40,6 +41,7 @@ test("a full log is rotated, and a log is reopened after an interrupted rotation
     log: logger("rotation-test"),
     maxSize: 10,
     maxFiles: 3,
+    clock: new SimulatedClock(),
   });
   await rotation.rotateAll();
   await rotation.rotateAll();

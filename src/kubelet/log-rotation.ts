@@ -6,6 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Logger } from "../platform/log.ts";
+import { type Clock, every, type Timer, UNREF } from "../platform/time/clock.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
 
@@ -18,6 +19,7 @@ export interface LogRotationOptions {
   /** The size in bytes at which a log is rotated. */
   maxSize: number;
   maxFiles: number;
+  clock: Clock;
 }
 
 const stamp = (now: Date) => now.toISOString().replace(/[-:]/g, "").replace("T", "-").replace(/\..*$/, "");
@@ -40,20 +42,18 @@ async function compress(path: string): Promise<void> {
 
 export class LogRotation {
   readonly #o: LogRotationOptions;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
 
   constructor(options: LogRotationOptions) {
     this.#o = options;
   }
 
   start(): void {
-    this.#timer = setTimeout(() => void this.rotateAll().finally(() => this.#timer && this.start()), PERIOD);
-    this.#timer.unref?.();
+    this.#timer = every(this.#o.clock, PERIOD, () => this.rotateAll(), UNREF);
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#timer?.cancel();
   }
 
   async rotateAll(): Promise<void> {

@@ -4,6 +4,8 @@ import { isNotFound } from "../api/status.ts";
 import { pods } from "../client/resources.ts";
 import { logger } from "../platform/log.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
+import { RunningClock } from "../testing/running-clock.ts";
+import { until } from "../testing/until.ts";
 import { MirrorPods, staticPod } from "./config/static-pods.ts";
 import { MirrorPodReconciler } from "./mirrors.ts";
 import { StatusManager } from "./pod/status-manager.ts";
@@ -16,20 +18,11 @@ const pod = staticPod(
 );
 const target = { ...pods, namespace: "default", name: "s-n1" };
 
-async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
-  const deadline = Date.now() + 60_000;
-  for (;;) {
-    const found = await probe();
-    if (found !== undefined) return found;
-    if (Date.now() > deadline) throw new Error("not in time");
-    await Bun.sleep(5);
-  }
-}
-
 test("a failed create or delete of a mirror pod is retried", async () => {
+  using clock = new RunningClock();
   const api = new MemoryApi();
-  const statuses = new StatusManager(api, log);
-  const keeper = new MirrorPodReconciler(new MirrorPods(api, () => undefined, log), statuses, "n1");
+  const statuses = new StatusManager(api, log, clock);
+  const keeper = new MirrorPodReconciler(new MirrorPods(api, () => undefined, log), statuses, "n1", clock);
   const refusals: string[] = [];
   api.beforeWrite = (verb) => {
     if (refusals.includes(verb)) return;
@@ -39,10 +32,10 @@ test("a failed create or delete of a mirror pod is retried", async () => {
   try {
     keeper.putStatic(pod);
     keeper.markSynced();
-    const mirror = await eventually(() => api.get<coreV1.Pod>(target).catch(() => undefined));
+    const mirror = await until("the mirror pod", () => api.get<coreV1.Pod>(target));
     keeper.putMirror(mirror);
     keeper.deleteStatic(pod);
-    expect(await eventually(() => api.get(target).then(() => undefined, isNotFound))).toBe(true);
+    await until("its deletion", () => api.get(target).then(() => false, isNotFound));
     expect(refusals).toContain("create");
     expect(refusals).toContain("delete");
   } finally {

@@ -3,6 +3,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isComponentPod } from "../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../api/rules/well-known.ts";
 import { Backoff, type BackoffOptions } from "../platform/time/backoff.ts";
+import type { Clock, Timer } from "../platform/time/clock.ts";
 import { CONFIG_HASH_ANNOTATION } from "../pod/labels.ts";
 import type { MirrorPods } from "./config/static-pods.ts";
 import type { StatusManager } from "./pod/status-manager.ts";
@@ -12,16 +13,18 @@ const retries: BackoffOptions = { initial: 500, max: 30_000, factor: 2, jitter: 
 const nameOf = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
 export class MirrorPodReconciler {
+  readonly #clock: Clock;
   readonly #api: MirrorPods;
   readonly #statuses: StatusManager;
   readonly #nodeName: string;
   readonly #static = new Map<string, coreV1.Pod>();
   readonly #mirrors = new Map<string, coreV1.Pod>();
   readonly #backoffs = new Map<string, Backoff>();
-  readonly #timers = new Map<string, ReturnType<typeof setTimeout>>();
+  readonly #timers = new Map<string, Timer>();
   #synced = false;
 
-  constructor(api: MirrorPods, statuses: StatusManager, nodeName: string) {
+  constructor(api: MirrorPods, statuses: StatusManager, nodeName: string, clock: Clock) {
+    this.#clock = clock;
     this.#api = api;
     this.#statuses = statuses;
     this.#nodeName = nodeName;
@@ -74,15 +77,15 @@ export class MirrorPodReconciler {
     if (!this.#synced) return;
     const backoff = this.#backoffs.get(name) ?? new Backoff(retries);
     this.#backoffs.set(name, backoff);
-    clearTimeout(this.#timers.get(name));
+    this.#timers.get(name)?.cancel();
     this.#timers.set(
       name,
-      setTimeout(() => this.#reconcile(name), backoff.next()),
+      this.#clock.after(backoff.next(), () => this.#reconcile(name)),
     );
   }
 
   stop(): void {
     this.#synced = false;
-    for (const timer of this.#timers.values()) clearTimeout(timer);
+    for (const timer of this.#timers.values()) timer.cancel();
   }
 }

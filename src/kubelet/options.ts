@@ -1,6 +1,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { FlagValues } from "../api/options/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import type { NodeCredentialSource, PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
 import type { ComponentLogs } from "./server/logs.ts";
@@ -35,4 +36,6 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   isPodCidrFree?: () => Promise<boolean>;
   /** Called when a pod's sandbox has its IPs. The containers start when it resolves. */
   onSandboxNetworkReady?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
+  /** The clock of periodic work, probes, backoff and grace periods. Default: the machine's. */
+  clock?: Clock;
 }

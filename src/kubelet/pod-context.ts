@@ -10,6 +10,7 @@ import type { Informer } from "../client/informer.ts";
 import { persistentVolumeClaims, persistentVolumes, runtimeClasses, secrets } from "../client/resources.ts";
 import { hasController } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import { Backoff } from "../pod/backoff.ts";
 import { isStaticPod } from "../pod/labels.ts";
 import { crashLoopBackoff } from "../pod/restarts.ts";
@@ -47,6 +48,7 @@ import { MemoryVolumes } from "./volumes/memory-volumes.ts";
 export interface PodContextDependencies {
   machine: Machine;
   log: Logger;
+  clock: Clock;
   csiDrivers: CsiDrivers;
   deviceDrivers: DeviceDrivers;
   devices: DeviceManager;
@@ -75,14 +77,15 @@ export interface PodContextDependencies {
 
 export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContextDependencies): PodContext {
   const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = deps;
-  const { serviceInformer, allocatable, memoryLimit, topology, machine, log } = deps;
-  const tokens = new TokenManager(o.transport);
-  const statuses = new StatusManager(o.transport, log);
+  const { serviceInformer, allocatable, memoryLimit, topology, machine, log, clock } = deps;
+  const tokens = new TokenManager(o.transport, () => clock.now());
+  const statuses = new StatusManager(o.transport, log, clock);
   const resources = { cpu: allocatable.cpu!, memory: allocatable.memory!, "ephemeral-storage": allocatable["ephemeral-storage"]! };
   const gates = gatesOf(o);
   const probes = new ProbeManager({
+    clock,
     run: (probe, target) =>
-      runProbe(probe, { cri, version: o.kubernetesVersion, allowsH2c: gates.enabled("H2CContainerProbe"), ...target }),
+      runProbe(probe, { cri, clock, version: o.kubernetesVersion, allowsH2c: gates.enabled("H2CContainerProbe"), ...target }),
     onResultChanged: deps.onProbeResultChanged,
     nativeHistograms: gates.enabled("NativeHistograms"),
     warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
@@ -93,6 +96,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
   // The API server serves ClusterTrustBundle and PodCertificateRequest only as v1, so the Kubernetes version must have their v1 API.
   const servesCertificates = gates.has("PodCertificatesV1");
   const certificates = new PodCertificates({
+    clock,
     transport: o.transport,
     objects,
     nodeName: o.nodeName,
@@ -106,6 +110,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
     log,
   });
   const context: PodContext = {
+    clock,
     cri,
     pleg,
     objects,
@@ -119,7 +124,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
     transport: o.transport,
     onSandboxNetworkReady: o.onSandboxNetworkReady ?? (async () => {}),
     log,
-    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGE_MANAGER_DIR), o), o.credentialProviders, o.aroundPull),
+    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGE_MANAGER_DIR), o), o.credentialProviders, o.aroundPull, clock),
     volumes: new VolumeManager({
       rootDir: o.rootDir,
       paths: o.paths,
@@ -130,6 +135,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       certificates: servesCertificates && gates.enabled("PodCertificateRequest") ? certificates : undefined,
       seLinuxMountEnabled: deps.selinux === "used" && gates.enabled("SELinuxMount"),
       csi: csiHost({
+        clock,
         transport: o.transport,
         drivers: deps.csiDrivers,
         tokens,

@@ -2,6 +2,7 @@
 import { constants } from "node:os";
 import { type Logger, logger } from "../platform/log.ts";
 import { reactsToSignal } from "../platform/process.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { isLive, restoredPod } from "../pod/runtime-pod.ts";
 import { Signal } from "../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, dial, formatRpcError, isRpcNotFound } from "./cri/client.ts";
@@ -48,13 +49,14 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
   const log = logger("kubelet");
   const cri = await dial(options.runtimeEndpoint);
   try {
-    const pleg = new Pleg({ cri, log, onPodChanged: () => {}, onRuntimeError: () => {} });
+    const pleg = new Pleg({ clock: realClock, cri, log, onPodChanged: () => {}, onRuntimeError: () => {} });
     await pleg.relist();
     const pods = [...pleg.pods.values()].filter((rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive));
     const context = {
       cri,
       log,
       hostIPs: [],
+      clock: realClock,
       events: { event: () => {} },
       handlesStopSignal: (id: string) => handlesStopSignal(cri, id, log),
     };
@@ -62,7 +64,7 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
     const terminations = pods.map(async (rt) => {
       const pod = restoredPod(rt);
       const name = `${rt.namespace}/${rt.name}`;
-      const grace = new GracePeriod(Math.min(maxGraceSeconds, gracePeriod(pod)));
+      const grace = new GracePeriod(Math.min(maxGraceSeconds, gracePeriod(pod)), realClock);
       pending.set(name, grace);
       try {
         await killContainers(context, pod, rt, grace);
@@ -85,9 +87,9 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
           Math.ceil(Math.max(...withinGrace.map(([, grace]) => grace.remainingSeconds))),
         );
     };
-    const timer = setTimeout(reportProgress, PROGRESS_DELAY);
+    const timer = realClock.after(PROGRESS_DELAY, reportProgress);
     await Promise.all(terminations);
-    clearTimeout(timer);
+    timer.cancel();
     skipWait?.removeEventListener("abort", shortenGracePeriods);
   } finally {
     await cri.close();

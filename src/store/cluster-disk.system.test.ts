@@ -33,7 +33,7 @@ test.skipIf(lacks("root", "mount"))(
       // Other members may have the entries that this member cannot write, so their outcome is unknown.
       await until("the disk is full", async () => {
         const done = put(members.get("b").client(), `k${written++}`, new Uint8Array(30_000));
-        await Promise.race([done.catch(() => {}), until("it says so", () => a.member.failure, 10_000)]);
+        await Promise.race([done.catch(() => {}), until("it says so", () => a.member.failure)]);
         done.catch(() => {});
         return a.member.failure;
       });
@@ -65,7 +65,7 @@ test.skipIf(lacks("root", "mount"))(
     } finally {
       await members.stopAll();
       run("umount", disk);
-      rmSync(members.dir, { recursive: true, force: true });
+      await members[Symbol.asyncDispose]();
     }
   },
   60_000,

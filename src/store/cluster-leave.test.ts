@@ -41,12 +41,17 @@ function silence({ member: { transport } }: Store): () => void {
 }
 
 test("a leader that removes itself transfers leadership, and stops once it is no longer needed", async () => {
-  // The election timeout exceeds the test's, so a new leader can only come from a transfer.
+  // A leader that is elected within this election timeout can only come from a transfer.
   await using members = await startWithLeaderA(["b", "c"], 50_000);
   const [a, b, c] = ["a", "b", "c"].map((name) => members.get(name)) as [Store, Store, Store];
   await removeA(members);
-  await until("another leads", () => b.member.consensus.isLeader || c.member.consensus.isLeader);
-  await until("it has gone", () => !a.member.running);
+  let hasTimedOut = false;
+  members.clock.after(40_000, () => {
+    hasTimedOut = true;
+  });
+  await until("another leads", () => b.member.consensus.isLeader || c.member.consensus.isLeader, { clock: members.clock });
+  expect(hasTimedOut).toBe(false);
+  await until("it has gone", () => !a.member.running, { clock: members.clock });
   members.stores.delete("a");
   for (const store of [b, c]) await put(store, "after");
 }, 60_000);
@@ -58,7 +63,7 @@ test.each([false, true])(
     const [a, b] = [members.get("a"), members.get("b")];
     const heal = silence(a);
     await removeA(members);
-    await until("it leads nobody", () => !a.member.consensus.isLeader);
+    await until("it leads nobody", () => !a.member.consensus.isLeader, { clock: members.clock });
     expect({ removed: a.member.removed, running: a.member.running }).toEqual({ removed: true, running: true });
     expect(b.member.state.membership.size).toBe(2);
     if (again) {

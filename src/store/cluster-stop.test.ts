@@ -17,9 +17,11 @@ test("a leader transfers leadership before it stops", async () => {
 test("members that stop together do not wait for one another to lead", async () => {
   await using members = await Members.start(["a", "b", "c"], { electionTimeout: ELECTION });
   await members.leader();
-  const start = performance.now();
+  // With the clock stopped, a member that waited for a timeout would never stop.
+  members.clock[Symbol.dispose]();
+  const stores = [...members.stores.values()];
   await members.stopAll();
-  expect(performance.now() - start).toBeLessThan(2 * ELECTION);
+  expect(stores.map((store) => store.member.running)).toEqual([false, false, false]);
 }, 60_000);
 
 test("a leader does not transfer leadership to a member that announced its shutdown", async () => {

@@ -164,7 +164,7 @@ test("peers use TLS and require a client certificate", async () => {
   await put(follower.client(), "k", "1");
   expect(await get((await members.leader()).client(), "k")).toBe("1");
   using channel = connect({ host: "127.0.0.1", port: Number(new URL(members.peerUrl("a")).port) }, { tls: { ca: pki.ca } });
-  expect((await failure(createClient(Peer, channel).describe({}, { timeout: 5000 }))).message).toMatch(/./);
+  expect((await failure(createClient(Peer, channel).describe({}))).message).toMatch(/./);
 }, 30_000);
 
 test("a wrong cluster or member ID is rejected, and a member cannot bootstrap twice", async () => {
@@ -236,7 +236,7 @@ test("require-leader requests fail without a leader, and such watches end", asyn
   expect((await failure(range({ headers }))).message).toBe("etcdserver: no leader");
   expect((await range()).count).toBe(0n);
   expect((await failure(answers.next())).message).toBe("etcdserver: no leader");
-  expect((await failure(kv.put({ key: bytes("k") }, { timeout: 20_000 }))).message).toMatch(/^etcdserver: request timed out/);
+  expect((await failure(kv.put({ key: bytes("k") }))).message).toMatch(/^etcdserver: request timed out/);
 }, 40_000);
 
 test("MoveLeader transfers leadership, and only works on the leader", async () => {

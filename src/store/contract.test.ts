@@ -3,21 +3,24 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient } from "../client/etcd-grpc.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { startEtcd } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
 import { storeContract } from "../testing/store-contract.ts";
 import { MemoryStore } from "./memory.ts";
 import { Store } from "./mod.ts";
 
+const clock = new SimulatedClock();
 const tempDirectory = () => mkdtempSync(join(tmpdir(), "kubun-store-"));
 
 storeContract("the store in the same process", async () => {
   const dir = tempDirectory();
-  const store = new Store({ dataDir: dir });
+  const store = new Store({ dataDir: dir, clock });
   await store.start();
   const client = store.client();
   return {
     client,
+    clock,
     close: async () => {
       await client.close();
       await store.stop();
@@ -27,10 +30,11 @@ storeContract("the store in the same process", async () => {
 });
 
 storeContract("the store in memory", async () => {
-  const store = new MemoryStore();
+  const store = new MemoryStore(clock);
   const client = store.client();
   return {
     client,
+    clock,
     close: async () => {
       await client.close();
       store.stop();
@@ -40,11 +44,12 @@ storeContract("the store in memory", async () => {
 
 storeContract("the store over gRPC on a unix socket", async () => {
   const dir = tempDirectory();
-  const store = new Store({ dataDir: join(dir, "data"), listen: [{ unix: join(dir, "etcd.sock") }] });
+  const store = new Store({ dataDir: join(dir, "data"), listen: [{ unix: join(dir, "etcd.sock") }], clock });
   await store.start();
   const client = new EtcdClient({ endpoints: [store.address!] });
   return {
     client,
+    clock,
     close: async () => {
       await client.close();
       await store.stop();

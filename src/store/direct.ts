@@ -16,6 +16,7 @@ import {
 } from "../client/etcd.ts";
 import { storeError as classify } from "../client/etcd-errors.ts";
 import { logger } from "../platform/log.ts";
+import { type Clock, every, type Timer, UNREF } from "../platform/time/clock.ts";
 import { onNextTurn } from "../platform/time/timers.ts";
 import type { Watches } from "./member/watches.ts";
 import type { Alarm, Command, ResultOf } from "./model/command.ts";
@@ -34,6 +35,7 @@ const PROGRESS_INTERVAL = 60_000;
 
 /** The part of a member that the client uses. */
 export interface DirectHost {
+  readonly clock: Clock;
   readonly running: boolean;
   readonly state: StateMachine;
   readonly watches: Watches;
@@ -149,7 +151,7 @@ class DirectWatch implements Watch {
   readonly #handler: WatchHandler;
   readonly #onEnd: () => void;
   #watcher: ReturnType<Watches["add"]> | undefined;
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: Timer | undefined;
   #progressRequested = false;
   #isIdle = true;
   #ended = false;
@@ -184,11 +186,15 @@ class DirectWatch implements Watch {
         },
       );
       if (this.#options.progressNotify) {
-        this.#timer = setInterval(() => {
-          if (this.#isIdle) this.requestProgress();
-          this.#isIdle = true;
-        }, PROGRESS_INTERVAL);
-        this.#timer.unref?.();
+        this.#timer = every(
+          this.#member.clock,
+          PROGRESS_INTERVAL,
+          () => {
+            if (this.#isIdle) this.requestProgress();
+            this.#isIdle = true;
+          },
+          UNREF,
+        );
       }
     });
   }
@@ -218,7 +224,7 @@ class DirectWatch implements Watch {
   #end(reason: { error?: Error; compacted?: number } | undefined): void {
     if (this.#ended) return;
     this.#ended = true;
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     if (this.#watcher) this.#member.watches.remove(this.#watcher);
     this.#onEnd();
     if (reason) this.#call(() => this.#handler.closed(reason));

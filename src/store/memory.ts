@@ -1,7 +1,8 @@
 // An in-memory store for the library. It uses the same state machine, without Raft or a WAL.
 import type { StoreClient } from "../client/etcd.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
 import { DirectClient, type DirectHost } from "./direct.ts";
-import { LeaseExpirer, type LeaseTimeSource, unrefClock } from "./lease/clock.ts";
+import { LeaseExpirer } from "./lease/clock.ts";
 import { generateLeaseId } from "./lease/id.ts";
 import { Watches } from "./member/watches.ts";
 import type { Alarm, Command, ResultOf } from "./model/command.ts";
@@ -21,18 +22,18 @@ class MemoryHost implements DirectHost {
   readonly failure = undefined;
   readonly consensus = { readBarrier: () => undefined };
   readonly leaseKeeper = { renew: async (id: bigint) => this.#leases.renew(id)?.ttl ?? 0 };
-  readonly #time: LeaseTimeSource;
+  readonly clock: Clock;
   readonly #leases: LeaseExpirer;
   readonly #commit: Commit | undefined;
   #running = true;
   #publishing = false;
 
-  constructor(time: LeaseTimeSource, state: StateMachine, commit: Commit | undefined) {
+  constructor(clock: Clock, state: StateMachine, commit: Commit | undefined) {
     this.#commit = commit;
     this.state = state;
     this.watches = new Watches(state.mvcc, REVISIONS_PER_YIELD);
-    this.#time = time;
-    this.#leases = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), time);
+    this.clock = clock;
+    this.#leases = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), clock);
     this.#leases.start();
   }
 
@@ -47,7 +48,7 @@ class MemoryHost implements DirectHost {
   }
 
   #apply<C extends Command>(command: C): ResultOf<C> {
-    const answer = this.state.apply(this.state.index + 1, 1, command, this.#time.elapsed());
+    const answer = this.state.apply(this.state.index + 1, 1, command, this.clock.elapsed());
     this.#leases.reschedule();
     this.#publish();
     return answer;
@@ -85,11 +86,11 @@ export class MemoryStore extends DirectClient {
   readonly #host: MemoryHost;
 
   /**
-   * @param time the clock for lease expiry
+   * @param clock the clock for lease expiry and progress notifications
    * @param commit without it, the data ends with the process
    */
-  constructor(time: LeaseTimeSource = unrefClock, state: StateMachine = new StateMachine(), commit?: Commit) {
-    const host = new MemoryHost(time, state, commit);
+  constructor(clock: Clock = realClock, state: StateMachine = new StateMachine(), commit?: Commit) {
+    const host = new MemoryHost(clock, state, commit);
     super(host);
     this.#host = host;
   }

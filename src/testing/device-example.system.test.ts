@@ -7,6 +7,7 @@ import { nodes, resource, resourceClaims, resourceSlices } from "../client/resou
 import { DeviceDrivers } from "../kubelet/claims/drivers.ts";
 import { PluginRegistry } from "../kubelet/plugins/registry.ts";
 import { logger } from "../platform/log.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { startApiServer } from "./api-server.ts";
 import { lacks } from "./needs.ts";
 
@@ -18,8 +19,8 @@ test.skipIf(lacks("root"))("the example driver publishes files as devices, and p
   await api.create(nodes, { metadata: { name: "n" }, spec: {} });
   const log = logger("device-example");
   const rootDir = mkdtempSync(join(tmpdir(), "kubun-devices-"));
-  const drivers = new DeviceDrivers({ transport: api, nodeName: "n", log });
-  const registry = new PluginRegistry({ rootDir, handlers: { DRAPlugin: drivers }, log });
+  const drivers = new DeviceDrivers({ transport: api, nodeName: "n", log, clock: realClock });
+  const registry = new PluginRegistry({ rootDir, handlers: { DRAPlugin: drivers }, log, clock: realClock });
   await registry.start();
   const driver = Bun.spawn([process.execPath, join(import.meta.dirname, "../../examples/devices/driver.ts"), "/dev/null"], {
     env: { ...process.env, KUBECONFIG: server.kubeconfig, KUBELET_DIR: rootDir },

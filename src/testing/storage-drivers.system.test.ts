@@ -24,6 +24,7 @@ import { PluginRegistry, registryDir } from "../kubelet/plugins/registry.ts";
 import { VolumeManager } from "../kubelet/volumes/manager.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { logger } from "../platform/log.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { CsiController } from "../provisioner/csi/mod.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { TestCsiDriver } from "./csi-driver.ts";
@@ -53,7 +54,7 @@ beforeAll(async () => {
 
   const drivers = new CsiDrivers(kubelet, "one");
   const tokens = new TokenManager(kubelet);
-  const registry = new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("drivers-test") });
+  const registry = new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("drivers-test"), clock: realClock });
   volumes = new VolumeManager({
     rootDir,
     objects: {} as never,

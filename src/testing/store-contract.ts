@@ -1,9 +1,13 @@
 // The StoreClient contract. The same tests run against the in-process store, over gRPC, and against a real etcd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Compare, type StoreClient, StoreError, type WatchEvent, type WatchHandler, type WatchOptions } from "../client/etcd.ts";
+import type { SimulatedClock } from "../platform/time/clock.ts";
+import { until } from "./until.ts";
 
 export interface ContractStore {
   client: StoreClient;
+  /** The store's clock, unless it runs in another process. */
+  clock?: SimulatedClock;
   close(): Promise<void>;
 }
 
@@ -22,40 +26,24 @@ export class WatchRecorder implements WatchHandler {
   createdAt: number | undefined;
   progressAt: number | undefined;
   closeReason: { error?: Error; compacted?: number } | undefined;
-  #changed: (() => void) | undefined;
 
   created(revision: number): void {
     this.createdAt = revision;
-    this.#changed?.();
   }
   events(events: WatchEvent[], revision: number): void {
     this.seen.push(...events);
     this.batches.push({ events, revision });
-    this.#changed?.();
   }
   progress(revision: number): void {
     this.progressAt = revision;
-    this.#changed?.();
   }
   closed(reason: { error?: Error; compacted?: number }): void {
     this.closeReason = reason;
-    this.#changed?.();
   }
 
-  async until(condition: (c: WatchRecorder) => boolean, milliseconds = 30_000): Promise<void> {
-    const deadline = performance.now() + milliseconds;
-    while (!condition(this)) {
-      const left = deadline - performance.now();
-      if (left <= 0)
-        throw new Error(`still waiting after ${milliseconds} ms; seen ${JSON.stringify(this.lines())}, end ${this.closeReason?.error}`);
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, left);
-        this.#changed = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
+  async until(condition: (c: WatchRecorder) => boolean): Promise<void> {
+    const details = () => ({ seen: this.lines(), end: this.closeReason });
+    await until(String(condition), () => condition(this), { details });
   }
 
   lines(): string[] {
@@ -346,7 +334,8 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       const { id, ttl } = await c.leaseGrant(2);
       expect(ttl).toBeGreaterThanOrEqual(2);
       await put("a", "1", id);
-      await w.until((s) => s.seen.length === 2, (ttl + 30) * 1000);
+      store.clock?.advance(ttl * 1000 + 1);
+      await w.until((s) => s.seen.length === 2);
       expect(w.lines()[1]).toBe(`delete ${prefix}a`);
       w.handle.cancel();
     });

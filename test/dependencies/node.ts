@@ -10,6 +10,7 @@ import { csiHost } from "../../src/kubelet/plugins/csi-host.ts";
 import { PluginRegistry, registryDir } from "../../src/kubelet/plugins/registry.ts";
 import { VolumeManager } from "../../src/kubelet/volumes/manager.ts";
 import { logger } from "../../src/platform/log.ts";
+import { realClock } from "../../src/platform/time/clock.ts";
 import { CsiController } from "../../src/provisioner/csi/mod.ts";
 import { loadConfig } from "../../src/runtime/cni/config.ts";
 import { addNetwork } from "../../src/runtime/cni/invoke.ts";
@@ -50,8 +51,9 @@ export const csiNode: Row["start"] = async (fixture) => {
   const rootDir = join(fixture.dir, "k");
   const drivers = fixture.adopt(new CsiDrivers(transport, "one"), (opened) => opened.close());
   const tokens = new TokenManager(transport);
-  const plugins = fixture.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("test") }), (opened) =>
-    opened.stop(),
+  const plugins = fixture.adopt(
+    new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("test"), clock: realClock }),
+    (opened) => opened.stop(),
   );
   const volumes = new VolumeManager({
     rootDir,

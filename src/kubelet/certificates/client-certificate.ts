@@ -3,13 +3,13 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { userAgentOf } from "../../api/version.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
 import { CertificateStore, ROTATION_CHECK_INTERVAL, runRotation, timeAtLifetimeFraction, writePrivateFile } from "./rotation.ts";
@@ -26,6 +26,7 @@ export interface ClientCertificateOptions {
   certDir: string;
   /** Cancels pending requests and rotation. */
   signal: AbortSignal;
+  clock?: Clock;
 }
 
 const isExpired = ({ cert }: RestConfig, now: number) => cert !== undefined && timeAtLifetimeFraction(1, cert) <= now;
@@ -57,16 +58,18 @@ function kubeconfigText({ server, ca, insecureSkipTlsVerify, tlsServerName, prox
 
 export class ClientCertificate {
   readonly #o: ClientCertificateOptions;
+  readonly #clock: Clock;
   readonly #store: CertificateStore;
   #config!: RestConfig;
 
   constructor(options: ClientCertificateOptions) {
     this.#o = options;
+    this.#clock = options.clock ?? realClock;
     this.#store = new CertificateStore(resolve(options.certDir, "kubelet-client-current.pem"));
   }
 
   /** Returns the client config. Without a valid certificate, it first bootstraps one, retrying until it succeeds. */
-  async loadOrBootstrap(now = Date.now()): Promise<RestConfig> {
+  async loadOrBootstrap(now = this.#clock.now()): Promise<RestConfig> {
     const { bootstrapKubeconfig } = this.#o;
     const existing = await this.#loadConfig().catch((error: unknown) => {
       if (!bootstrapKubeconfig) throw error;
@@ -77,7 +80,7 @@ export class ClientCertificate {
   }
 
   /** Returns a new certificate if rotation is due. */
-  async renew(now = Date.now()): Promise<KeyPair | undefined> {
+  async renew(now = this.#clock.now()): Promise<KeyPair | undefined> {
     const { cert } = this.#config;
     if (cert === undefined || now < this.#store.rotationDeadline(cert)) return undefined;
     const { bootstrapKubeconfig } = this.#o;
@@ -92,7 +95,7 @@ export class ClientCertificate {
     const { signal } = this.#o;
     const waitAndRenew = async () => {
       if (this.#config.cert) certificateExpiries.set("client", timeAtLifetimeFraction(1, this.#config.cert));
-      await delay(ROTATION_CHECK_INTERVAL, undefined, { signal });
+      await this.#delay(ROTATION_CHECK_INTERVAL);
       const pair = await this.renew();
       if (pair) onCertificate(pair);
     };
@@ -100,7 +103,7 @@ export class ClientCertificate {
       metrics.clientRenewErrors.inc();
       log.error("Failed to rotate the client certificate; will retry", error);
     };
-    return runRotation(waitAndRenew, onError, { interval: 0, signal });
+    return runRotation(waitAndRenew, onError, { interval: 0, signal, clock: this.#clock });
   }
 
   /** Loads the kubeconfig. The certificate in `certDir` replaces the kubeconfig's certificate unless it is older. */
@@ -113,7 +116,7 @@ export class ClientCertificate {
   }
 
   async #bootstrap(): Promise<RestConfig> {
-    const { bootstrapKubeconfig, kubeconfig, signal } = this.#o;
+    const { bootstrapKubeconfig, kubeconfig } = this.#o;
     for (let retries = 0; ; retries++) {
       // Reloaded for each attempt, because the token may have been replaced.
       const config = await loadKubeconfig(bootstrapKubeconfig);
@@ -124,8 +127,14 @@ export class ClientCertificate {
         if (!existsSync(kubeconfig)) writePrivateFile(kubeconfig, kubeconfigText(config, this.#store.path));
         return withPair(config, pair);
       }
-      await delay(backoffDelay({ initial: FIRST_RETRY, max: ROTATION_CHECK_INTERVAL }, retries), undefined, { signal });
+      await this.#delay(backoffDelay({ initial: FIRST_RETRY, max: ROTATION_CHECK_INTERVAL }, retries));
     }
+  }
+
+  /** Rejects when the signal aborts. */
+  async #delay(ms: number): Promise<void> {
+    await wait(this.#clock, ms, this.#o.signal);
+    this.#o.signal?.throwIfAborted();
   }
 
   async #requestCertificate(credentials: RestConfig): Promise<KeyPair> {

@@ -7,6 +7,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import { logger } from "../../platform/log.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
 import { CertificateStore, ROTATION_CHECK_INTERVAL, runRotation, timeAtLifetimeFraction } from "./rotation.ts";
@@ -22,6 +23,7 @@ export interface ServingCertificateOptions {
   onCertificate(pair: KeyPair): Promise<void>;
   /** Cancels pending requests and rotation. */
   signal: AbortSignal;
+  clock?: Clock;
 }
 
 function coversHosts(cert: string, hosts: readonly string[]): boolean {
@@ -40,7 +42,7 @@ export class ServingCertificate {
   }
 
   /** Loads the stored certificate, and requests a new one if rotation is due or the addresses changed. */
-  async renew(now = Date.now()): Promise<void> {
+  async renew(now = (this.#o.clock ?? realClock).now()): Promise<void> {
     const { transport, nodeName, hosts, signal } = this.#o;
     if (this.#cert === undefined) await this.#loadStored();
     if (this.#cert !== undefined && now < this.#store.rotationDeadline(this.#cert) && coversHosts(this.#cert, hosts)) return;
@@ -56,7 +58,7 @@ export class ServingCertificate {
       metrics.serverRenewErrors.inc();
       log.error("Failed to obtain a serving certificate; will retry", error);
     };
-    return runRotation(() => this.renew(), onError, { interval: ROTATION_CHECK_INTERVAL, signal: this.#o.signal });
+    return runRotation(() => this.renew(), onError, { interval: ROTATION_CHECK_INTERVAL, signal: this.#o.signal, clock: this.#o.clock });
   }
 
   async #loadStored(): Promise<void> {

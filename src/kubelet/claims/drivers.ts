@@ -4,6 +4,7 @@ import { isNotFound } from "../../api/status.ts";
 import { resourceSlices } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, every, type Timer, UNREF, wait, withDeadline } from "../../platform/time/clock.ts";
 import type { Channel } from "../../rpc/client.ts";
 import type { DRAPlugin } from "../../rpc/gen/kubelet/dra_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
@@ -30,14 +31,14 @@ export interface DriversOptions {
   /** Called when a device's health changes. If it is omitted, health is not watched. */
   onHealthChange?: (() => void) | undefined;
   log: Logger;
-  /** Milliseconds that a driver may be down before its ResourceSlices are deleted. */
-  wipingDelay?: number;
+
+  clock: Clock;
 }
 
 /** gRPC service names, as drivers register them. */
 const V1 = "v1.DRAPlugin";
 const V1BETA1 = "v1beta1.DRAPlugin";
-/** The default of `wipingDelay`, which is long enough to replace a driver's pod. */
+/** Milliseconds that a driver may be down before its ResourceSlices are deleted: long enough to replace a driver's pod. */
 const WIPING_DELAY = 30_000;
 const RETRY_DELAY = 10_000;
 /** Milliseconds between checks of the drivers' connections. */
@@ -48,8 +49,8 @@ export class DeviceDrivers implements PluginHandler {
   /** The plugins of each driver, oldest first. There are two while a driver is being replaced. */
   readonly #plugins = new Map<string, Plugin[]>();
   /** Timers that delete the ResourceSlices of disconnected drivers. */
-  readonly #pendingWipes = new Map<string, ReturnType<typeof setTimeout>>();
-  #checkTimer: ReturnType<typeof setInterval> | undefined;
+  readonly #pendingWipes = new Map<string, Timer>();
+  #checkTimer: Timer | undefined;
   #stopped = false;
 
   constructor(options: DriversOptions) {
@@ -90,13 +91,12 @@ export class DeviceDrivers implements PluginHandler {
       import("../../rpc/gen/kubelet/dra_v1beta1_pb.ts"),
       import("./health.ts"),
     ]);
-    const channel = connect({ unix: endpoint });
+    const channel = connect({ unix: endpoint }, { clock: this.#o.clock });
     const client = version === V1 ? createClient(current, channel) : createClient(older, channel);
-    const health = this.#o.onHealthChange && new DriverHealth(this.#o.onHealthChange);
+    const health = this.#o.onHealthChange && new DriverHealth(this.#o.onHealthChange, this.#o.clock);
     void health?.watch(channel, versions);
     this.#plugins.set(name, [...plugins, { endpoint, channel, client, health }]);
-    this.#checkTimer ??= setInterval(() => void this.#checkConnections(), CONNECTION_CHECK_PERIOD);
-    this.#checkTimer.unref?.();
+    this.#checkTimer ??= every(this.#o.clock, CONNECTION_CHECK_PERIOD, () => this.#checkConnections(), UNREF);
     await this.#checkConnections();
   }
 
@@ -117,15 +117,15 @@ export class DeviceDrivers implements PluginHandler {
 
   stop(): void {
     this.#stopped = true;
-    clearInterval(this.#checkTimer);
-    for (const timer of this.#pendingWipes.values()) clearTimeout(timer);
+    this.#checkTimer?.cancel();
+    for (const timer of this.#pendingWipes.values()) timer.cancel();
     [...this.#plugins.values()].flat().forEach(close);
   }
 
   /** Schedules a wipe for each driver that does not respond. Checking the socket file is not enough: a killed driver leaves it behind. */
   async #checkConnections(): Promise<void> {
     const isConnected = ({ channel }: Plugin) =>
-      channel.ready(AbortSignal.timeout(CONNECTION_CHECK_PERIOD / 2)).then(
+      withDeadline(this.#o.clock, CONNECTION_CHECK_PERIOD / 2, (signal) => channel.ready(signal)).then(
         () => true,
         () => false,
       );
@@ -134,7 +134,7 @@ export class DeviceDrivers implements PluginHandler {
       if (!this.#plugins.has(name)) continue;
       if (!connected.includes(true)) this.#scheduleWipe(name);
       else {
-        clearTimeout(this.#pendingWipes.get(name));
+        this.#pendingWipes.get(name)?.cancel();
         this.#pendingWipes.delete(name);
       }
     }
@@ -142,8 +142,7 @@ export class DeviceDrivers implements PluginHandler {
 
   #scheduleWipe(name: string): void {
     if (this.#pendingWipes.has(name) || this.#stopped) return;
-    const timer = setTimeout(() => void this.#wipeResourceSlices(name), this.#o.wipingDelay ?? WIPING_DELAY);
-    timer.unref?.();
+    const timer = this.#o.clock.after(WIPING_DELAY, () => void this.#wipeResourceSlices(name), UNREF);
     this.#pendingWipes.set(name, timer);
   }
 
@@ -159,7 +158,7 @@ export class DeviceDrivers implements PluginHandler {
         // The API server does not serve ResourceSlices.
         if (isNotFound(error)) return;
         log.warn("Failed to delete the ResourceSlices of an unregistered DRA driver; will retry", { driver: driver ?? "any", err: error });
-        await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY).unref?.());
+        await wait(this.#o.clock, RETRY_DELAY, undefined, UNREF);
       }
     }
   }

@@ -8,6 +8,7 @@ import { Informer, type Selection } from "../../client/informer.ts";
 import { type Collection, clusterTrustBundles, configMaps, podCertificateRequests, secrets } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 
 interface Entry {
@@ -19,12 +20,14 @@ interface Entry {
 const SYNC_TIMEOUT = 30_000;
 
 export class ObjectCache {
+  readonly #clock: Clock;
   readonly #transport: ApiTransport;
   readonly #changed: (podUid: string) => void;
   readonly #entries = new Map<string, Entry>();
 
   /** `changed` is called for each pod that uses an object that changed. */
-  constructor(transport: ApiTransport, changed: (podUid: string) => void) {
+  constructor(transport: ApiTransport, changed: (podUid: string) => void, clock: Clock = realClock) {
+    this.#clock = clock;
     this.#transport = transport;
     this.#changed = changed;
   }
@@ -73,7 +76,7 @@ export class ObjectCache {
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
       const error = () => new Error(`failed to sync ${collection.resource} cache: timed out waiting for the condition`);
-      await withTimeout(entry.informer.synced, SYNC_TIMEOUT, error);
+      await withTimeout(entry.informer.synced, SYNC_TIMEOUT, error, this.#clock);
     }
     return entry.informer.lister as Lister<T>;
   }

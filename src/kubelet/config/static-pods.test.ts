@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
 import { StaticPods, staticPod } from "./static-pods.ts";
 
 const file = (metadata: object, spec: object = {}) => ({
@@ -30,6 +31,7 @@ test("changes are still seen after a failed read of the manifests", async () => 
   const errors: string[] = [];
   const { promise: failed, resolve: fail } = Promise.withResolvers<void>();
   const { promise: put, resolve: done } = Promise.withResolvers<void>();
+  using clock = new RunningClock();
   const files = new StaticPods({
     path,
     nodeName: "n1",
@@ -46,6 +48,7 @@ test("changes are still seen after a failed read of the manifests", async () => 
       if (seen.length === 2) done();
     },
     delete() {},
+    clock,
   });
   try {
     await files.start();

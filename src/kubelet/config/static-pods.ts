@@ -18,6 +18,7 @@ import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
+import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
 
@@ -74,13 +75,14 @@ export interface StaticPodsOptions {
   put(pod: coreV1.Pod): void;
   delete(pod: coreV1.Pod): void;
   log: Logger;
+  clock: Clock;
 }
 
 export class StaticPods {
   readonly #o: StaticPodsOptions;
   #pods = new Map<string, coreV1.Pod>();
   #watcher: FSWatcher | undefined;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #reading: Promise<void> = Promise.resolve();
 
   constructor(options: StaticPodsOptions) {
@@ -99,20 +101,23 @@ export class StaticPods {
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#watcher?.close();
     this.#scheduleRead = () => {};
   }
 
   #scheduleRead = (ms: number): void => {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => {
-      this.#reading = this.#reading
-        .then(() => this.#read())
-        .catch((error: unknown) => this.#o.log.error("Failed to read the static pod path; will retry", error, { path: this.#o.path }))
-        .finally(() => this.#scheduleRead(REREAD_PERIOD));
-    }, ms);
-    this.#timer.unref?.();
+    this.#timer?.cancel();
+    this.#timer = this.#o.clock.after(
+      ms,
+      () => {
+        this.#reading = this.#reading
+          .then(() => this.#read())
+          .catch((error: unknown) => this.#o.log.error("Failed to read the static pod path; will retry", error, { path: this.#o.path }))
+          .finally(() => this.#scheduleRead(REREAD_PERIOD));
+      },
+      UNREF,
+    );
   };
 
   async #files(): Promise<string[]> {

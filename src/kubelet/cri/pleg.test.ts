@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { POD_UID_LABEL } from "../../pod/labels.ts";
 import {
   ContainerEventResponseSchema,
@@ -37,7 +38,7 @@ function runtimeWithEvents(events: readonly object[]) {
 async function follow(events: readonly object[]) {
   const { cri, calls } = runtimeWithEvents(events);
   const { promise: changed, resolve } = Promise.withResolvers<string>();
-  const pleg = new Pleg({ cri, log: logger("kubelet"), onPodChanged: resolve, onRuntimeError: () => {} });
+  const pleg = new Pleg({ cri, log: logger("kubelet"), onPodChanged: resolve, onRuntimeError: () => {}, clock: new SimulatedClock() });
   await pleg.start();
   expect(await changed).toBe("u1");
   pleg.stop();

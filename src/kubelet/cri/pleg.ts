@@ -3,6 +3,7 @@
 // starts never wait for a relist.
 
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, type Timer, UNREF, wait } from "../../platform/time/clock.ts";
 import { retry } from "../../platform/time/wait.ts";
 import { POD_UID_LABEL } from "../../pod/labels.ts";
 import { emptyRuntimePod, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
@@ -40,6 +41,7 @@ export interface PlegOptions {
   onPodObserved?(pod: RuntimePod): void;
   /** Reports a runtime error, or undefined on recovery. */
   onRuntimeError(text: string | undefined): void;
+  clock: Clock;
 }
 
 /** Summarizes a pod's state for change detection. */
@@ -73,7 +75,7 @@ export class Pleg {
   readonly #reads = new Map<string, { now: Promise<RuntimePod>; next?: Promise<RuntimePod> }>();
   readonly #polledPods = new Set<string>();
   readonly #stop = new AbortController();
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #hasEventStream = false;
   #lastRelistTime = 0;
   #relistStartedAt: number | undefined;
@@ -98,27 +100,35 @@ export class Pleg {
 
   /** Reads all pods once, then follows the runtime. Rejects when the first list keeps failing. */
   async start(): Promise<void> {
-    await retry(() => this.relist(), { interval: STARTUP_RETRY_PERIOD, timeout: STARTUP_TIMEOUT, signal: this.#stop.signal });
+    await retry(() => this.relist(), {
+      interval: STARTUP_RETRY_PERIOD,
+      timeout: STARTUP_TIMEOUT,
+      signal: this.#stop.signal,
+      clock: this.#options.clock,
+    });
     void this.#watchEvents();
     this.#schedule();
   }
 
   stop(): void {
     this.#stop.abort();
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   /** Schedules the next relist. */
   #schedule(period = this.#hasEventStream ? LIST_PERIOD_WITH_EVENTS : LIST_PERIOD): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     if (this.#stop.signal.aborted) return;
-    this.#timer = setTimeout(() => {
-      this.relist().then(
-        () => this.#schedule(),
-        (error: unknown) => this.#handleError(error),
-      );
-    }, period);
-    this.#timer.unref?.();
+    this.#timer = this.#options.clock.after(
+      period,
+      () => {
+        this.relist().then(
+          () => this.#schedule(),
+          (error: unknown) => this.#handleError(error),
+        );
+      },
+      UNREF,
+    );
   }
 
   #handleError(error: unknown): void {
@@ -131,7 +141,7 @@ export class Pleg {
 
   /** Lists everything and reads the pods that changed. */
   relist(): Promise<void> {
-    const now = performance.now();
+    const now = this.#options.clock.elapsed();
     if (this.#relistStartedAt !== undefined) metrics.relistInterval.observe((now - this.#relistStartedAt) / 1000);
     this.#relistStartedAt = now;
     return metrics.relist.time({}, () => this.#relist());
@@ -163,7 +173,7 @@ export class Pleg {
         this.#options.onPodChanged(uid);
       }),
     );
-    this.#lastRelistTime = Date.now();
+    this.#lastRelistTime = this.#options.clock.now();
     this.#failures = 0;
     this.#options.onRuntimeError(undefined);
   }
@@ -273,7 +283,7 @@ export class Pleg {
     if (this.#hasEventStream || this.#polledPods.has(uid)) return;
     this.#polledPods.add(uid);
     const before = this.#fingerprints.get(uid);
-    let wait = FIRST_POLL_DELAY;
+    let delay = FIRST_POLL_DELAY;
     const poll = async () => {
       try {
         await this.refresh(uid);
@@ -286,9 +296,9 @@ export class Pleg {
       } else schedulePoll();
     };
     const schedulePoll = () => {
-      wait *= 1.3;
-      if (wait >= LIST_PERIOD || this.#stop.signal.aborted) this.#polledPods.delete(uid);
-      else setTimeout(() => void poll(), wait).unref?.();
+      delay *= 1.3;
+      if (delay >= LIST_PERIOD || this.#stop.signal.aborted) this.#polledPods.delete(uid);
+      else this.#options.clock.after(delay, () => void poll(), UNREF);
     };
     schedulePoll();
   }
@@ -318,7 +328,7 @@ export class Pleg {
       // Fall back to relisting until the stream reconnects.
       this.#hasEventStream = false;
       this.#schedule();
-      await new Promise((resolve) => setTimeout(resolve, RETRY_PERIOD).unref?.());
+      await wait(this.#options.clock, RETRY_PERIOD, undefined, UNREF);
     }
   }
 

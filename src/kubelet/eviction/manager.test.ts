@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { makePod } from "../../pod/testing.ts";
 import type { Threshold } from "../model/thresholds.ts";
@@ -24,6 +25,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
       node: { rootDir, podLogsDir: rootDir, cgroupRoot: "/kubun-none" },
       volumes: { podDir: () => rootDir, usage: async () => new Map() },
       events: { event: (about: coreV1.ObjectReference, _: string, reason: string) => void events.push(`${about.name} ${reason}`) },
+      clock: new SimulatedClock(),
     } as unknown as PodContext,
     thresholds,
     pressureTransitionPeriod: 0,

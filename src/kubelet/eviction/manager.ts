@@ -2,6 +2,7 @@
 // pkg/kubelet/eviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import { isCritical } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { formatRpcError } from "../cri/client.ts";
@@ -53,9 +54,9 @@ export class EvictionManager {
   /** Evicted pods that await cleanup. */
   #evictedPods: readonly string[] = [];
   #evictedAt = 0;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #stopped = false;
-  /** The earliest time of the next disk usage scan, from performance.now(). */
+  /** The earliest time of the next disk usage scan, from `Clock.elapsed()`. */
   #nextScanAt = 0;
   /** Eviction counts by signal. */
   readonly evictions = new Map<string, number>();
@@ -76,18 +77,17 @@ export class EvictionManager {
 
   stop(): void {
     this.#stopped = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   #scheduleTick(ms: number): void {
     if (this.#stopped) return;
-    this.#timer = setTimeout(() => void this.#tick(), ms);
-    this.#timer.unref?.();
+    this.#timer = this.#o.context.clock.after(ms, () => void this.#tick(), UNREF);
   }
 
   async #tick(): Promise<void> {
     const active = new Set(this.#o.activePods().map((pod) => pod.metadata.uid!));
-    if (this.#evictedPods.some((uid) => active.has(uid)) && performance.now() - this.#evictedAt < POD_CLEANUP_TIMEOUT)
+    if (this.#evictedPods.some((uid) => active.has(uid)) && this.#o.context.clock.elapsed() - this.#evictedAt < POD_CLEANUP_TIMEOUT)
       return this.#scheduleTick(POD_CLEANUP_POLL_PERIOD);
     const hadEvictedPods = this.#evictedPods.length > 0;
     this.#evictedPods = [];
@@ -101,7 +101,7 @@ export class EvictionManager {
   }
 
   /** Checks limits and thresholds once, and evicts pods as needed. */
-  async synchronize(now = performance.now()): Promise<void> {
+  async synchronize(now = this.#o.context.clock.elapsed()): Promise<void> {
     const { context, memoryForPods } = this.#o;
     this.#imageFs ??= await imageFsPath(context);
     const observations = makeSignalObservations(context, this.#imageFs, memoryForPods);
@@ -115,10 +115,10 @@ export class EvictionManager {
 
   async #enforceStorageLimits(imageFs: string): Promise<boolean> {
     const limited = this.#o.activePods().filter(hasStorageLimits);
-    const startedAt = performance.now();
+    const startedAt = this.#o.context.clock.elapsed();
     if (startedAt < this.#nextScanAt) return false;
     const all = await storageUsageOf(this.#o.context, imageFs, limited);
-    const now = performance.now();
+    const now = this.#o.context.clock.elapsed();
     this.#nextScanAt = now + (now - startedAt) * SCAN_PAUSE_FACTOR;
     let evictedAny = false;
     for (const [pod, usage] of all) {
@@ -163,7 +163,7 @@ export class EvictionManager {
     this.#o.killPod(pod, { reason: REASON, message, grace, ...(disruption ? { disruption } : {}) });
     this.evictions.set(signal, (this.evictions.get(signal) ?? 0) + 1);
     this.#evictedPods = [...this.#evictedPods, pod.metadata.uid!];
-    this.#evictedAt = performance.now();
+    this.#evictedAt = this.#o.context.clock.elapsed();
     return true;
   }
 }

@@ -1,6 +1,7 @@
 // Image garbage collection: deletes unused images when the image file system is over 85% full, until it is at 80%.
 
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import { fileSystemCapacity } from "../node/machine.ts";
@@ -39,13 +40,21 @@ export function selectImagesToDelete(candidates: readonly Candidate[], bytes: nu
 }
 
 export class ImageCollector {
+  readonly #clock: Clock;
   readonly #cri: Cri;
   readonly #images: Pick<ImageManager, "lastUsed" | "pullRecords">;
   readonly #log: Logger;
   readonly #settings: CollectorSettings;
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: Timer | undefined;
 
-  constructor(cri: Cri, images: Pick<ImageManager, "lastUsed" | "pullRecords">, settings: CollectorSettings, log: Logger) {
+  constructor(
+    cri: Cri,
+    images: Pick<ImageManager, "lastUsed" | "pullRecords">,
+    settings: CollectorSettings,
+    log: Logger,
+    clock: Clock = realClock,
+  ) {
+    this.#clock = clock;
     this.#settings = settings;
     this.#cri = cri;
     this.#images = images;
@@ -53,22 +62,21 @@ export class ImageCollector {
   }
 
   start(): void {
-    this.#timer = setInterval(() => {
+    const collect = (): Promise<void> =>
       this.collect().catch((error: unknown) => this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) }));
-    }, PERIOD);
-    this.#timer.unref?.();
+    this.#timer = every(this.#clock, PERIOD, collect, UNREF);
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
   }
 
   /** Deletes unused images regardless of disk usage. */
   removeUnused(): Promise<void> {
-    return this.collect(Date.now(), true);
+    return this.collect(this.#clock.now(), true);
   }
 
-  async collect(now = Date.now(), all = false): Promise<void> {
+  async collect(now = this.#clock.now(), all = false): Promise<void> {
     const {
       imageGCHighThresholdPercent: high,
       imageGCLowThresholdPercent: low,

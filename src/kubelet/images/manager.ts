@@ -4,6 +4,7 @@
 import { formatDuration } from "../../api/codec/time.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InvalidReference, parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Backoff } from "../../pod/backoff.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
@@ -78,6 +79,7 @@ export interface NodeCredentialSource {
 export type PullWrapper = <T>(image: string, pull: () => Promise<T>) => Promise<T>;
 
 export class ImageManager {
+  readonly #clock: Clock;
   readonly #cri: Cri;
   readonly #providers: NodeCredentialSource | undefined;
   readonly #aroundPull: PullWrapper;
@@ -90,7 +92,14 @@ export class ImageManager {
   /** When each image was last used by a container, for the garbage collector. */
   readonly lastUsed = new Map<string, number>();
 
-  constructor(cri: Cri, records: PullRecords, providers?: NodeCredentialSource, aroundPull: PullWrapper = (_, pull) => pull()) {
+  constructor(
+    cri: Cri,
+    records: PullRecords,
+    providers?: NodeCredentialSource,
+    aroundPull: PullWrapper = (_, pull) => pull(),
+    clock: Clock = realClock,
+  ) {
+    this.#clock = clock;
     this.#aroundPull = aroundPull;
     this.#providers = providers;
     this.#cri = cri;
@@ -135,7 +144,7 @@ export class ImageManager {
     const { pod, container, record, signal } = request;
     const quoted = JSON.stringify(container.image);
     const key = `${pod.metadata.uid}_${container.image}`;
-    const remainingBackoff = this.#backoff.remainingSinceUpdate(key, performance.now());
+    const remainingBackoff = this.#backoff.remainingSinceUpdate(key, this.#clock.elapsed());
     if (remainingBackoff > 0) {
       const message = `Back-off pulling image ${quoted}`;
       record("Normal", "BackOff", message);
@@ -143,12 +152,12 @@ export class ImageManager {
       throw new WaitError("ImagePullBackOff", error ? `${message}: ErrImagePull: ${error}` : message, { retryAfter: remainingBackoff });
     }
     record("Normal", "Pulling", `Pulling image ${quoted}`);
-    const startedAt = performance.now();
+    const startedAt = this.#clock.elapsed();
     try {
       const ref = await this.#pullOnce(name, credentials, request);
       const found = (await this.#status(ref, request)) ?? (await this.#status(name, request));
       if (!found) throw new Error(`image ${quoted} not found after it was pulled`);
-      const took = goDuration(performance.now() - startedAt);
+      const took = goDuration(this.#clock.elapsed() - startedAt);
       record(
         "Normal",
         "Pulled",
@@ -161,10 +170,10 @@ export class ImageManager {
       if (signal.aborted) throw error;
       const message = `failed to pull image ${quoted}: ${formatRpcError(error)}`;
       record("Warning", "Failed", `Failed to pull image ${quoted}: ${formatRpcError(error)}`);
-      this.#backoff.next(key, performance.now());
+      this.#backoff.next(key, this.#clock.elapsed());
       this.#errors.set(key, formatRpcError(error));
       throw new WaitError("ErrImagePull", formatRpcError(error) || message, {
-        retryAfter: this.#backoff.remainingSinceUpdate(key, performance.now()),
+        retryAfter: this.#backoff.remainingSinceUpdate(key, this.#clock.elapsed()),
         cause: error,
       });
     }
@@ -208,7 +217,7 @@ export class ImageManager {
   async #status(name: string, request: ImageRequest): Promise<(ResolvedImage & { size: bigint }) | undefined> {
     const { image } = await this.#cri.image.imageStatus({ image: { image: name, runtimeHandler: request.runtimeHandler } });
     if (!image) return undefined;
-    this.lastUsed.set(image.id, Date.now());
+    this.lastUsed.set(image.id, this.#clock.now());
     const user: ImageUser = image.uid ? { uid: Number(image.uid.value) } : image.username ? { username: image.username } : { uid: 0 };
     return { ref: image.id, user, size: image.size };
   }

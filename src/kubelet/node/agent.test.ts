@@ -3,7 +3,9 @@ import { tmpdir } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { nodes } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
+import { eventually } from "../../testing/until.ts";
 import type { Cri } from "../cri/client.ts";
 import { KubeletTestApi } from "../testing/api.ts";
 import { NodeAgent } from "./agent.ts";
@@ -18,8 +20,10 @@ const cri = {
 let api: KubeletTestApi;
 let agent: NodeAgent;
 let address: string;
+let clock: SimulatedClock;
 beforeEach(async () => {
   address = "10.0.0.1";
+  clock = new SimulatedClock();
   api = new KubeletTestApi();
   agent = new NodeAgent({
     transport: api,
@@ -42,6 +46,7 @@ beforeEach(async () => {
     devices: () => ({ capacity: {}, allocatable: {} }),
     volumesInUse: async () => [],
     notReadyReasons: () => [],
+    clock,
   });
   await agent.start();
   await agent.update();
@@ -81,10 +86,8 @@ test("a node stays ready while its runtime is slow, for half a minute", async ()
   using _status = spyOn(cri.runtime, "status").mockImplementation(() => Promise.reject(new RpcError(Code.DeadlineExceeded, "too late")));
   await agent.update();
   expect(agent.notReadyReasons).toEqual([]);
-  const now = performance.now.bind(performance);
-  using _clock = spyOn(performance, "now").mockImplementation(() => now() + 31_000);
-  await agent.update();
-  expect(agent.notReadyReasons).toEqual([expect.stringContaining("container runtime is down")]);
+  clock.advance(31_000);
+  await eventually(() => expect(agent.notReadyReasons).toEqual([expect.stringContaining("container runtime is down")]));
 });
 
 test("the Node follows the machine's address", async () => {

@@ -8,6 +8,7 @@ import type { EventSink, EventType } from "../../client/events.ts";
 import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, type Timer, UNREF, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
 import { fileSystemCapacity, type Machine } from "./machine.ts";
@@ -56,9 +57,8 @@ export interface NodeAgentOptions {
   volumesInUse(): Promise<readonly string[]>;
   /** Further reasons why the node is not ready. */
   notReadyReasons(): string[];
+  clock: Clock;
 }
-
-const delay = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms).unref?.());
 
 export class NodeAgent {
   readonly #o: NodeAgentOptions;
@@ -74,7 +74,7 @@ export class NodeAgent {
   #features: coreV1.NodeFeatures | undefined;
   #updating: Promise<void> | undefined;
   #updatePending = false;
-  #timers: ReturnType<typeof setTimeout>[] = [];
+  #timers: Timer[] = [];
   #podCidr = "";
   #runtimeProblems: string[] = ["container runtime status check may not have completed yet"];
 
@@ -119,27 +119,30 @@ export class NodeAgent {
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    for (const t of this.#timers) clearTimeout(t);
-    await waitAtMost(this.#updating, 200);
+    for (const t of this.#timers) t.cancel();
+    await waitAtMost(this.#updating, 200, this.#o.clock);
   }
 
   #every(ms: number, work: () => Promise<void>): void {
     const i = this.#timers.length;
     const next = () => {
       // Jitter spreads out nodes that started together.
-      this.#timers[i] = setTimeout(() => void work().finally(() => this.#stop.signal.aborted || next()), ms * (1 + 0.04 * Math.random()));
+      this.#timers[i] = this.#o.clock.after(
+        ms * (1 + 0.04 * Math.random()),
+        () => void work().finally(() => this.#stop.signal.aborted || next()),
+      );
     };
     next();
   }
 
   /** Updates the status until the node is ready. The runtime's network may become ready a little later than the runtime. */
   async #untilReady(): Promise<void> {
-    let wait = INITIAL_RETRY_DELAY;
+    let delay = INITIAL_RETRY_DELAY;
     while (!this.#stop.signal.aborted) {
       await this.update();
       if (this.#ready) return;
-      await delay(wait);
-      wait = Math.min(MAX_RETRY_DELAY, wait * 1.5);
+      await wait(this.#o.clock, delay, this.#stop.signal, UNREF);
+      delay = Math.min(MAX_RETRY_DELAY, delay * 1.5);
     }
   }
 
@@ -147,7 +150,7 @@ export class NodeAgent {
     const problems: string[] = [];
     try {
       const response = await this.#o.cri.runtime.status({}, { timeout: 5000 });
-      this.#lastRuntimeResponse = performance.now();
+      this.#lastRuntimeResponse = this.#o.clock.elapsed();
       for (const c of response.status?.conditions ?? []) {
         if (c.status) continue;
         const what = c.type === "NetworkReady" ? "container runtime network not ready" : "container runtime not ready";
@@ -161,7 +164,7 @@ export class NodeAgent {
       }));
       if (response.features) this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
     } catch (error) {
-      if (isDeadlineExceeded(error) && performance.now() - this.#lastRuntimeResponse < MAX_RUNTIME_STATUS_AGE) return;
+      if (isDeadlineExceeded(error) && this.#o.clock.elapsed() - this.#lastRuntimeResponse < MAX_RUNTIME_STATUS_AGE) return;
       problems.push(`container runtime is down: ${formatRpcError(error)}`);
     }
     this.#runtimeProblems = problems;
@@ -207,23 +210,23 @@ export class NodeAgent {
       volumesInUse: this.#volumesInUse,
       notReadyReasons: [...this.#runtimeProblems, ...this.#o.notReadyReasons()],
       pressureConditions: this.#o.pressureConditions(),
-      now: Date.now(),
+      now: this.#o.clock.now(),
     };
   }
 
   async #register(): Promise<void> {
-    let wait = INITIAL_RETRY_DELAY;
+    let delay = INITIAL_RETRY_DELAY;
     while (!this.#stop.signal.aborted) {
       try {
         this.#node = this.#o.register ? await this.#createOrUpdate() : await this.#get();
         await this.#updatePodCidr();
         const ready = this.#node.status?.conditions?.find((c) => c.type === "Ready");
-        this.#lastReport = this.#o.register && ready?.status === "True" ? performance.now() : Number.NEGATIVE_INFINITY;
+        this.#lastReport = this.#o.register && ready?.status === "True" ? this.#o.clock.elapsed() : Number.NEGATIVE_INFINITY;
         return;
       } catch (error) {
         this.#o.log.warn("Unable to register node with API server", { node: this.#o.name, err: error });
-        await delay(wait);
-        wait = Math.min(MAX_RETRY_DELAY, wait * 1.5);
+        await wait(this.#o.clock, delay, this.#stop.signal, UNREF);
+        delay = Math.min(MAX_RETRY_DELAY, delay * 1.5);
       }
     }
   }
@@ -277,12 +280,12 @@ export class NodeAgent {
       const input = this.#input();
       const before = this.#node.status ?? {};
       const status = nodeStatus(input, before);
-      if (statusChanged(before, status) || performance.now() - this.#lastReport > REPORT_PERIOD) {
+      if (statusChanged(before, status) || this.#o.clock.elapsed() - this.#lastReport > REPORT_PERIOD) {
         // Conditions are merged by type, so that those of other writers are kept.
         this.#node = await this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name, subresource: "status" }, "strategic", {
           status: { ...status, addresses: [{ $patch: "replace" }, ...(status.addresses ?? [])] },
         });
-        this.#lastReport = performance.now();
+        this.#lastReport = this.#o.clock.elapsed();
       }
       await this.#updatePodCidr();
       this.#ready = input.notReadyReasons.length === 0;
@@ -333,7 +336,7 @@ export class NodeAgent {
   async #renewLease(): Promise<void> {
     const { transport, name } = this.#o;
     const target = { ...leases, namespace: LEASE_NAMESPACE, name };
-    const renewTime = microTimestamp(Date.now());
+    const renewTime = microTimestamp(this.#o.clock.now());
     try {
       await transport.patch(target, "merge", { spec: { holderIdentity: name, leaseDurationSeconds: LEASE_SECONDS, renewTime } });
     } catch (error) {
@@ -353,7 +356,7 @@ export class NodeAgent {
         await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
       } catch (createError) {
         // The Lease namespace may not exist yet.
-        if (isNotFound(createError)) this.#timers.push(setTimeout(() => void this.#renewLease(), 200));
+        if (isNotFound(createError)) this.#timers.push(this.#o.clock.after(200, () => void this.#renewLease()));
         else this.#leaseError(createError);
       }
     }

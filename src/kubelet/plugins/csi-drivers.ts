@@ -5,6 +5,7 @@ import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { csiDrivers, csiNodes, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { Channel } from "../../rpc/client.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
@@ -30,13 +31,15 @@ function checkedVersion({ name, versions }: PluginInfo): string {
 }
 
 export class CsiDrivers implements PluginHandler {
+  readonly #clock: Clock;
   readonly #transport: ApiTransport;
   readonly #nodeName: string;
   readonly #drivers = new Map<string, Registered>();
   #csiNode: Promise<void> | undefined;
   #publishing: Promise<unknown> = Promise.resolve();
 
-  constructor(transport: ApiTransport, nodeName: string) {
+  constructor(transport: ApiTransport, nodeName: string, clock: Clock = realClock) {
+    this.#clock = clock;
     this.#transport = transport;
     this.#nodeName = nodeName;
   }
@@ -65,7 +68,7 @@ export class CsiDrivers implements PluginHandler {
       import("../../rpc/client.ts"),
       import("../../rpc/gen/csi/v1_pb.ts"),
     ]);
-    const channel = connect({ unix: endpoint });
+    const channel = connect({ unix: endpoint }, { clock: this.#clock });
     const node = createClient(Node, channel);
     try {
       const { capabilities } = await node.nodeGetCapabilities({}, { timeout: TIMEOUT });
@@ -78,7 +81,7 @@ export class CsiDrivers implements PluginHandler {
         channel,
         endpoint,
         version,
-        limitReportedAt: performance.now(),
+        limitReportedAt: this.#clock.elapsed(),
         pathFor: plugin.pathFor ?? ((path) => path),
         hasCapability: (what) => types.has(Capability[what]),
       });
@@ -92,12 +95,12 @@ export class CsiDrivers implements PluginHandler {
   async refreshVolumeLimit(name: string): Promise<void> {
     const driver = this.#drivers.get(name);
     if (!driver) return;
-    driver.limitReportedAt = performance.now();
+    driver.limitReportedAt = this.#clock.elapsed();
     await this.#publishDriver(driver);
   }
 
   /** Refreshes the limits of drivers whose `nodeAllocatableUpdatePeriodSeconds` have passed (KEP-4876). */
-  async reconcile(now = performance.now()): Promise<void> {
+  async reconcile(now = this.#clock.elapsed()): Promise<void> {
     await this.ensureCsiNode();
     if (this.#drivers.size === 0) return;
     const { items } = await this.#transport.list<storageV1.CSIDriver>(csiDrivers, { resourceVersion: "0" });

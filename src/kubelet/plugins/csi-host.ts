@@ -4,6 +4,7 @@ import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
 import { csiDrivers, persistentVolumeClaims, secrets, volumeAttachments } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import type { CsiHost } from "../volumes/plugin.ts";
 import type { CsiDrivers } from "./csi-drivers.ts";
@@ -15,9 +16,10 @@ export interface CsiHostOptions {
   rootDir: string;
   nodeName: string;
   onVolumesInUseChanged(): void;
+  clock?: Clock;
 }
 
-export function csiHost({ transport, drivers, tokens, rootDir, nodeName, onVolumesInUseChanged }: CsiHostOptions): CsiHost {
+export function csiHost({ transport, drivers, tokens, rootDir, nodeName, onVolumesInUseChanged, clock }: CsiHostOptions): CsiHost {
   const orUndefined = <T>(get: Promise<T>, isAbsent = isNotFound): Promise<T | undefined> =>
     get.catch((error: unknown) => {
       if (isAbsent(error)) return undefined;
@@ -25,6 +27,7 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, onVolum
     });
   return {
     rootDir,
+    clock,
     nodeName,
     onVolumesInUseChanged,
     driver: (name) => drivers.get(name),

@@ -16,6 +16,7 @@ import {
 } from "../../client/resources.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import { makePod } from "../../pod/testing.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { TestCsiDriver } from "../../testing/csi-driver.ts";
@@ -38,7 +39,7 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-csi-"));
 const rootDir = join(dir, "kubelet");
 const api = new KubeletTestApi();
 const drivers = new CsiDrivers(api, "n1");
-const registry = new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("csi-test") });
+const registry = new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("csi-test"), clock: realClock });
 let driver: TestCsiDriver;
 
 /** Creates the state of a newly started kubelet. */

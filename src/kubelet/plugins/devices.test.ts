@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { container, makePod, runtimePod } from "../../pod/testing.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
@@ -22,6 +23,7 @@ const newManager = (): DeviceManager =>
     isActive: (uid) => active.has(uid),
     onDevicesChanged: () => changes.resolve(),
     log: logger("devices-test"),
+    clock: new SimulatedClock(),
   });
 const devices = newManager();
 /** The device lists that the plugin sends. */

@@ -8,6 +8,7 @@ import { isBackedByResourceClaim } from "../../api/rules/extended-resources.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { isNativeResource } from "../../api/rules/resources.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import type { DeviceIds } from "../../pod/labels.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
 import type { Channel } from "../../rpc/client.ts";
@@ -43,6 +44,7 @@ export interface DeviceManagerOptions {
   /** Called when the node's devices change. */
   onDevicesChanged(): void;
   log: Logger;
+  clock: Clock;
 }
 
 interface Plugin {
@@ -77,7 +79,7 @@ export class DeviceManager implements PluginHandler {
   readonly #dir: string;
   readonly #plugins = new Map<string, Plugin>();
   /** Resources whose plugin is down, each with the timer of its grace period. */
-  readonly #stoppedPlugins = new Map<string, ReturnType<typeof setTimeout>>();
+  readonly #stoppedPlugins = new Map<string, Timer>();
   #allocations: Allocation[] = [];
   /** Allocations that were checked against the plugin's healthy devices since startup. Checkpointed devices may be gone after a reboot. */
   readonly #verified = new WeakSet<Allocation>();
@@ -112,8 +114,8 @@ export class DeviceManager implements PluginHandler {
         this.#o.log.warn("Failed to write the device checkpoint", { err: error });
       }
     };
-    clearTimeout(this.#stoppedPlugins.get(resource));
-    this.#stoppedPlugins.set(resource, setTimeout(expire, GRACE_PERIOD).unref());
+    this.#stoppedPlugins.get(resource)?.cancel();
+    this.#stoppedPlugins.set(resource, this.#o.clock.after(GRACE_PERIOD, expire, UNREF));
   }
 
   #releaseInactive(): void {
@@ -157,7 +159,7 @@ export class DeviceManager implements PluginHandler {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    for (const timer of this.#stoppedPlugins.values()) clearTimeout(timer);
+    for (const timer of this.#stoppedPlugins.values()) timer.cancel();
     await this.#listener?.close();
     await Promise.all([...this.#plugins.values()].map((p) => p.channel.close()));
   }
@@ -169,7 +171,7 @@ export class DeviceManager implements PluginHandler {
       );
     if (isNativeResource(name)) throw new Error(`the ResourceName ${JSON.stringify(name)} is invalid`);
     const { connect, createClient } = await import("../../rpc/client.ts");
-    const channel = connect({ unix: endpoint });
+    const channel = connect({ unix: endpoint }, { clock: this.#o.clock });
     const client = createClient(DevicePlugin, channel);
     const before = this.#plugins.get(name);
     const plugin: Plugin = {
@@ -200,7 +202,7 @@ export class DeviceManager implements PluginHandler {
         plugin.devices = new Map(devices.map((d) => [d.ID, d.health === "Healthy"]));
         plugin.nodes = new Map(devices.flatMap(({ ID, topology }) => (topology?.nodes[0] ? [[ID, Number(topology.nodes[0].ID)]] : [])));
         plugin.hasListed = true;
-        clearTimeout(this.#stoppedPlugins.get(name));
+        this.#stoppedPlugins.get(name)?.cancel();
         this.#stoppedPlugins.delete(name);
         // Checkpoint the resources before the node advertises them.
         if (isNew) this.#save();

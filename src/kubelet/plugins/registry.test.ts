@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { TestCsiDriver } from "../../testing/csi-driver.ts";
 import { type PluginHandler, PluginRegistry, registryDir } from "./registry.ts";
 
@@ -17,7 +18,8 @@ test("a plugin that hangs does not keep another from registering", async () => {
     },
     async unregister() {},
   };
-  const registry = undo.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test") }), (made) =>
+  const clock = new SimulatedClock();
+  const registry = undo.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test"), clock }), (made) =>
     made.stop(),
   );
   await registry.start();
@@ -25,6 +27,7 @@ test("a plugin that hangs does not keep another from registering", async () => {
     undo.use(await TestCsiDriver.start(join(rootDir, name), name)).register(registryDir(rootDir));
   const stuck = register("stuck");
   await asked.promise;
+  clock.advance(5000);
   expect(await register("quick")).toBe("");
   released.resolve();
   expect(await stuck).toBe("");

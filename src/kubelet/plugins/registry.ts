@@ -3,6 +3,7 @@
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
@@ -33,6 +34,7 @@ export interface PluginRegistryOptions {
   /** The handler for each plugin type, such as "CSIPlugin". */
   handlers: Readonly<Record<string, PluginHandler>>;
   log: Logger;
+  clock: Clock;
 }
 
 const REGISTRATION_TIMEOUT = 10_000;
@@ -58,7 +60,7 @@ export class PluginRegistry {
   readonly #registered = new Map<string, RegisteredSocket>();
   readonly #registering = new Set<string>();
   #watcher: { close(): void } | undefined;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #scanning: Promise<void> | undefined;
   #rescanPending = false;
   #stopped = false;
@@ -82,7 +84,7 @@ export class PluginRegistry {
   stop(): void {
     this.#stopped = true;
     this.#watcher?.close();
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   /** Registers new sockets and unregisters removed ones. */
@@ -121,13 +123,12 @@ export class PluginRegistry {
     let needsRetry = false;
     for (const [path, identity] of sockets) {
       if (this.#registered.has(path)) continue;
-      if (!this.#registering.has(path)) await waitAtMost(this.#register(path, identity), MAX_DELAY);
+      if (!this.#registering.has(path)) await waitAtMost(this.#register(path, identity), MAX_DELAY, this.#o.clock);
       needsRetry ||= !this.#registered.has(path);
     }
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     if ((!needsRetry && this.#watcher) || this.#stopped) return;
-    this.#timer = setTimeout(() => void this.rescan(), RETRY_DELAY);
-    this.#timer.unref?.();
+    this.#timer = this.#o.clock.after(RETRY_DELAY, () => void this.rescan(), UNREF);
   }
 
   async #register(path: string, identity: string): Promise<void> {
@@ -139,7 +140,7 @@ export class PluginRegistry {
   /** Returns undefined if the registration should be retried. */
   async #handshake(path: string): Promise<Omit<RegisteredSocket, "identity"> | undefined> {
     const { connect, createClient } = await import("../../rpc/client.ts");
-    const channel = connect({ unix: path });
+    const channel = connect({ unix: path }, { clock: this.#o.clock });
     const client = createClient(Registration, channel);
     try {
       const {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodes, resource } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { TestCsiDriver } from "../../testing/csi-driver.ts";
 import { NodePaths } from "../model/node-paths.ts";
 import { KubeletTestApi } from "../testing/api.ts";
@@ -24,7 +25,13 @@ test("a CSI driver is given paths below the directory that it registered with, h
   const drivers = new CsiDrivers(api, "n1");
   stack.defer(() => drivers.close());
   const paths = new NodePaths([{ wellKnownPath: "/var/lib/kubelet", perNodePath: rootDir }]);
-  const registry = new PluginRegistry({ rootDir, paths, handlers: { CSIPlugin: drivers }, log: logger("test") });
+  const registry = new PluginRegistry({
+    rootDir,
+    paths,
+    handlers: { CSIPlugin: drivers },
+    log: logger("test"),
+    clock: new SimulatedClock(),
+  });
   stack.defer(() => registry.stop());
   await registry.start();
 

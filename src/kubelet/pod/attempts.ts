@@ -1,6 +1,7 @@
 // Tracks attempts to start a pod's containers: their images, last failures and retry times.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { type ResolvedImage, WaitError } from "../images/manager.ts";
@@ -18,7 +19,12 @@ export class StartAttempts {
   readonly reasons = new Map<string, WaitReason>();
   readonly #retryAt = new Map<string, number>();
   readonly #images = new Map<string, { image: string; found: Promise<ResolvedImage> }>();
+  readonly #clock: Clock;
   #retries = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Caches a container's image lookup across syncs. */
   image(container: coreV1.Container, ensure: () => Promise<ResolvedImage>): Promise<ResolvedImage> {
@@ -48,13 +54,13 @@ export class StartAttempts {
     if (reason === "ErrImagePull") retryAfter = Math.min(SHOW_BACKOFF_AFTER, retryAfter);
     else if (isBackoff(reason)) retryAfter = Math.min(retryAfter, REPEAT_BACKOFF * (1 + Math.random() / 2));
     else if (wait?.retryAfter === undefined) this.#retries++;
-    this.#retryAt.set(container.name, performance.now() + retryAfter);
+    this.#retryAt.set(container.name, this.#clock.elapsed() + retryAfter);
     return { reason, retryAfter };
   }
 
   /** Milliseconds until a container may be tried again. 0 or less means now. */
   remainingBackoff(container: coreV1.Container): number {
-    return (this.#retryAt.get(container.name) ?? 0) - performance.now();
+    return (this.#retryAt.get(container.name) ?? 0) - this.#clock.elapsed();
   }
 
   /** Resets the retry delays after the pod changed. */

@@ -6,6 +6,7 @@ import type { KubernetesVersion } from "../../api/version.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { Backoff } from "../../pod/backoff.ts";
 import type { Allocatable } from "../../pod/field-path.ts";
 import type { ClaimManager } from "../claims/manager.ts";
@@ -63,6 +64,7 @@ export interface PodContext {
   /** Called with a new sandbox's IPs. Containers start when it resolves. */
   onSandboxNetworkReady(pod: coreV1.Pod, addresses: readonly string[]): Promise<void>;
   log: Logger;
+  clock: Clock;
 }
 
 const podKind = { group: "", version: "v1", kind: "Pod" };

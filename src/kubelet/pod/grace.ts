@@ -1,22 +1,26 @@
+import type { Clock, Timer } from "../../platform/time/clock.ts";
+
 /**
  * A termination grace period. It starts on construction and can only be shortened, for example by a second deletion
  * (upstream's calculateEffectiveGracePeriod).
  */
 export class GracePeriod {
+  readonly #clock: Clock;
   #end: number;
   readonly #listeners = new Set<() => void>();
 
-  constructor(seconds: number) {
-    this.#end = performance.now() + seconds * 1000;
+  constructor(seconds: number, clock: Clock) {
+    this.#clock = clock;
+    this.#end = this.#clock.elapsed() + seconds * 1000;
   }
 
   /** The remaining seconds, or 0 if the period has expired. */
   get remainingSeconds(): number {
-    return Math.max(0, this.#end - performance.now()) / 1000;
+    return Math.max(0, this.#end - this.#clock.elapsed()) / 1000;
   }
 
   shorten(seconds: number): void {
-    const end = performance.now() + seconds * 1000;
+    const end = this.#clock.elapsed() + seconds * 1000;
     if (end >= this.#end) return;
     this.#end = end;
     for (const listener of this.#listeners) listener();
@@ -31,17 +35,17 @@ export class GracePeriod {
   /** Awaits `work`, or returns false when the period expires. The work is not canceled. */
   async waitFor(work: Promise<unknown>): Promise<boolean> {
     const expired = Promise.withResolvers<false>();
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let timer: Timer | undefined;
     const arm = () => {
-      clearTimeout(timer);
-      timer = setTimeout(() => expired.resolve(false), Math.min(this.remainingSeconds * 1000, 2 ** 31 - 1));
+      timer?.cancel();
+      timer = this.#clock.after(this.remainingSeconds * 1000, () => expired.resolve(false));
     };
     arm();
     const unsubscribe = this.onShortened(arm);
     try {
       return await Promise.race([work.then(() => true), expired.promise]);
     } finally {
-      clearTimeout(timer);
+      timer?.cancel();
       unsubscribe();
     }
   }

@@ -1,10 +1,14 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { restoredPod } from "../../pod/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { GracePeriod } from "./grace.ts";
 import { gracePeriod, type KillContext, killContainer, killPod, resetContainers } from "./killer.ts";
+
+const clock = new SimulatedClock();
 
 /** A runtime that records calls. Hooks and stops wait for `work`. */
 function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Promise<unknown> } = {}) {
@@ -25,7 +29,7 @@ function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Prom
     stopPodSandbox: async () => requests.push("stop sandbox"),
   };
   const event = (_: unknown, __: string, reason: string, message: string) => events.push(`${reason}: ${message}`);
-  const context = { cri: { runtime }, events: { event }, hostIPs: [], log: logger("killer-test") } as unknown as KillContext;
+  const context = { cri: { runtime }, events: { event }, hostIPs: [], clock, log: logger("killer-test") } as unknown as KillContext;
   return { context, requests, events };
 }
 
@@ -53,13 +57,19 @@ test.each([
   [30, 30],
 ])("a grace period of %p seconds leaves %p between the stop signal and SIGKILL", async (given, seconds) => {
   const { context, requests } = node();
-  await killContainer(context, { pod: makePod(), container: container("a"), grace: new GracePeriod(given) });
+  await killContainer(context, { pod: makePod(), container: container("a"), grace: new GracePeriod(given, clock) });
   expect(requests[0]).toBe(`stop a-0 ${seconds}`);
 });
 
 test("a hook that uses the whole grace period leaves two seconds for the program", async () => {
   const { context, requests, events } = node({ hook: never });
-  await killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace: new GracePeriod(0.05) });
+  const killed = killContainer(context, {
+    pod: makePod({ containers: [hooked("a")] }),
+    container: container("a"),
+    grace: new GracePeriod(30, clock),
+  });
+  clock.advance(30_000);
+  await killed;
   expect(requests.slice(0, 2)).toEqual(["hook a-0", "stop a-0 2"]);
   expect(events).toEqual(["Killing: Stopping container a"]);
 });
@@ -70,7 +80,7 @@ test("a failing hook does not block termination", async () => {
   await killContainer(context, {
     pod: makePod({ containers: [{ name: "a", lifecycle }] }),
     container: container("a"),
-    grace: new GracePeriod(9),
+    grace: new GracePeriod(9, clock),
   });
   expect(requests).toEqual(["stop a-0 9", "ended a-0"]);
   expect(events).toEqual(["Killing: Stopping container a", "FailedPreStopHook: PreStopHook failed"]);
@@ -80,13 +90,13 @@ test("a shorter grace period stops a container sooner, but lets its hook finish 
   const hook = Promise.withResolvers<void>();
   const stop = Promise.withResolvers<void>();
   const { context, requests } = node({ hook: () => hook.promise, stop: () => stop.promise });
-  const grace = new GracePeriod(60);
+  const grace = new GracePeriod(60, clock);
   const killed = killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace });
   grace.shorten(20);
-  await Bun.sleep(5);
+  await nextTurn();
   expect(requests).toEqual(["hook a-0"]);
   hook.resolve();
-  await Bun.sleep(5);
+  await nextTurn();
   grace.shorten(40);
   grace.shorten(5);
   stop.resolve();
@@ -95,11 +105,11 @@ test("a shorter grace period stops a container sooner, but lets its hook finish 
 });
 
 test("sidecars end last and in reverse; their hooks run at once", async () => {
-  const { context, requests } = node({ stop: () => Bun.sleep(2) });
+  const { context, requests } = node({ stop: nextTurn });
   const sidecar = (name: string) => hooked(name, { restartPolicy: "Always" });
   const pod = makePod({ initContainers: [sidecar("s"), { name: "i" }, sidecar("t")], containers: [{ name: "a" }] });
   const live = [container("a"), container("s"), container("t"), exited("i", 0)];
-  await killPod(context, pod, runtimePod([sandbox()], live), new GracePeriod(10));
+  await killPod(context, pod, runtimePod([sandbox()], live), new GracePeriod(10, clock));
   expect(requests).toEqual([
     ...["stop a-0 10", "hook t-0", "hook s-0", "ended a-0"],
     ...["stop t-0 10", "ended t-0", "stop s-0 10", "ended s-0", "stop sandbox"],

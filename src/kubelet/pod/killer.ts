@@ -12,7 +12,7 @@ import { HookError, runHook } from "./lifecycle-hooks.ts";
 const MINIMUM_GRACE = 2;
 const DEFAULT_GRACE = 30;
 
-export interface KillContext extends Pick<PodContext, "cri" | "events" | "hostIPs" | "log" | "version"> {
+export interface KillContext extends Pick<PodContext, "clock" | "cri" | "events" | "hostIPs" | "log" | "version"> {
   /** Whether a container handles its stop signal. If this is set and returns false, the container is killed immediately. */
   handlesStopSignal?(containerId: string): Promise<boolean>;
 }
@@ -55,6 +55,7 @@ export async function killContainer(ctx: KillContext, kill: KillContainerOptions
       const podIP = kill.podIP ?? ctx.hostIPs[0] ?? "";
       const input = {
         cri: ctx.cri,
+        clock: ctx.clock,
         container: spec,
         containerId: container.id,
         podIP,

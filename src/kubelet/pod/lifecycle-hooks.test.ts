@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import type { Cri } from "../cri/client.ts";
 import { runHook } from "./lifecycle-hooks.ts";
 
@@ -14,12 +15,13 @@ const server = Bun.serve({
 });
 afterAll(() => server.stop(true));
 
+const clock = new SimulatedClock();
 const run = async (handler: coreV1.LifecycleHandler, cri: unknown = {}) => {
   const events: string[] = [];
   const record = (_: string, reason: string, message: string) => void events.push(`${reason}: ${message}`);
   const container = { name: "c", ports: [{ name: "web", containerPort: server.port! }] };
   const signal = new AbortController().signal;
-  await runHook(handler, { cri: cri as Cri, container, containerId: "c-0", podIP: "127.0.0.1", record, signal });
+  await runHook(handler, { cri: cri as Cri, container, containerId: "c-0", podIP: "127.0.0.1", record, signal, clock });
   return events;
 };
 
@@ -49,4 +51,11 @@ test("a failing command reports its error", async () => {
   await expect(run({ exec: { command: ["a", "b"] } }, { runtime: { execSync } })).rejects.toThrow(
     `Exec lifecycle hook (["a","b"]) failed - error: command 'a b' exited with 3: outerr, message: "outerr"`,
   );
+});
+
+test("a sleep hook ends after its seconds", async () => {
+  const slept = run({ sleep: { seconds: 3600 } });
+  expect(clock.nextTimerDelay).toBe(3_600_000);
+  clock.advance(3_600_000);
+  expect(await slept).toEqual([]);
 });

@@ -3,7 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
+import { type Clock, wait } from "../../platform/time/clock.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";
@@ -23,6 +23,7 @@ export interface HookInput {
   record: RecordEvent;
   /** Aborts a hook, which has no timeout of its own. */
   signal: AbortSignal;
+  clock: Clock;
 }
 
 async function exec(action: coreV1.ExecAction, { cri, containerId, signal }: HookInput): Promise<void> {
@@ -57,9 +58,9 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
   }
 }
 
-async function sleep(action: coreV1.SleepAction, { signal }: HookInput): Promise<void> {
-  const { setTimeout: delay } = await import("node:timers/promises");
-  await delay(Math.min(action.seconds * 1000, MAX_TIMER_DELAY), undefined, { signal });
+async function sleep(action: coreV1.SleepAction, { clock, signal }: HookInput): Promise<void> {
+  await wait(clock, action.seconds * 1000, signal);
+  signal.throwIfAborted();
 }
 
 async function run(handler: coreV1.LifecycleHandler, input: HookInput): Promise<void> {

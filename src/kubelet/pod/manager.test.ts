@@ -1,11 +1,13 @@
 import { expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { PodManager, type PodManagerOptions } from "./manager.ts";
 
 test("a failure to list pod directories is logged and is not fatal", async () => {
   const { promise: said, resolve } = Promise.withResolvers<string>();
   const manager = new PodManager({
     context: {
+      clock: new SimulatedClock(),
       pleg: { pods: new Map() },
       claims: { reconcile: async () => {} },
       volumes: { podUidsOnDisk: () => Promise.reject(new Error("too many open files")) },

@@ -3,6 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isSamePath } from "../../platform/real-path.ts";
+import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { type AdmissionContext, type AdmissionFailure, admissionFailure, dependsOnNode } from "../../pod/admission.ts";
 import { Allocations, resizeMessage } from "../../pod/allocations.ts";
 import { isStaticPod } from "../../pod/labels.ts";
@@ -38,7 +39,7 @@ export class PodManager {
   #synced = false;
   /** Pods that await admission. */
   #awaitingAdmission: PodWorker[] = [];
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: Timer | undefined;
 
   constructor(options: PodManagerOptions) {
     this.#o = options;
@@ -265,17 +266,21 @@ export class PodManager {
     while (waiting.length > 0) this.#admit(waiting.shift()!);
     this.#retryResizes();
     void this.#removeOrphans();
-    this.#timer = setInterval(() => {
-      void this.#removeOrphans();
-      if (!this.#schedulerPreempts) return;
-      this.#allocations.clearReevaluationRequests();
-      this.#retryResizes();
-    }, HOUSEKEEPING_PERIOD);
-    this.#timer.unref?.();
+    this.#timer = every(
+      this.#o.context.clock,
+      HOUSEKEEPING_PERIOD,
+      () => {
+        void this.#removeOrphans();
+        if (!this.#schedulerPreempts) return;
+        this.#allocations.clearReevaluationRequests();
+        this.#retryResizes();
+      },
+      UNREF,
+    );
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     this.#synced = false;
     await Promise.all([...this.#workers.values()].map((w) => w.stop()));
   }
@@ -311,7 +316,7 @@ export class PodManager {
     const pod = restoredPod(rt);
     try {
       log.info("Removing orphaned pod", { pod: `${rt.namespace}/${rt.name}`, uid: rt.uid });
-      await killPod(context, pod, rt, new GracePeriod(gracePeriod(pod)));
+      await killPod(context, pod, rt, new GracePeriod(gracePeriod(pod), context.clock));
       await removePod(context, await context.pleg.refresh(rt.uid));
       await context.pleg.refresh(rt.uid);
       await context.claims.unprepare(rt.uid);

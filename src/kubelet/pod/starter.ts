@@ -315,6 +315,7 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
   const record = recorder(ctx, pod, container);
   try {
     const hook = runHook(container.lifecycle!.postStart!, {
+      clock: ctx.clock,
       cri: ctx.cri,
       container,
       containerId: id,
@@ -331,7 +332,7 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
     const rt = await ctx.pleg.refresh(pod.metadata.uid!);
     const running = rt.containers.find((c) => c.id === id);
     if (running) {
-      const grace = new GracePeriod(gracePeriod(pod));
+      const grace = new GracePeriod(gracePeriod(pod), ctx.clock);
       await killContainer(ctx, { pod, container: running, grace, message: "FailedPostStartHook", podIP });
     }
     throw new WaitError("PostStartHookError", error.message, { cause: error });

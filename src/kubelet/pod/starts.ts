@@ -56,7 +56,7 @@ export class PodStarter {
     if (signal.aborted) return true;
     if (actions.createSandbox) this.#o.publishStatus();
     // checkCrashLoop advances the restart backoff, so it runs only now: a volume or sandbox failure must not lengthen the backoff.
-    const startable = candidates.filter((c) => this.#passesCheck(pod, c, () => checkCrashLoop(ctx, pod, c, rt, Date.now())));
+    const startable = candidates.filter((c) => this.#passesCheck(pod, c, () => checkCrashLoop(ctx, pod, c, rt, ctx.clock.now())));
     for (const c of startable) if (!images.has(c.name)) images.set(c.name, pull(c));
     if (startable.length > 0) await writeHosts(ctx, pod, sandbox.ips);
     let started = actions.createSandbox;

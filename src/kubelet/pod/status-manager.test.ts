@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { pods } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { StatusManager } from "./status-manager.ts";
 
@@ -15,7 +16,7 @@ test("where an init container runs again in a new sandbox, the rest of the statu
     containers: [{ name: "c", image: "i" }],
   };
   const pod = await api.create<core.Pod>(at, { metadata: { name: "p" }, spec });
-  const manager = new StatusManager(api, logger("kubelet"));
+  const manager = new StatusManager(api, logger("kubelet"), new SimulatedClock());
   const report = async (state: core.ContainerState, ready: string) => {
     const init = { name: "init", image: "i", imageID: "", ready: false, restartCount: 0, state };
     manager.set(pod, { ...pod.status, initContainerStatuses: [init], conditions: [{ type: "Ready", status: ready }] });

@@ -7,6 +7,7 @@ import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { isStaticPod } from "../../pod/labels.ts";
 import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
@@ -27,12 +28,14 @@ interface Entry {
 }
 
 export class StatusManager {
+  readonly #clock: Clock;
   readonly #transport: ApiTransport;
   readonly #log: Logger;
   readonly #entries = new Map<string, Entry>();
   readonly #stop = new AbortController();
 
-  constructor(transport: ApiTransport, log: Logger) {
+  constructor(transport: ApiTransport, log: Logger, clock: Clock = realClock) {
+    this.#clock = clock;
     this.#transport = transport;
     this.#log = log;
   }
@@ -94,7 +97,7 @@ export class StatusManager {
 
   async stop(): Promise<void> {
     const writing = [...this.#entries.values()].map((e) => e.writing);
-    await waitAtMost(Promise.all(writing), 1000);
+    await waitAtMost(Promise.all(writing), 1000, this.#clock);
     this.#stop.abort();
   }
 
@@ -131,7 +134,7 @@ export class StatusManager {
             if (isNotFound(error) || ((isConflict(error) || isForbidden(error)) && (await this.#replaced(entry)))) return;
             entry.clearResizeEvaluation ||= clearResizeEvaluation;
             this.#log.warn("Failed to update status for pod", { pod: `${entry.namespace}/${entry.name}`, err: error });
-            await new Promise((resolve) => setTimeout(resolve, backoff.next()));
+            await wait(this.#clock, backoff.next());
             continue;
           }
           backoff.reset();

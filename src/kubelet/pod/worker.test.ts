@@ -1,11 +1,14 @@
-import { afterEach, beforeEach, expect, jest, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { container, exited, makePod, probeResults, runtimePod, sandbox } from "../../pod/testing.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
 import type { PodContext } from "./context.ts";
 import { PodWorker } from "./worker.ts";
 
@@ -16,7 +19,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 /** A node on which each pod removal step fails once. */
-function flakyNode() {
+function flakyNode(clock = new SimulatedClock()) {
   const tried = new Map<string, number>();
   const step = async (name: string): Promise<void> => {
     const times = (tried.get(name) ?? 0) + 1;
@@ -25,6 +28,7 @@ function flakyNode() {
   };
   const rt = runtimePod([sandbox()], []);
   const context = {
+    clock,
     pleg: { get: () => rt, refresh: async () => rt },
     cri: { runtime: { stopPodSandbox: async () => {}, removePodSandbox: () => step("removePodSandbox") } },
     probes: { sync() {}, remove() {}, started: () => false, ready: () => false },
@@ -50,11 +54,12 @@ function flakyNode() {
     },
     dns: () => ({ clusterDns: [], clusterDomain: "cluster.local", host: { servers: [], searches: [], options: [] } }),
   } as unknown as PodContext;
-  return { context, tried };
+  return { context, tried, clock };
 }
 
 test("a pod is removed even if each step fails once", async () => {
-  const { context, tried } = flakyNode();
+  using clock = new RunningClock();
+  const { context, tried } = flakyNode(clock);
   const logs = join(dir, "logs", "ns_p_u1");
   mkdirSync(logs, { recursive: true });
   const done = Promise.withResolvers<string>();
@@ -68,13 +73,13 @@ test("a pod is removed even if each step fails once", async () => {
 });
 
 test("tokens that expired during a suspend are renewed within a minute of the resume", async () => {
-  const { context } = flakyNode();
+  const { context, clock } = flakyNode();
   const rt = runtimePod([sandbox()], [container("a")]);
-  let until = Date.now() + 48 * 60_000;
+  let until = clock.now() + 48 * 60_000;
   const renewed: number[] = [];
   const refresh = async () => {
-    renewed.push(Date.now());
-    until = Date.now() + 48 * 60_000;
+    renewed.push(clock.now());
+    until = clock.now() + 48 * 60_000;
   };
   Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt }, volumes: { nextRenewalTime: () => until, refresh } });
   Object.assign(context.statuses, { set() {} });
@@ -83,31 +88,25 @@ test("tokens that expired during a suspend are renewed within a minute of the re
     containers: [{ ...makePod().spec.containers[0]!, volumeMounts: [{ name: "token", mountPath: "/token" }] }],
     volumes: [{ name: "token", projected: { sources: [] } }],
   });
-  /** Lets pending work run without advancing timers. */
-  const settled = async () => {
-    for (let turn = 0; turn < 200; turn++) await Promise.resolve();
-  };
-  jest.useFakeTimers();
   const worker = new PodWorker(context, pod, () => {});
   try {
     worker.requestSync();
-    await settled();
+    await nextTurn();
     renewed.length = 0;
     // Advance the wall clock but not the timers, as a suspend does.
-    jest.setSystemTime(Date.now() + 8 * 3_600_000);
+    clock.stepWallClock(8 * 3_600_000);
     for (let seconds = 0; seconds < 62; seconds++) {
-      jest.advanceTimersByTime(1000);
-      await settled();
+      clock.advance(1000);
+      await nextTurn();
     }
     expect(renewed).toHaveLength(1);
   } finally {
     worker.stop();
-    jest.useRealTimers();
   }
 });
 
 test("a container that is being replaced is shown as ended only if that takes longer than a second", async () => {
-  const { context } = flakyNode();
+  const { context, clock } = flakyNode();
   let rt = runtimePod([sandbox()], [container("a")]);
   const ready: (string | undefined)[] = [];
   const stopping = Promise.withResolvers<void>();
@@ -122,25 +121,23 @@ test("a container that is being replaced is shown as ended only if that takes lo
     set: (_: unknown, status: coreV1.PodStatus) => ready.push(status.conditions?.find((c) => c.type === "Ready")?.status),
   });
   Object.assign(context.probes, probeResults(), { ready: () => true });
-  jest.useFakeTimers();
   const worker = new PodWorker(context, makePod({ containers: [{ name: "a", image: "img:2" }] }), () => {});
   try {
     worker.requestSync();
     await stopping.promise;
     rt = runtimePod([sandbox()], [exited("a", 0)]);
     worker.runtimeChanged();
-    jest.advanceTimersByTime(999);
+    clock.advance(999);
     expect(new Set(ready)).toEqual(new Set(["True"]));
-    jest.advanceTimersByTime(1);
+    clock.advance(1);
     expect(ready.at(-1)).toBe("False");
   } finally {
     void worker.stop();
-    jest.useRealTimers();
   }
 });
 
 test("after a reboot, every old sandbox is stopped before a new one is created", async () => {
-  const { context } = flakyNode();
+  const { context, clock } = flakyNode();
   const rt = runtimePod([sandbox({ id: "s1", attempt: 1, ready: false }), sandbox({ id: "s0", ready: false })], []);
   const stopped: string[] = [];
   const stoppedAtCreation = Promise.withResolvers<string[]>();
@@ -165,6 +162,8 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
     worker.requestSync();
     expect(await stoppedAtCreation.promise).toEqual(["s1", "s0"]);
   } finally {
-    await worker.stop();
+    const stopping = worker.stop();
+    clock.advance(200);
+    await stopping;
   }
 });

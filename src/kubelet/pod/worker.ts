@@ -6,6 +6,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { resizeEvaluationOf } from "../../api/rules/deferred-resize.ts";
 import { initAndRegularContainers, isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
+import type { Timer } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ContainerToKill, computePodActions, type PodActions } from "../../pod/actions.ts";
 import type { PendingResize } from "../../pod/allocations.ts";
@@ -48,7 +49,7 @@ const expectsExit = (pod: coreV1.Pod, started: coreV1.Container[]) =>
 export class PodWorker {
   readonly uid: string;
   readonly #ctx: PodContext;
-  readonly #attempts = new StartAttempts();
+  readonly #attempts: StartAttempts;
   readonly #resizes: ResizeActuator;
   readonly #volumes: PodVolumes;
   readonly #starter: PodStarter;
@@ -69,12 +70,12 @@ export class PodWorker {
   #abort = new AbortController();
   #dirty = false;
   #running: Promise<void> | undefined;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #nextSyncAt = Number.POSITIVE_INFINITY;
   readonly #retry = new Backoff(retryBackoff);
   #stopped = false;
   #isPaused = false;
-  readonly #firstSeen = performance.now();
+  readonly #firstSeen: number;
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
@@ -82,7 +83,7 @@ export class PodWorker {
   #replacingContainers: readonly string[] = [];
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
-  #replacingTimer: ReturnType<typeof setTimeout> | undefined;
+  #replacingTimer: Timer | undefined;
 
   /** Why a resize is pending. */
   pendingResize: PendingResize | undefined;
@@ -96,6 +97,8 @@ export class PodWorker {
     this.uid = pod.metadata.uid!;
     this.#onRemoved = done;
     this.#onStatusPublished = published;
+    this.#firstSeen = ctx.clock.elapsed();
+    this.#attempts = new StartAttempts(ctx.clock);
     this.#resizes = new ResizeActuator(ctx.memoryVolumes);
     this.#volumes = new PodVolumes(ctx);
     this.#starter = new PodStarter({
@@ -199,23 +202,23 @@ export class PodWorker {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#dirty = false;
-    clearTimeout(this.#timer);
-    clearTimeout(this.#replacingTimer);
+    this.#timer?.cancel();
+    this.#replacingTimer?.cancel();
     this.#abort.abort();
-    await waitAtMost(this.#running, 200);
+    await waitAtMost(this.#running, 200, this.#ctx.clock);
   }
 
   /** Publishes a runtime change immediately, even during a long sync. */
   runtimeChanged(): void {
     // Publish no status while the pod awaits admission, because a startTime in the status marks a pod as admitted.
     if (this.#isPaused) return;
-    if (this.#isReplacing) this.#replacingTimer ??= setTimeout(() => this.#finishReplacement(), REPLACEMENT_STATUS_DELAY);
+    if (this.#isReplacing) this.#replacingTimer ??= this.#ctx.clock.after(REPLACEMENT_STATUS_DELAY, () => this.#finishReplacement());
     else this.publishStatus();
     this.requestSync();
   }
 
   #finishReplacement(): void {
-    clearTimeout(this.#replacingTimer);
+    this.#replacingTimer?.cancel();
     this.#replacingTimer = undefined;
     this.#isReplacing = false;
     if (!this.#stopped) this.publishStatus();
@@ -240,7 +243,7 @@ export class PodWorker {
       podResources: this.#resizes.podSpec,
       gates: this.#ctx.node.gates,
       probeResults: probes,
-      now: Date.now(),
+      now: this.#ctx.clock.now(),
       hostIPs: this.#ctx.hostIPs,
       terminal: !isActive,
       ...(isActive
@@ -256,7 +259,7 @@ export class PodWorker {
     if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
       status.phase = pod.status?.phase ?? "Running";
     if (pod.status?.phase === "Pending" && status.phase === "Running")
-      metrics.podStart.observe((performance.now() - this.#firstSeen) / 1000);
+      metrics.podStart.observe((this.#ctx.clock.elapsed() - this.#firstSeen) / 1000);
     this.#status = status;
     this.#onStatusPublished?.();
     if (!this.#removed) statuses.set(this.#pod, status, this.#shouldClearResizeEvaluation(isActive));
@@ -306,11 +309,11 @@ export class PodWorker {
 
   #scheduleSync(ms: number): void {
     // Use the monotonic clock.
-    const due = performance.now() + ms;
+    const due = this.#ctx.clock.elapsed() + ms;
     if (due >= this.#nextSyncAt) return;
     this.#nextSyncAt = due;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.requestSync(), ms);
+    this.#timer?.cancel();
+    this.#timer = this.#ctx.clock.after(ms, () => this.requestSync());
   }
 
   /** Schedules a sync for a wall-clock deadline in `left` ms. The wait is capped, because timers ignore suspends and clock changes. */
@@ -339,7 +342,7 @@ export class PodWorker {
       this.#stage = next;
       if (next === "cleaned") this.#cleaned.resolve();
       if (next === "finished") {
-        clearTimeout(this.#timer);
+        this.#timer?.cancel();
         this.#onRemoved(this.uid);
       }
     }
@@ -383,7 +386,7 @@ export class PodWorker {
   }
 
   #checkDeadline(): void {
-    const left = timeUntilActiveDeadline(this.#pod, this.status, Date.now());
+    const left = timeUntilActiveDeadline(this.#pod, this.status, this.#ctx.clock.now());
     if (left === undefined) return;
     if (left > 0) return this.#scheduleSyncForDeadline(left);
     const message = "Pod was active on the node longer than the specified deadline";
@@ -447,9 +450,9 @@ export class PodWorker {
   }
 
   async #reset(pod: coreV1.Pod, containers: readonly RuntimeContainer[]): Promise<void> {
-    const wait = this.#lastReset + MIN_RESET_INTERVAL - performance.now();
+    const wait = this.#lastReset + MIN_RESET_INTERVAL - this.#ctx.clock.elapsed();
     if (wait > 0) return this.#scheduleSync(wait);
-    this.#lastReset = performance.now();
+    this.#lastReset = this.#ctx.clock.elapsed();
     await resetContainers(this.#ctx, pod, containers);
     await this.#ctx.pleg.refresh(this.uid);
     this.#dirty = true;
@@ -457,7 +460,7 @@ export class PodWorker {
 
   /** Tracks the grace period while `kill` runs, so that a deletion can shorten it. */
   async #kill(seconds: number, kill: (grace: GracePeriod) => Promise<void>): Promise<void> {
-    const grace = new GracePeriod(seconds);
+    const grace = new GracePeriod(seconds, this.#ctx.clock);
     this.#gracePeriods.add(grace);
     try {
       await kill(grace);
@@ -477,7 +480,7 @@ export class PodWorker {
     if (this.#volumes.isStale) this.#scheduleSync(retryBackoff.max);
     const at = this.#ctx.volumes.nextRenewalTime(this.uid);
     if (at === undefined) return;
-    const left = at - Date.now();
+    const left = at - this.#ctx.clock.now();
     if (left <= 0) this.#volumes.invalidate();
     this.#scheduleSyncForDeadline(Math.max(1000, left));
   }

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
-import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
+import { type Clock, MAX_TIMER_DELAY, withDeadline } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import { HttpBodyReadError, HttpRequestError, hostPort, httpGet, isConnectionRefused } from "./http-get.ts";
@@ -27,16 +27,13 @@ const TRIES = 3;
 
 async function http(
   action: coreV1.HTTPGetAction,
-  { container, podIP, version, allowsH2c }: ProbeTarget,
+  { container, podIP, version, allowsH2c, clock }: ProbeTarget,
   timeout: number,
 ): Promise<ProbeOutcome> {
   const target = { action, version, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "probe" as const };
   try {
-    const { status, body } = await httpGet({
-      ...target,
-      h2c: allowsH2c && action.protocol === "HTTP2",
-      signal: AbortSignal.timeout(timeout),
-    });
+    const h2c = allowsH2c && action.protocol === "HTTP2";
+    const { status, body } = await withDeadline(clock, timeout, (signal) => httpGet({ ...target, h2c, signal }));
     if (status < 200 || status >= 400) return { ok: false, output: `HTTP probe failed with statuscode: ${status}` };
     if (status >= 300) return { ok: true, warning: true, output: `Probe terminated redirects, Response body: ${body}` };
     return { ok: true, output: body };
@@ -47,16 +44,16 @@ async function http(
   }
 }
 
-function tcp(host: string, port: number, timeout: number): Promise<ProbeOutcome> {
+function tcp(host: string, port: number, timeout: number, clock: Clock): Promise<ProbeOutcome> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, lookup });
     const end = (outcome: ProbeOutcome) => {
-      clearTimeout(timer);
+      timer.cancel();
       socket.destroy();
       resolve(outcome);
     };
     const at = hostPort(host, port);
-    const timer = setTimeout(() => end({ ok: false, output: `dial tcp ${at}: i/o timeout` }), timeout);
+    const timer = clock.after(timeout, () => end({ ok: false, output: `dial tcp ${at}: i/o timeout` }));
     socket.once("connect", () => end({ ok: true, output: "" }));
     socket.once("error", (error) =>
       end({
@@ -91,6 +88,7 @@ export interface ProbeTarget {
   version?: KubernetesVersion;
   /** Whether probes may use h2c. Otherwise, a probe that asks for HTTP/2 uses HTTP/1.1. */
   allowsH2c?: boolean;
+  clock: Clock;
 }
 
 async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeOutcome> {
@@ -99,10 +97,10 @@ async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeO
     if (probe.exec) return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
     if (probe.httpGet) return await http(probe.httpGet, target, timeout);
     if (probe.tcpSocket)
-      return await tcp(probe.tcpSocket.host || target.podIP, resolvePort(probe.tcpSocket.port, target.container), timeout);
+      return await tcp(probe.tcpSocket.host || target.podIP, resolvePort(probe.tcpSocket.port, target.container), timeout, target.clock);
     if (probe.grpc) {
       const { grpcHealth } = await import("./grpc-health.ts");
-      return await grpcHealth(target.podIP, probe.grpc, timeout);
+      return await grpcHealth(target.podIP, probe.grpc, timeout, target.clock);
     }
     return { ok: false, output: `missing probe handler for ${target.container.name}`, errored: "unknown" };
   } catch (error) {

@@ -1,13 +1,20 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ProbeOutcome } from "./outcome.ts";
 
 /** Calls a server's gRPC health check. `timeout` is in milliseconds. */
-export async function grpcHealth(host: string, { port, service = "", mode }: coreV1.GRPCAction, timeout: number): Promise<ProbeOutcome> {
+export async function grpcHealth(
+  host: string,
+  { port, service = "", mode }: coreV1.GRPCAction,
+  timeout: number,
+  clock: Clock,
+): Promise<ProbeOutcome> {
   // As for HTTPS probes, the certificate is not verified.
-  const channel = connect({ host, port }, mode === "TLS" ? { tls: { insecureSkipVerify: true } } : {});
+  const tls = mode === "TLS" ? { insecureSkipVerify: true } : undefined;
+  const channel = connect({ host, port }, { tls, clock });
   try {
     const { status } = await createClient(Health, channel).check({ service }, { timeout });
     if (status === Serving.SERVING) return { ok: true, output: "service healthy" };

@@ -32,7 +32,7 @@ export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
   // The flow control window is never replenished, because a probe reads less than one window.
   const body = new Readable({ read() {}, signal }).on("error", reject);
   const send = async (): Promise<void> => {
-    const { connection, terminate } = await dial({ host, port });
+    const { connection, terminate } = await dial({ host, port }, { signal });
     if (body.destroyed) return terminate();
     body.once("close", terminate);
     connection.request(fieldsOf(request), true, {

@@ -3,7 +3,9 @@ import { createServer as createHttp2Server, type IncomingHttpHeaders } from "nod
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { withDeadline } from "../../platform/time/clock.ts";
 import { freePort } from "../../testing/ports.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
 import { until } from "../../testing/until.ts";
 import { HttpBodyReadError, HttpRequestError, httpGet } from "./http-get.ts";
 
@@ -79,12 +81,8 @@ describe("the response", () => {
   test("is an error if it is incomplete", async () => {
     const half = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf";
     const [hangs, ends] = [await raw(half, "hangs"), await raw(half)];
-    // On a busy machine the timeout may come before the headers.
-    const late = (timeout: number): Promise<unknown> =>
-      ask(hangs.port, {}, { signal: AbortSignal.timeout(timeout) }).catch((error) =>
-        error instanceof HttpRequestError && timeout < 10_000 ? late(2 * timeout) : Promise.reject(error),
-      );
-    await expect(late(50)).rejects.toThrow(
+    using clock = new RunningClock();
+    await expect(withDeadline(clock, 1000, (signal) => ask(hangs.port, {}, { signal }))).rejects.toThrow(
       new HttpBodyReadError("context deadline exceeded (Client.Timeout or context cancellation while reading body)"),
     );
     await expect(ask(ends.port)).rejects.toThrow(new HttpBodyReadError("unexpected EOF"));
@@ -92,7 +90,8 @@ describe("the response", () => {
 
   test("is reported with Go's message if it never arrives", async () => {
     const silent = await raw("", "hangs");
-    const late = ask(silent.port, {}, { signal: AbortSignal.timeout(50) });
+    using clock = new RunningClock();
+    const late = withDeadline(clock, 1000, (signal) => ask(silent.port, {}, { signal }));
     const url = `Get "http://127.0.0.1:${silent.port}/"`;
     await expect(late).rejects.toThrow(
       new HttpRequestError(`${url}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)`),

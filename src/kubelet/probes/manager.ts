@@ -5,7 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
 import { defaultBuckets, Series } from "../../platform/metrics.ts";
 import { NativeBuckets } from "../../platform/native-buckets.ts";
-import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
+import type { Clock, Timer } from "../../platform/time/clock.ts";
 import type { ProbeResults } from "../../pod/probe-results.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import type { ProbeTarget } from "./actions.ts";
@@ -15,13 +15,14 @@ import type { ProbeOutcome } from "./outcome.ts";
 export type ProbeType = "Startup" | "Readiness" | "Liveness";
 
 export interface ProbeManagerOptions {
-  run(probe: coreV1.Probe, target: Omit<ProbeTarget, "cri">): Promise<ProbeOutcome>;
+  run(probe: coreV1.Probe, target: Omit<ProbeTarget, "cri" | "clock">): Promise<ProbeOutcome>;
   /** Called when a probe result of the pod changes. */
   onResultChanged(podUid: string): void;
   /** Records a Warning event for a container. */
   warn(pod: coreV1.Pod, container: coreV1.Container, reason: "Unhealthy" | "ProbeWarning", message: string): void;
   /** Whether probe durations are also recorded as Prometheus native histograms. */
   nativeHistograms?: boolean;
+  clock: Clock;
 }
 
 /**
@@ -54,7 +55,7 @@ class Worker {
   readonly #probe: coreV1.Probe;
   readonly #mayRun: () => boolean;
   #subject: ProbedContainer;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #stopped = false;
   #busy = false;
   #refusedRetryDelay = REFUSED_RETRY_DELAY;
@@ -75,8 +76,9 @@ class Worker {
     this.#mayRun = mayRun;
     if (manager.nativeHistograms) this.duration.native = new NativeBuckets();
     this.counter = new ProbeCounter({ success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 }, initial);
-    const age = Math.max(0, Date.now() - subject.runtime.startedAt);
-    this.#nextRunAt = performance.now() - age + (probe.initialDelaySeconds ?? 0) * 1000;
+    this.#lastCountedAt = manager.clock.elapsed();
+    const age = Math.max(0, manager.clock.now() - subject.runtime.startedAt);
+    this.#nextRunAt = manager.clock.elapsed() - age + (probe.initialDelaySeconds ?? 0) * 1000;
     this.schedule();
   }
 
@@ -91,13 +93,13 @@ class Worker {
   /** Runs the probe as soon as possible. */
   schedule(): void {
     if (this.#busy || this.#stopped) return;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#run(), Math.min(MAX_TIMER_DELAY, Math.max(0, this.#nextRunAt - performance.now())));
+    this.#timer?.cancel();
+    this.#timer = this.#manager.clock.after(this.#nextRunAt - this.#manager.clock.elapsed(), () => void this.#run());
   }
 
   stop(): void {
     this.#stopped = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   get #period(): number {
@@ -107,7 +109,7 @@ class Worker {
   async #run(): Promise<void> {
     // This worker is scheduled again when the startup probe succeeds.
     if (!this.#mayRun()) return;
-    const startedAt = performance.now();
+    const startedAt = this.#manager.clock.elapsed();
     this.#busy = true;
     const { pod, container, runtime, podIP } = this.#subject;
     const outcome = await this.#manager.run(this.#probe, { container, containerId: runtime.id, podIP });
@@ -119,14 +121,14 @@ class Worker {
       this.counter.result === "failure" &&
       startedAt < this.#lastCountedAt + this.#period;
     if (isRefusedDuringStartup && this.#refusedRetryDelay < this.#period) {
-      this.#nextRunAt = performance.now() + this.#refusedRetryDelay;
+      this.#nextRunAt = this.#manager.clock.elapsed() + this.#refusedRetryDelay;
       this.#refusedRetryDelay = Math.min(this.#refusedRetryDelay * 1.3, 250);
       return this.schedule();
     }
     this.#lastCountedAt = startedAt;
     this.#refusedRetryDelay = REFUSED_RETRY_DELAY;
     this.#nextRunAt = startedAt + this.#period;
-    this.duration.observe((performance.now() - startedAt) / 1000);
+    this.duration.observe((this.#manager.clock.elapsed() - startedAt) / 1000);
     this.results[outcome.errored ? "unknown" : outcome.ok ? "successful" : "failed"]++;
     if (outcome.errored) {
       const message = `${this.type} probe errored and resulted in ${outcome.errored} state: ${outcome.output}`;
@@ -146,7 +148,7 @@ class Worker {
   }
 
   /** The start time of the last probe that counted toward the thresholds. */
-  #lastCountedAt = performance.now();
+  #lastCountedAt: number;
   /** Set once a liveness or startup probe has reached its failure threshold. */
   failed = false;
 }

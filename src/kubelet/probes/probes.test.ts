@@ -1,12 +1,14 @@
-import { afterAll, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { container, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { createRpcServer } from "../../rpc/server.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
 import type { Cri } from "../cri/client.ts";
-import { eventually } from "../testing/node.ts";
 import { runProbe } from "./actions.ts";
 import { ProbeCounter } from "./counter.ts";
 import { ProbeManager } from "./manager.ts";
@@ -31,6 +33,7 @@ describe("a probe's result", () => {
 describe("probe actions", () => {
   let server: ReturnType<typeof Bun.serve>;
   let seen: Headers;
+
   beforeAll(() => {
     server = Bun.serve({
       port: 0,
@@ -47,15 +50,16 @@ describe("probe actions", () => {
     });
   });
   afterAll(() => server.stop(true));
-  const probe = (p: coreV1.Probe): Promise<ProbeOutcome> =>
+  const probe = (p: coreV1.Probe, clock = new SimulatedClock()): Promise<ProbeOutcome> =>
     runProbe(p, {
       cri: {} as Cri,
+      clock,
       container: { name: "c", ports: [{ name: "web", containerPort: server.port! }] },
       containerId: "c1",
       podIP: "127.0.0.1",
     });
-  const get = (path: string, rest: Partial<coreV1.HTTPGetAction> = {}, timeoutSeconds = 20) =>
-    probe({ httpGet: { path, port: "web", ...rest }, timeoutSeconds });
+  const get = (path: string, rest: Partial<coreV1.HTTPGetAction> = {}, clock?: SimulatedClock) =>
+    probe({ httpGet: { path, port: "web", ...rest } }, clock);
 
   test("httpGet succeeds from 200 to 399, by a named port and with headers", async () => {
     expect(await get("/ok", { httpHeaders: [{ name: "X-A", value: "1" }] })).toEqual({ ok: true, output: "/ok" });
@@ -67,7 +71,8 @@ describe("probe actions", () => {
     expect(await get("/away")).toEqual({ ok: true, warning: true, output: "Probe terminated redirects, Response body: " });
   });
   test("httpGet reports timeouts and refused connections", async () => {
-    expect((await get("/slow", {}, 1)).output).toEndWith("context deadline exceeded (Client.Timeout exceeded while awaiting headers)");
+    using clock = new RunningClock();
+    expect((await get("/slow", {}, clock)).output).toEndWith("context deadline exceeded (Client.Timeout exceeded while awaiting headers)");
     expect(await get("/", { port: 1 })).toEqual({
       ok: false,
       output: 'Get "http://127.0.0.1:1/": dial tcp 127.0.0.1:1: connect: connection refused',
@@ -75,8 +80,8 @@ describe("probe actions", () => {
     });
   });
   test("tcpSocket only opens a connection", async () => {
-    expect((await probe({ tcpSocket: { port: server.port! }, timeoutSeconds: 20 })).ok).toBe(true);
-    expect(await probe({ tcpSocket: { port: 1 }, timeoutSeconds: 20 })).toMatchObject({
+    expect((await probe({ tcpSocket: { port: server.port! } })).ok).toBe(true);
+    expect(await probe({ tcpSocket: { port: 1 } })).toMatchObject({
       ok: false,
       output: "dial tcp 127.0.0.1:1: connect: connection refused",
       refused: true,
@@ -85,7 +90,8 @@ describe("probe actions", () => {
   test("a probe error counts as neither success nor failure", async () => {
     const output = 'couldn\'t find port: "none" in container c';
     expect(await probe({ tcpSocket: { port: "none" } })).toEqual({ ok: false, output, errored: "unknown" });
-    expect(await get("/half", {}, 1)).toEqual({
+    using clock = new RunningClock();
+    expect(await get("/half", {}, clock)).toEqual({
       ok: false,
       output: "context deadline exceeded (Client.Timeout or context cancellation while reading body)",
       errored: "failure",
@@ -98,16 +104,16 @@ describe("probe actions", () => {
     const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
     try {
       const { port } = listener.address as { port: number };
-      expect(await probe({ grpc: { port }, timeoutSeconds: 20 })).toMatchObject({ ok: true });
+      expect(await probe({ grpc: { port } })).toMatchObject({ ok: true });
       serving = Serving.NOT_SERVING;
-      expect(await probe({ grpc: { port }, timeoutSeconds: 20 })).toEqual({
+      expect(await probe({ grpc: { port } })).toEqual({
         ok: false,
         output: 'service unhealthy (responded with "NOT_SERVING")',
       });
     } finally {
       await listener.close();
     }
-    expect(await probe({ grpc: { port: 1 }, timeoutSeconds: 20 })).toMatchObject({ ok: false, refused: true });
+    expect(await probe({ grpc: { port: 1 } })).toMatchObject({ ok: false, refused: true });
   });
 
   test("grpc with the mode TLS accepts any certificate", async () => {
@@ -116,8 +122,8 @@ describe("probe actions", () => {
     const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
     try {
       const { port } = listener.address as { port: number };
-      expect(await probe({ grpc: { port, mode: "TLS" }, timeoutSeconds: 20 })).toMatchObject({ ok: true });
-      expect(await probe({ grpc: { port, mode: "Plaintext" }, timeoutSeconds: 20 })).toMatchObject({ ok: false });
+      expect(await probe({ grpc: { port, mode: "TLS" } })).toMatchObject({ ok: true });
+      expect(await probe({ grpc: { port, mode: "Plaintext" } })).toMatchObject({ ok: false });
     } finally {
       await listener.close();
     }
@@ -129,7 +135,9 @@ describe("the probe manager", () => {
     const unhealthy: string[] = [];
     let runs = 0;
     let changes = 0;
+    const clock = new SimulatedClock();
     const manager = new ProbeManager({
+      clock,
       run: async () => {
         runs++;
         return answer();
@@ -138,24 +146,31 @@ describe("the probe manager", () => {
       warn: (_, __, reason, message) => unhealthy.push(`${reason}: ${message}`),
     });
     const pod = makePod({ containers: [{ name: "a", image: "img:1", ...probes }] });
-    manager.sync(pod, runtimePod([sandbox()], [container("a", { startedAt: Date.now() })]), false);
-    return { manager, pod, unhealthy, runs: () => runs, changes: () => changes };
+    manager.sync(pod, runtimePod([sandbox()], [container("a", { startedAt: clock.now() })]), false);
+    /** Advances the clock, and lets the probes that are due finish. */
+    const advance = async (ms: number): Promise<void> => {
+      clock.advance(ms);
+      await nextTurn();
+    };
+    return { manager, pod, clock, advance, unhealthy, runs: () => runs, changes: () => changes };
   };
 
   test("probes at once, and a container is not ready before", async () => {
     const t = setUp({ readinessProbe: { exec: {}, periodSeconds: 300 } }, () => ({ ok: true, output: "" }));
     expect(t.manager.ready("a-0")).toBe(false);
-    await eventually("ready", () => t.manager.ready("a-0") || undefined);
+    await t.advance(0);
+    expect(t.manager.ready("a-0")).toBe(true);
     expect([t.runs(), t.changes()]).toEqual([1, 1]);
     t.manager.stop();
   });
 
   test("retries soon while the connection is refused, without an event", async () => {
-    const began = Date.now();
+    let refusals = 0;
     const t = setUp({ readinessProbe: { tcpSocket: { port: 1 }, periodSeconds: 300 } }, () =>
-      Date.now() - began < 100 ? { ok: false, output: "refused", refused: true } : { ok: true, output: "" },
+      refusals++ < 3 ? { ok: false, output: "refused", refused: true } : { ok: true, output: "" },
     );
-    await eventually("ready", () => t.manager.ready("a-0") || undefined);
+    for (let i = 0; i < 4; i++) await t.advance(25);
+    expect(t.manager.ready("a-0")).toBe(true);
     expect(t.unhealthy).toEqual([]);
     t.manager.stop();
   });
@@ -170,14 +185,17 @@ describe("the probe manager", () => {
       },
       () => ({ ok: up, output: "not yet" }),
     );
-    await eventually("a failure", () => t.unhealthy.length > 0 || undefined);
+    await t.advance(0);
     expect([t.manager.started("a-0"), t.manager.livenessFailed("a-0"), t.unhealthy[0]]).toEqual([
       false,
       false,
       "Unhealthy: Startup probe failed: not yet",
     ]);
     up = true;
-    await eventually("ready", () => (t.manager.started("a-0") && t.manager.ready("a-0")) || undefined);
+    await t.advance(1000);
+    expect(t.manager.started("a-0")).toBe(true);
+    await t.advance(0);
+    expect(t.manager.ready("a-0")).toBe(true);
     t.manager.stop();
   });
 
@@ -185,22 +203,22 @@ describe("the probe manager", () => {
     let up = false;
     const probe = { exec: {}, periodSeconds: 1 };
     const t = setUp({ startupProbe: { ...probe, failureThreshold: 10 }, readinessProbe: probe }, () => ({ ok: up, output: "not yet" }));
-    try {
-      await eventually("a failure", () => t.unhealthy.length > 0 || undefined);
-      setSystemTime(Date.now() - 3_600_000);
-      up = true;
-      await eventually("ready", () => t.manager.ready("a-0") || undefined);
-    } finally {
-      setSystemTime();
-      t.manager.stop();
-    }
+    await t.advance(0);
+    expect(t.unhealthy).toHaveLength(1);
+    t.clock.stepWallClock(-3_600_000);
+    up = true;
+    await t.advance(1000);
+    await t.advance(0);
+    expect(t.manager.ready("a-0")).toBe(true);
+    t.manager.stop();
   });
 
   test("a failed liveness probe is final for its container", async () => {
     const t = setUp({ livenessProbe: { exec: {}, failureThreshold: 1, periodSeconds: 1 } }, () => ({ ok: false, output: "x" }));
-    await eventually("failed", () => t.manager.livenessFailed("a-0") || undefined);
+    await t.advance(0);
+    expect(t.manager.livenessFailed("a-0")).toBe(true);
     expect(t.changes()).toBe(1);
-    t.manager.sync(t.pod, runtimePod([sandbox()], [container("a", { id: "a-1", startedAt: Date.now() })]), false);
+    t.manager.sync(t.pod, runtimePod([sandbox()], [container("a", { id: "a-1", startedAt: t.clock.now() })]), false);
     expect([t.manager.livenessFailed("a-0"), t.manager.livenessFailed("a-1")]).toEqual([false, false]);
     t.manager.stop();
   });
@@ -208,14 +226,20 @@ describe("the probe manager", () => {
   test("a probe error neither fails a container nor makes it ready", async () => {
     const probe = { exec: {}, failureThreshold: 1, periodSeconds: 300 };
     const t = setUp({ livenessProbe: probe, readinessProbe: probe }, () => ({ ok: false, output: "x", errored: "unknown" }));
-    await eventually("two warnings", () => t.unhealthy.length === 2 || undefined);
+    await t.advance(0);
+    expect(t.unhealthy).toHaveLength(2);
     expect(t.unhealthy).toContain("Unhealthy: Liveness probe errored and resulted in unknown state: x");
     expect([t.manager.livenessFailed("a-0"), t.manager.ready("a-0"), t.changes()]).toEqual([false, false, 0]);
     t.manager.stop();
   });
 
   test("a container that was ready before the kubelet started stays ready", () => {
-    const manager = new ProbeManager({ run: () => new Promise(() => {}), onResultChanged: () => {}, warn: () => {} });
+    const manager = new ProbeManager({
+      run: () => new Promise(() => {}),
+      onResultChanged: () => {},
+      warn: () => {},
+      clock: new SimulatedClock(),
+    });
     const status = { name: "a", ready: true, started: true, restartCount: 0, image: "", imageID: "", containerID: "containerd://a-0" };
     const pod = {
       ...makePod({ containers: [{ name: "a", image: "img:1", readinessProbe: { exec: {} }, startupProbe: { exec: {} } }] }),

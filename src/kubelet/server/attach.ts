@@ -1,6 +1,7 @@
 // Attach for stdinOnce containers. Output is read from the start of the log so that none is lost, and the runtime's
 // attach carries the input.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { Timer } from "../../platform/time/clock.ts";
 import type { RuntimeContainer } from "../../pod/runtime-pod.ts";
 import type { ExecSession, RemoteCommand, Sink, Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { formatRpcError } from "../cri/client.ts";
@@ -64,7 +65,7 @@ class Attachment {
   readonly #wakers = new Set<() => void>();
   /** Set while the reader has caught up with the log. */
   #idle = false;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   /** Whether the runtime's attach stream is open. */
   #attached = false;
   /** When the container was first seen to have ended. */
@@ -91,7 +92,7 @@ class Attachment {
     try {
       await this.#follow(signal);
     } finally {
-      clearTimeout(this.#timer);
+      this.#timer?.cancel();
       finished.abort();
     }
   }
@@ -100,6 +101,7 @@ class Attachment {
     const { pods, uid, container } = this.#input;
     const source = {
       path: container.logPath,
+      clock: this.#input.context.clock,
       running: () => this.#expectsMore(),
       onChange: (fn: () => void) => {
         this.#wakers.add(fn);
@@ -144,23 +146,24 @@ class Attachment {
       else if (output.hasPendingNewline && output.endsWithNewline === undefined) hasUnconfirmedNewline = true;
     }
     if (!hasUnconfirmedNewline || this.#timer) return;
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#input.context.clock.after(NEWLINE_DELAY, () => {
       this.#timer = undefined;
       if (!this.#idle) return;
       for (const [sink, output] of this.#sinksAndOutputs())
         if (output.endsWithNewline === undefined) sink?.write(output.takePendingNewline());
-    }, NEWLINE_DELAY);
+    });
   }
 
   #expectsMore(): boolean {
     const { context, uid, container } = this.#input;
     if (context.pleg.get(uid).containers.find((c) => c.id === container.id)?.state === "running") return true;
     if (this.#exitSeenAt === undefined) {
-      this.#exitSeenAt = Date.now();
-      setTimeout(() => this.#wake(), DRAIN_TIME);
+      this.#exitSeenAt = context.clock.elapsed();
+      context.clock.after(DRAIN_TIME, () => this.#wake());
     }
     return (
-      Date.now() - this.#exitSeenAt < DRAIN_TIME && (this.#attached || this.#sinksAndOutputs().some(([, output]) => output.isLogBehind))
+      context.clock.elapsed() - this.#exitSeenAt < DRAIN_TIME &&
+      (this.#attached || this.#sinksAndOutputs().some(([, output]) => output.isLogBehind))
     );
   }
 

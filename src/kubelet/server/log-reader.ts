@@ -2,6 +2,7 @@
 import type { FSWatcher } from "node:fs";
 import { type FileHandle, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { openLog } from "../cri/log-file.ts";
 import { parseLogLines } from "../cri/log-format.ts";
@@ -23,6 +24,7 @@ export interface LogSource {
   running(): boolean;
   /** Calls back when the container's state may have changed. Returns an unsubscribe function. */
   onChange(fn: () => void): () => void;
+  clock?: Clock;
 }
 
 const BLOCK = 65_536;
@@ -59,16 +61,18 @@ class Waker {
   #wake: (() => void) | undefined;
   #pending = false;
   #lastEventAt = Number.NEGATIVE_INFINITY;
+  readonly #clock: Clock;
   readonly #watcher: FSWatcher;
   readonly #unsubscribe: () => void;
 
   constructor(source: LogSource, signal: AbortSignal) {
+    this.#clock = source.clock ?? realClock;
     const fire = () => {
       this.#pending = true;
       this.#wake?.();
     };
     this.#watcher = watchDirectory(dirname(source.path), () => {
-      this.#lastEventAt = performance.now();
+      this.#lastEventAt = this.#clock.elapsed();
       fire();
     });
     this.#unsubscribe = source.onChange(fire);
@@ -76,13 +80,13 @@ class Waker {
   }
 
   async wait(): Promise<void> {
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let timer: Timer | undefined;
     if (!this.#pending)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        if (performance.now() - this.#lastEventAt < COALESCING_WINDOW) timer = setTimeout(resolve, POLL_INTERVAL);
+        if (this.#clock.elapsed() - this.#lastEventAt < COALESCING_WINDOW) timer = this.#clock.after(POLL_INTERVAL, resolve);
       });
-    clearTimeout(timer);
+    timer?.cancel();
     this.#wake = undefined;
     this.#pending = false;
   }

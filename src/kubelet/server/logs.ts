@@ -104,7 +104,12 @@ export async function containerLogs(
   const find = () => context.pleg.get(uid).containers.find((c) => c.id === id);
   const path = find()?.logPath;
   if (!path) throw new HttpError(400, `unable to retrieve container logs for ${context.runtimeName}://${id}`);
-  const source = { path, running: () => find()?.state === "running", onChange: (fn: () => void) => pods.onRuntimeChange(uid, fn) };
+  const source = {
+    path,
+    clock: context.clock,
+    running: () => find()?.state === "running",
+    onChange: (fn: () => void) => pods.onRuntimeChange(uid, fn),
+  };
   reply.writeHead(200, "text/plain");
   try {
     for await (const chunk of readLog(source, options, reply.signal)) await reply.write(chunk);

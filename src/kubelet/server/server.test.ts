@@ -7,9 +7,12 @@ import { componentInfo } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { Pki } from "../../cluster/certificates/pki.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";
 import { OciRuntime } from "../../runtime/oci/runtime.ts";
 import { StreamingServer } from "../../runtime/streaming/server.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
+import { eventually } from "../../testing/until.ts";
 import { KubeletServer, type KubeletServerOptions } from "./server.ts";
 import { type ServerSettings, serverOptions } from "./settings.ts";
 
@@ -36,7 +39,7 @@ beforeAll(async () => {
   const found = { containers: [{ name: "c", state: "running", id: "c1" }], sandboxes: [] };
   server = await KubeletServer.start({
     serving: { host: "127.0.0.1", port: 0, tls },
-    context: { transport: {}, pleg: { get: () => found }, cri: { runtime: { exec } } },
+    context: { transport: {}, clock: new SimulatedClock(), pleg: { get: () => found }, cri: { runtime: { exec } } },
     pods: { pods: [], find: () => ({ metadata: { uid: "u" } }) },
     nodeName: "node",
     settings: withDefaults(serverOptions, {}),
@@ -90,9 +93,7 @@ test("a command's output comes through, and its connections leave nothing behind
   expect(await once()).toEndWith(" c1\n");
   const maxConnections = connections() + 15;
   for (let i = 0; i < 40; i++) await once();
-  const deadline = Date.now() + 10_000;
-  while (connections() > maxConnections && Date.now() < deadline) await Bun.sleep(20);
-  expect(connections()).toBeLessThanOrEqual(maxConnections);
+  await eventually(() => expect(connections()).toBeLessThanOrEqual(maxConnections));
 });
 
 async function restricted(settings: Partial<ServerSettings>, context: object = {}): Promise<{ address: string } & AsyncDisposable> {
@@ -130,6 +131,7 @@ test("a stream works under an idle timeout, and ends when it is silent", async (
   session.close();
   using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const runtime = { exec: async () => ({ url: `http://127.0.0.1:${silent.port}/` }) };
-  await using strict = await restricted({ streamingConnectionIdleTimeout: 50 }, { cri: { runtime } });
+  using clock = new RunningClock();
+  await using strict = await restricted({ streamingConnectionIdleTimeout: 1000 }, { cri: { runtime }, clock });
   await expect(dial(strict.address)).rejects.toThrow(/closed|ended|reset|hang up/i);
 });

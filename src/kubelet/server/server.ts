@@ -254,7 +254,7 @@ export class KubeletServer {
       const verb = parts.shift() ?? "";
       if (!streams.has(verb)) throw new HttpError(404, "404 page not found\n");
       const { streamingConnectionIdleTimeout: timeout } = this.options.settings;
-      const upgrade = { request, socket: timeout > 0 ? withIdleTimeout(socket, timeout) : socket, head };
+      const upgrade = { request, socket: timeout > 0 ? withIdleTimeout(socket, timeout, this.options.context.clock) : socket, head };
       await serveStream(this.options.context, this.options.pods, verb, parts, url.searchParams, upgrade);
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;

@@ -1,8 +1,8 @@
 // A client for systemd-logind's shutdown signal and inhibitor locks (https://systemd.io/INHIBITOR_LOCKS).
 import { closeSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { Bus } from "../../platform/linux/dbus/bus.ts";
+import { type Clock, realClock, UNREF, wait } from "../../platform/time/clock.ts";
 
 const SERVICE = "org.freedesktop.login1";
 const PATH = "/org/freedesktop/login1";
@@ -16,18 +16,20 @@ const RELOAD_DELAY = 100;
 const RELOAD_TRIES = 5;
 
 export class Logind implements Disposable {
+  readonly #clock: Clock;
   readonly #bus: Bus;
   readonly #configDir: string;
   #lock: number | undefined;
 
-  private constructor(bus: Bus, configDir: string) {
+  private constructor(bus: Bus, configDir: string, clock: Clock) {
+    this.#clock = clock;
     this.#bus = bus;
     this.#configDir = configDir;
   }
 
   /** Connects to the D-Bus system bus. Rejects if the machine has no bus. */
-  static async connect(bus: string, configDir = "/etc/systemd/logind.conf.d"): Promise<Logind> {
-    return new Logind(await Bus.connect(bus), configDir);
+  static async connect(bus: string, configDir = "/etc/systemd/logind.conf.d", clock: Clock = realClock): Promise<Logind> {
+    return new Logind(await Bus.connect(bus), configDir, clock);
   }
 
   /** Returns InhibitDelayMaxUSec in milliseconds. */
@@ -54,7 +56,7 @@ export class Logind implements Disposable {
     await this.#bus.call({ ...kill, arguments: ["systemd-logind.service", "all", 1] });
     let granted = 0;
     for (let i = 0; i < RELOAD_TRIES; i++) {
-      await delay(RELOAD_DELAY * 2 ** i);
+      await wait(this.#clock, RELOAD_DELAY * 2 ** i);
       granted = await this.#maxInhibitDelay();
       if (granted >= milliseconds) return;
     }
@@ -87,7 +89,7 @@ export class Logind implements Disposable {
   async *shutdowns(signal: AbortSignal): AsyncGenerator<boolean> {
     while (!signal.aborted) {
       for (const { member, values } of this.#bus.received()) if (member === "PrepareForShutdown") yield values[0] === true;
-      await delay(POLL_INTERVAL, undefined, { signal, ref: false }).catch(() => {});
+      await wait(this.#clock, POLL_INTERVAL, signal, UNREF);
     }
   }
 

@@ -1,10 +1,10 @@
 // Graceful node shutdown: terminates the node's pods in ascending order of priority (upstream's pkg/kubelet/nodeshutdown).
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { systemBusPath } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, UNREF, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import type { AdmissionFailure } from "../../pod/admission.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
@@ -22,6 +22,7 @@ export interface NodeShutdownOptions {
   onReadinessChanged(): void;
   recordEvent(reason: string, message: string): void;
   log: Logger;
+  clock: Clock;
 }
 
 /** The times of the last shutdown, in RFC 3339. */
@@ -81,7 +82,7 @@ export class NodeShutdown {
     const totalGraceMs = groups.reduce((sum, { seconds }) => sum + seconds, 0) * 1000;
     for (let wasConnected = false; !signal.aborted; ) {
       try {
-        using logind = await Logind.connect(systemBusPath());
+        using logind = await Logind.connect(systemBusPath(), undefined, this.#o.clock);
         await logind.inhibit(totalGraceMs);
         wasConnected = true;
         for await (const isShuttingDown of logind.shutdowns(signal)) {
@@ -103,7 +104,7 @@ export class NodeShutdown {
           });
         log.warn("Lost the connection to systemd-logind, which reports node shutdowns", { err: (error as Error).message });
       }
-      await delay(RECONNECT_DELAY, undefined, { signal, ref: false }).catch(() => {});
+      await wait(this.#o.clock, RECONNECT_DELAY, signal, UNREF);
     }
   }
 
@@ -120,7 +121,7 @@ export class NodeShutdown {
       log.info("Shutdown manager terminating pods", { pods: pods.length, priority: group.priority, seconds: group.seconds });
       const why = { reason: "Terminated", message: MESSAGE, disruption: true, grace: group.seconds };
       const all = Promise.all(pods.map((pod) => this.#o.killPod(pod, why)));
-      await waitAtMost(all, group.seconds * 1000);
+      await waitAtMost(all, group.seconds * 1000, this.#o.clock);
     }
     this.#saveTimes({ startTime, endTime: new Date().toISOString() });
   }

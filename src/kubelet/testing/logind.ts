@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { tryLock } from "../../platform/ffi.ts";
 import { Bus, type ReceivedMessage } from "../../platform/linux/dbus/bus.ts";
 import type { OutgoingMessage } from "../../platform/linux/dbus/messages.ts";
+import { every, realClock, type Timer } from "../../platform/time/clock.ts";
 import { eventually } from "./node.ts";
 
 const MANAGER = "org.freedesktop.login1.Manager";
@@ -13,7 +14,7 @@ export class TestLogind implements AsyncDisposable {
   readonly #dir = mkdtempSync(join(tmpdir(), "kubun-bus-"));
   readonly #daemon: Bun.Subprocess;
   readonly #locks: string[] = [];
-  readonly #timer: ReturnType<typeof setInterval>;
+  readonly #timer: Timer;
   #bus: Bus | undefined;
   /** InhibitDelayMaxSec. */
   maxDelaySeconds = 5;
@@ -25,7 +26,7 @@ export class TestLogind implements AsyncDisposable {
       <policy context="default"><allow own="*"/><allow send_destination="*"/><allow eavesdrop="true"/><allow user="*"/></policy></busconfig>`;
     writeFileSync(join(this.#dir, "bus.conf"), config);
     this.#daemon = Bun.spawn(["dbus-daemon", "--nofork", `--config-file=${this.#dir}/bus.conf`], { stdout: "ignore", stderr: "inherit" });
-    this.#timer = setInterval(() => this.#answer(), 2);
+    this.#timer = every(realClock, 2, () => this.#answer());
   }
 
   get socket(): string {
@@ -80,7 +81,7 @@ export class TestLogind implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     this.#bus?.[Symbol.dispose]();
     this.#daemon.kill();
     await this.#daemon.exited;

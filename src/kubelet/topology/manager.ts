@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { isLive } from "../../pod/runtime-pod.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { Pleg } from "../cri/pleg.ts";
@@ -24,6 +25,7 @@ export interface TopologyOptions extends ReservationSettings {
   /** Whether a pod still holds its assignment. */
   isActive(uid: string): boolean;
   log: Logger;
+  clock: Clock;
 }
 
 export class TopologyManager {
@@ -35,7 +37,7 @@ export class TopologyManager {
   /** The last cpuset applied, by container ID. */
   #appliedCpusets = new Map<string, string>();
   #reconciling = Promise.resolve();
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: Timer | undefined;
 
   /** Throws a UsageError if the settings conflict with each other or with the machine's CPUs and memory. */
   constructor(options: TopologyOptions) {
@@ -57,11 +59,11 @@ export class TopologyManager {
   /** Call this once the runtime's pods are known. */
   start(): void {
     if (this.#o.cpuManagerPolicy !== "static") return;
-    this.#timer = setInterval(() => void this.#reconcile(), Math.max(MIN_RECONCILE_PERIOD, this.#o.cpuManagerReconcilePeriod)).unref();
+    this.#timer = every(this.#o.clock, Math.max(MIN_RECONCILE_PERIOD, this.#o.cpuManagerReconcilePeriod), () => this.#reconcile(), UNREF);
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
   }
 
   /** Assigns a pod's resources once. Returns the admission failure, if any. */

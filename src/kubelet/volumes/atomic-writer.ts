@@ -4,9 +4,9 @@
 import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node:fs";
 import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
-import { setImmediate as turn } from "node:timers/promises";
 import { PathHandle } from "../../platform/linux/secure-join.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 
 export interface FileContent {
   data: Buffer;
@@ -126,7 +126,7 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
   for (const [path, content] of payload) {
     await writeInside(root, path.split("/"), content, ownership);
     if (performance.now() - since < TIME_SLICE) continue;
-    await turn();
+    await nextTurn();
     since = performance.now();
   }
 

@@ -86,7 +86,7 @@ async function waitForAttachment(
     }
     if (message) throw new VolumeError(message);
   };
-  const publishContext = await pollUntil(metadata, { interval: ATTACH_PERIOD, timeout: TIMEOUT });
+  const publishContext = await pollUntil(metadata, { interval: ATTACH_PERIOD, timeout: TIMEOUT, clock: host.csi.clock });
   if (!publishContext)
     throw new VolumeError(`timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`);
   return publishContext;

@@ -2,6 +2,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { Allocatable, PodAddresses } from "../../pod/field-path.ts";
 import type { ObjectCache } from "../config/objects.ts";
 import type { PodCertificates } from "../config/pod-certificates.ts";
@@ -72,6 +73,7 @@ export interface CsiHost {
   refreshVolumeLimit(driver: string): Promise<void>;
   /** Called when the volumes in use change. */
   onVolumesInUseChanged(): void;
+  clock?: Clock;
 }
 
 /** A volume's location in its pod's directory. Anything mounted there is unmounted with the pod. */

@@ -1,5 +1,6 @@
 // Runs periodic maintenance of mounted volumes and CSI drivers.
 import type { Logger } from "../../platform/log.ts";
+import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { formatRpcError } from "../cri/client.ts";
 import type { VolumeManager } from "./manager.ts";
 
@@ -10,13 +11,15 @@ interface Drivers {
 }
 
 export class VolumeReconciler {
+  readonly #clock: Clock;
   readonly #volumes: VolumeManager;
   readonly #drivers: Drivers;
   readonly #log: Logger;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #stopped = false;
 
-  constructor(volumes: VolumeManager, drivers: Drivers, log: Logger) {
+  constructor(volumes: VolumeManager, drivers: Drivers, log: Logger, clock: Clock) {
+    this.#clock = clock;
     this.#volumes = volumes;
     this.#drivers = drivers;
     this.#log = log;
@@ -24,13 +27,12 @@ export class VolumeReconciler {
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = setTimeout(() => void this.#tick().finally(() => this.start()), PERIOD);
-    this.#timer.unref?.();
+    this.#timer = this.#clock.after(PERIOD, () => void this.#tick().finally(() => this.start()), UNREF);
   }
 
   stop(): void {
     this.#stopped = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   async #tick(): Promise<void> {

@@ -3,6 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { realClock } from "../../platform/time/clock.ts";
 import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePorts } from "../../testing/ports.ts";
@@ -74,7 +75,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
       [hash] = (await hashes(etcd.endpoint)) as [number];
       await etcdctl("--endpoints", etcd.endpoint, "snapshot", "save", file);
     }
-    await using members = new Members();
+    await using members = new Members({ clock: realClock });
     const initialCluster = names.map((name) => `${name}=${members.peerUrl(name)}`).join();
     for (const name of names) {
       const options = { name, initialCluster, initialClusterToken: "restored", initialAdvertisePeerUrls: [members.peerUrl(name)] };
@@ -132,7 +133,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     let hash: number;
     let revision: number;
     {
-      await using members = await Members.start(names);
+      await using members = await Members.start(names, { clock: realClock });
       const leader = await members.leader();
       for (let i = 0; i < 30; i++) await leader.client().txn([], put(`k${i % 5}`, `v${i}`));
       await leader.client().compact(12, { physical: true });

@@ -1,4 +1,6 @@
 // Proposes configuration changes, one at a time.
+
+import type { Clock } from "../../platform/time/clock.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Position } from "../raft/entry.ts";
 import type { ConfChange, RaftCore } from "../raft/types.ts";
@@ -12,11 +14,13 @@ interface Driver {
 }
 
 export class ConfChanges {
+  readonly #clock: Clock;
   readonly #raft: RaftCore;
   readonly #deadlines: Deadlines;
   readonly #driver: Driver;
 
-  constructor(raft: RaftCore, deadlines: Deadlines, driver: Driver) {
+  constructor(raft: RaftCore, deadlines: Deadlines, driver: Driver, clock: Clock) {
+    this.#clock = clock;
     this.#raft = raft;
     this.#deadlines = deadlines;
     this.#driver = driver;
@@ -24,7 +28,7 @@ export class ConfChanges {
 
   /** Resolves with the entry's position once it is applied. Rejects with Refused, or with the error of `buildChange`. */
   async change(buildChange: () => ConfChange): Promise<Position> {
-    const since = performance.now();
+    const since = this.#clock.elapsed();
     for (;;) {
       if (this.#driver.stopped()) throw new Refused("unavailable");
       // Changes are not forwarded, because their entries do not identify the proposer.

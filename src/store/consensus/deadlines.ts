@@ -1,4 +1,6 @@
 // Waits for Raft events, with the timeouts and errors of etcd's server/etcdserver/v3_server.go.
+
+import type { Clock } from "../../platform/time/clock.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Entry, Position } from "../raft/entry.ts";
 import type { Status } from "../raft/types.ts";
@@ -13,6 +15,7 @@ interface Waiter {
 const BASE_REQUEST_TIMEOUT = 5000;
 
 export class Deadlines {
+  readonly #clock: Clock;
   readonly #electionTimeout: number;
   readonly #network: { connectedSince(id: bigint): number | undefined };
   #leader = 0n;
@@ -26,7 +29,8 @@ export class Deadlines {
   #leaderWaiters: Waiter[] = [];
 
   /** @param election milliseconds */
-  constructor(election: number, network: { connectedSince(id: bigint): number | undefined }) {
+  constructor(election: number, network: { connectedSince(id: bigint): number | undefined }, clock: Clock) {
+    this.#clock = clock;
     this.#electionTimeout = election;
     this.#network = network;
   }
@@ -56,7 +60,7 @@ export class Deadlines {
 
   /** Resolves when `target` is the leader. */
   waitForTransfer(target: bigint): Promise<void> {
-    return new Promise((resolve, reject) => this.#transferWaiters.push({ target, since: performance.now(), resolve, reject }));
+    return new Promise((resolve, reject) => this.#transferWaiters.push({ target, since: this.#clock.elapsed(), resolve, reject }));
   }
 
   /** Rejects pending leadership transfers whose target is member `id`. */
@@ -69,12 +73,12 @@ export class Deadlines {
 
   /** Resolves once an entry of this index is applied. */
   waitForIndex(index: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#indexWaiters.push({ index, since: performance.now(), resolve, reject }));
+    return new Promise((resolve, reject) => this.#indexWaiters.push({ index, since: this.#clock.elapsed(), resolve, reject }));
   }
 
   /** Resolves when a leader is known. */
   waitForLeader(): Promise<void> {
-    return new Promise((resolve, reject) => this.#leaderWaiters.push({ since: performance.now(), resolve, reject }));
+    return new Promise((resolve, reject) => this.#leaderWaiters.push({ since: this.#clock.elapsed(), resolve, reject }));
   }
 
   onEntryApplied(entry: Entry): void {
@@ -114,7 +118,7 @@ export class Deadlines {
     if (leader === this.#leader) return;
     this.#leader = leader;
     if (leader === 0n) return;
-    this.#electedAt = performance.now();
+    this.#electedAt = this.#clock.elapsed();
     for (const w of this.#leaderWaiters.splice(0)) w.resolve();
     this.#transferWaiters = this.#transferWaiters.filter((w) => {
       if (w.target === leader) w.resolve();

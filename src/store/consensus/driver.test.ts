@@ -1,11 +1,15 @@
 // Tests the driver with a real Raft core. The test plays the other members.
 import { expect, test } from "bun:test";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { until } from "../../testing/until.ts";
 import type { ConsensusHost } from "../model/consensus.ts";
 import { bootstrap } from "../raft/configuration.ts";
 import { type Entry, EntryType } from "../raft/entry.ts";
 import type { Message, Propose } from "../raft/messages.ts";
 import { command, core, encodedCommand } from "../testing/cores.ts";
 
+const clock = new SimulatedClock();
+const TICK = 10;
 const ELECTION = 60_000;
 const leader = { from: 1n, to: 2n, term: 2 };
 const heartbeat: Message = { type: "heartbeat", ...leader, commit: 1, round: 0, sentAt: 0 };
@@ -13,27 +17,19 @@ const heartbeat: Message = { type: "heartbeat", ...leader, commit: 1, round: 0, 
 /** A follower of member 1, and what it sends. */
 function follower(host: Partial<ConsensusHost> = {}) {
   const sent: Message[] = [];
-  let notify = () => {};
-  const send = (message: Message) => {
-    sent.push(message);
-    notify();
-  };
+  const send = (message: Message) => sent.push(message);
   const { raft, consensus } = core(2n, bootstrap([1n, 2n, 3n]), {
     host: { apply: () => "applied", ...host },
-    timing: { electionMillis: ELECTION },
+    timing: { electionMillis: ELECTION, clock },
     electionTicks: ELECTION,
     send,
   });
   consensus.step([heartbeat]);
   /** The next message of a type that goes to the leader. */
   const next = async <T extends Message["type"]>(type: T): Promise<Message & { type: T }> => {
-    for (;;) {
-      const at = sent.findIndex((m) => m.type === type);
-      if (at >= 0) return sent.splice(at, 1)[0] as Message & { type: T };
-      await new Promise<void>((resolve) => {
-        notify = resolve;
-      });
-    }
+    const message = await until(`a message of type ${type}`, () => sent.find((m) => m.type === type));
+    sent.splice(sent.indexOf(message), 1);
+    return message as Message & { type: T };
   };
   return { raft, consensus, next, proposal: () => next("propose") };
 }
@@ -46,6 +42,7 @@ test("a proposal that the leader rejects is retried, and resolves when it is app
   const answer = consensus.propose(command, encodedCommand());
   const first = await proposal();
   consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: first.context, refusal: "too-much-uncommitted" }]);
+  clock.advance(TICK);
   const second = await proposal();
   expect(second.context).not.toBe(first.context);
   expect(second.datas).toEqual(first.datas);
@@ -66,6 +63,7 @@ test("only the proposals of the rejected message are retried", async () => {
   const two = consensus.propose(command, encodedCommand());
   const second = await proposal();
   consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: second.context, refusal: "no-leader" }]);
+  clock.advance(TICK);
   const again = await proposal();
   expect(again.datas).toEqual(second.datas);
   const entries = entriesOf([first, again]);

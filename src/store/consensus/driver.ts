@@ -1,4 +1,6 @@
 // Drives the Raft core, like etcd's raftNode. It feeds in proposals, reads, messages and ticks, and processes each Ready.
+
+import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import { writeOut } from "../../rpc/server.ts";
 import { decodeCommand } from "../model/codec.ts";
 import type { Command, ResultOf } from "../model/command.ts";
@@ -41,7 +43,7 @@ export class RaftConsensus implements Consensus {
   #lastIndexAtElection = 0;
   #isRemoved = false;
   readonly #ticker: Ticker;
-  #diskRetryTimer: ReturnType<typeof setTimeout> | undefined;
+  #diskRetryTimer: Timer | undefined;
   /** Set while the leader is unreachable or has rejected a proposal. */
   #proposalsPaused = false;
   #scheduled = false;
@@ -60,14 +62,19 @@ export class RaftConsensus implements Consensus {
     this.#network = network;
     this.#timing = timing;
     this.#applied = applied;
-    this.#deadlines = new Deadlines(timing.electionMillis, network);
-    this.#ticker = new Ticker(timing.tickMillis, (now, late) => this.#tick(now, late));
+    this.#deadlines = new Deadlines(timing.electionMillis, network, timing.clock);
+    this.#ticker = new Ticker(timing.tickMillis, (now, late) => this.#tick(now, late), timing.clock);
     this.#leadership = new LeadershipTransfer(raft, network, this.#deadlines, () => this.#pump());
-    this.#changes = new ConfChanges(raft, this.#deadlines, {
-      appliedIndex: () => this.#applied,
-      stopped: () => this.#stopped,
-      pump: () => this.#pump(),
-    });
+    this.#changes = new ConfChanges(
+      raft,
+      this.#deadlines,
+      {
+        appliedIndex: () => this.#applied,
+        stopped: () => this.#stopped,
+        pump: () => this.#pump(),
+      },
+      timing.clock,
+    );
     this.#disk = new WalWriteQueue(wal, {
       onDurable: (write) => {
         raft.reportDurable(write);
@@ -103,6 +110,11 @@ export class RaftConsensus implements Consensus {
     return this.#isSingleMember;
   }
 
+  /** Whether a write to the disk is in progress. */
+  get isWriting(): boolean {
+    return this.#disk.writing;
+  }
+
   get committedIndex(): number {
     return this.#raft.commit;
   }
@@ -135,7 +147,7 @@ export class RaftConsensus implements Consensus {
   submit<C extends Command>(command: C, data: Uint8Array, callbacks: ProposalCallbacks<ResultOf<C>>): void {
     if (this.#stopped) return callbacks.reject(new Refused("unavailable"));
     if (this.#proposals.isFull) return callbacks.reject(new Refused("too-many-requests"));
-    this.#proposals.add(command, data, performance.now(), callbacks as ProposalCallbacks<unknown>);
+    this.#proposals.add(command, data, this.#timing.clock.elapsed(), callbacks as ProposalCallbacks<unknown>);
     this.#schedulePump();
   }
 
@@ -146,7 +158,7 @@ export class RaftConsensus implements Consensus {
   readBarrier(): Promise<void> | undefined {
     if (this.#isSingleMember && this.#applied >= Math.max(this.#lastIndexAtElection, this.#raft.commit) && !this.#stopped) return undefined;
     if (this.#stopped) return Promise.reject(new Refused("unavailable"));
-    const done = this.#reads.add(performance.now());
+    const done = this.#reads.add(this.#timing.clock.elapsed());
     this.#schedulePump();
     return done;
   }
@@ -216,7 +228,7 @@ export class RaftConsensus implements Consensus {
     for (this.#pump(); this.#isSingleMember && this.#proposals.size > 0 && this.#disk.writing; this.#pump()) await this.#disk.idle();
     this.#stopped = true;
     this.#ticker.stop();
-    clearTimeout(this.#diskRetryTimer);
+    this.#diskRetryTimer?.cancel();
     const stopped = new Refused("unavailable");
     this.#proposals.rejectAll(stopped);
     this.#reads.rejectAll(stopped);
@@ -265,7 +277,7 @@ export class RaftConsensus implements Consensus {
   }
 
   #requestReadIndex(): void {
-    const now = performance.now();
+    const now = this.#timing.clock.elapsed();
     const context = this.#reads.startRound(now);
     if (context !== undefined && !this.#raft.readIndex(context, this.#timing.readMode)) this.#reads.retry(now);
   }
@@ -387,6 +399,6 @@ export class RaftConsensus implements Consensus {
       this.#leadership.stepDown();
       this.#retry(error);
     };
-    this.#diskRetryTimer = setTimeout(retry, DISK_RETRY).unref();
+    this.#diskRetryTimer = this.#timing.clock.after(DISK_RETRY, retry, UNREF);
   }
 }

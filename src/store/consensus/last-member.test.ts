@@ -1,5 +1,7 @@
 // Shrinks a cluster to one member.
 import { expect, test } from "bun:test";
+import { type Clock, SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { until } from "../../testing/until.ts";
 import type { ConsensusHost } from "../model/consensus.ts";
 import { bootstrap } from "../raft/configuration.ts";
@@ -8,13 +10,14 @@ import type { Message } from "../raft/messages.ts";
 import { type Core, confChange, core, write } from "../testing/cores.ts";
 
 /** Starts members 1 (the leader) and 2. Messages for which `lost` returns true are dropped. */
-async function pair(lost: (message: Message) => boolean, host: Partial<ConsensusHost> = {}): Promise<[Core, Core]> {
+async function pair(clock: Clock, lost: (message: Message) => boolean, host: Partial<ConsensusHost> = {}): Promise<[Core, Core]> {
   const cores = new Map<bigint, Core>();
   const send = (message: Message) => {
     if (!lost(message)) setImmediate(() => cores.get(message.to)!.consensus.step([message]));
   };
   const initial = bootstrap([1n, 2n]);
-  const [a, b] = [core(1n, initial, { send }), core(2n, initial, { send, host })];
+  const a = core(1n, initial, { send, timing: { clock } });
+  const b = core(2n, initial, { send, host, timing: { clock } });
   cores.set(1n, a).set(2n, b);
   a.raft.campaign();
   a.consensus.step([]);
@@ -27,7 +30,8 @@ const removeFirst = ({ consensus }: Core) => consensus.proposeConfChange(() => c
 
 test("the last remaining voter becomes the leader even if the removed leader dies before the transfer", async () => {
   let dead = false;
-  const [a, b] = await pair((m) => {
+  const clock = new SimulatedClock();
+  const [a, b] = await pair(clock, (m) => {
     dead ||= m.type === "timeoutNow";
     return dead;
   });
@@ -36,9 +40,12 @@ test("the last remaining voter becomes the leader even if the removed leader die
   expect(b.consensus.isSingleMember).toBe(false);
   // This is forwarded to the dead leader.
   const forwarded = write(b).catch((error: Error) => error.message);
+  await nextTurn();
+  clock.advance(100);
   await until("it leads", () => b.consensus.isLeader);
   expect(b.consensus.isSingleMember).toBe(true);
   await write(b);
+  clock.advance(5100);
   expect(await forwarded).toStartWith("etcdserver: request timed out");
   await Promise.all([a, b].map((c) => c.consensus.stop()));
 }, 30_000);
@@ -52,7 +59,8 @@ test("the last remaining voter serves no read before it has applied the writes t
     return "commit" in m && m.commit > change;
   };
   let applied = 0;
-  const [a, b] = await pair(lost, {
+  const clock = new SimulatedClock();
+  const [a, b] = await pair(clock, lost, {
     onStatusChange({ role }) {
       if (role === "leader") barrier = b.consensus.readBarrier();
     },

@@ -16,7 +16,7 @@ export interface Proposal {
   readonly number: number;
   /** Identifies the batch if it was forwarded to the leader. */
   context: number | undefined;
-  /** When the proposal was submitted, in `performance.now()` milliseconds. */
+  /** When the proposal was submitted, in `Clock.elapsed()` milliseconds. */
   readonly submittedAt: number;
   readonly callbacks: ProposalCallbacks<unknown>;
 }

@@ -1,37 +1,25 @@
 // Expires leases on the leader, with one timer for the next expiry.
 
 import { logger } from "../../platform/log.ts";
-import type { Clock, Timer } from "../../platform/time/clock.ts";
+import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Lease, Lessor } from "./lessor.ts";
 
 /** Limits the revocations per timer run, which spreads out mass expiries. */
 const MAX_REVOCATIONS = 500;
 const REVOKE_RETRY_MS = 500;
-const MAX_TIMER_DELAY = 2 ** 31 - 1;
-
-export type LeaseTimeSource = Pick<Clock, "elapsed" | "after">;
-
-/** A clock whose timers do not keep the process running. */
-export const unrefClock: LeaseTimeSource = {
-  elapsed: () => performance.now(),
-  after(ms, fn) {
-    const timer = setTimeout(fn, ms).unref?.();
-    return { cancel: () => clearTimeout(timer) };
-  },
-};
 
 export class LeaseExpirer {
   readonly #lessor: Lessor;
   readonly #revoke: (id: bigint) => Promise<unknown>;
-  readonly #time: LeaseTimeSource;
+  readonly #time: Clock;
   #timer: Timer | undefined;
   #due = Number.POSITIVE_INFINITY;
   #running = false;
   /** The number of expired leases, for metrics. */
   expiredCount = 0;
 
-  constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>, time = unrefClock) {
+  constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>, time: Clock) {
     this.#time = time;
     this.#lessor = lessor;
     this.#revoke = revoke;
@@ -65,7 +53,7 @@ export class LeaseExpirer {
     if (next === undefined || next >= this.#due) return;
     this.#timer?.cancel();
     this.#due = next;
-    this.#timer = this.#time.after(Math.min(Math.max(0, next - this.#time.elapsed()) + 1, MAX_TIMER_DELAY), () => this.#fire());
+    this.#timer = this.#time.after(Math.max(0, next - this.#time.elapsed()) + 1, () => this.#fire(), UNREF);
   }
 
   #fire(): void {

@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
 import { Store } from "../mod.ts";
 import { AutoMaintenance } from "./auto-maintenance.ts";
@@ -13,14 +14,21 @@ const value = new Uint8Array(100_000);
 
 /** Opens a store whose quota fits about 40 values. */
 async function open(name: string, autoMaintenance = false) {
-  const store = new Store({ dataDir: join(dir, name), quotaBackendBytes: 40 * value.length, autoMaintenance });
+  const clock = new SimulatedClock();
+  const store = new Store({ dataDir: join(dir, name), quotaBackendBytes: 40 * value.length, autoMaintenance, clock });
   await store.start();
   const client = store.client();
   const put = (key: string) => client.txn([], [{ type: "put", key: Buffer.from(key), value }]);
   const fill = async (key: (i: number) => string) => {
     for (let i = 0; i < 50; i++) await put(key(i));
   };
-  return { member: store.member, client, put, fill, [Symbol.asyncDispose]: () => store.stop() };
+  /** Runs rounds of maintenance until the condition holds. */
+  const maintainUntil = (what: string, condition: () => boolean) =>
+    until(what, () => {
+      clock.advance(1000);
+      return condition();
+    });
+  return { maintainUntil, member: store.member, client, put, fill, [Symbol.asyncDispose]: () => store.stop() };
 }
 
 test("history is kept while there is space, and compacted before it fills the store", async () => {
@@ -49,12 +57,12 @@ test("a store full of live objects rejects writes until some are deleted, and ke
   await using store = await open("objects", true);
   await expect(store.fill((i) => `${i % 2 ? "kept" : "gone"}/${i}`)).rejects.toThrow("space exceeded");
   const { mvcc } = store.member.state;
-  await until("all history to be gone", () => mvcc.compactRevision === mvcc.revision);
+  await store.maintainUntil("all history to be gone", () => mvcc.compactRevision === mvcc.revision);
   expect(store.member.state.hasNoSpaceAlarm).toBe(true);
   const kept = async () => (await store.client.range(Buffer.from("kept/"), { end: Buffer.from("kept0") })).count;
   const before = await kept();
   await store.client.txn([], [{ type: "delete", key: Buffer.from("gone/"), end: Buffer.from("gone0") }]);
-  await until("the end of the alarm", () => !store.member.state.hasNoSpaceAlarm);
+  await store.maintainUntil("the end of the alarm", () => !store.member.state.hasNoSpaceAlarm);
   expect((await store.put("new")).succeeded).toBe(true);
   expect(await kept()).toBe(before);
 });

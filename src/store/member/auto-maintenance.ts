@@ -1,6 +1,7 @@
 // Compacts, defragments and disarms the NOSPACE alarm automatically when etcd fills up. Otherwise the alarm would persist,
 // even across restarts.
 import { logger } from "../../platform/log.ts";
+import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two rounds. */
@@ -14,7 +15,7 @@ export class AutoMaintenance {
   #baselineSize = 0;
   /** The previous round's revision, which watchers have had time to see. */
   #previousRevision: number;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #stopped = false;
 
   constructor(member: Member) {
@@ -27,12 +28,12 @@ export class AutoMaintenance {
     await this.runOnce().catch((error: unknown) =>
       logger("etcd").info("Failed to reclaim database space; will retry", { error: String(error) }, 1),
     );
-    if (!this.#stopped) this.#timer = setTimeout(() => void this.start(), INTERVAL).unref();
+    if (!this.#stopped) this.#timer = this.#member.clock.after(INTERVAL, () => void this.start(), UNREF);
   }
 
   stop(): void {
     this.#stopped = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   async runOnce(): Promise<void> {

@@ -1,5 +1,6 @@
 // Implements etcd's --auto-compaction-mode.
 import { logger } from "../../platform/log.ts";
+import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Member } from "./member.ts";
 
@@ -27,20 +28,22 @@ export function startAutoCompaction(member: Member, { mode, retention }: AutoCom
       },
     );
   };
-  let timer: ReturnType<typeof setInterval>;
+  let timer: Timer;
   if (mode === "revision") {
-    timer = setInterval(() => compact(member.state.mvcc.revision - retention), REVISION_CHECK);
+    timer = every(member.clock, REVISION_CHECK, () => compact(member.state.mvcc.revision - retention), UNREF);
   } else {
     const samples: number[] = [];
     const maxSamples = Math.ceil((retention / Math.min(retention, HOUR)) * SAMPLES);
-    timer = setInterval(
+    timer = every(
+      member.clock,
+      Math.max(100, Math.min(retention, HOUR) / SAMPLES),
       () => {
         samples.push(member.state.mvcc.revision);
         if (samples.length > maxSamples) compact(samples.shift()!);
       },
-      Math.max(100, Math.min(retention, HOUR) / SAMPLES),
+      UNREF,
     );
   }
-  timer.unref();
-  return () => clearInterval(timer);
+
+  return () => timer.cancel();
 }

@@ -1,5 +1,6 @@
 // Connects the value compressor to the runtime's zstd and timers.
 import { runtime } from "../../platform/runtime/runtime.ts";
+import { type Clock, realClock, UNREF } from "../../platform/time/clock.ts";
 import type { BlockCodec } from "../mvcc/block.ts";
 import { ValueCompressor } from "../mvcc/compressor.ts";
 
@@ -10,4 +11,5 @@ export const zstdCodec: BlockCodec = {
 };
 
 /** Returns a compressor for one store. Its background work does not keep the process alive. */
-export const newZstdCompressor = (): ValueCompressor => new ValueCompressor(zstdCodec, (task, delay) => setTimeout(task, delay).unref());
+export const newZstdCompressor = (clock: Clock = realClock): ValueCompressor =>
+  new ValueCompressor(zstdCodec, (task, delay) => clock.after(delay, task, UNREF));

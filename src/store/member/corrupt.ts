@@ -1,5 +1,6 @@
 // Detects corruption by comparing the members' KV hashes at one revision (etcd's server/etcdserver/corrupt.go).
 import { logger } from "../../platform/log.ts";
+import { every, UNREF } from "../../platform/time/clock.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { hashKv } from "../backend/hash.ts";
 import { runCooperatively } from "../backend/slices.ts";
@@ -61,10 +62,8 @@ export async function checkCorruptionAtStartup(member: Member): Promise<void> {
 
 /** Runs the check periodically on the leader, and raises CORRUPT alarms. Returns a function that stops it. */
 export function startPeriodicCorruptionCheck(member: Member, interval: number): () => void {
-  let running = false;
   const check = async () => {
-    if (running || !member.consensus.isLeader) return;
-    running = true;
+    if (!member.consensus.isLeader) return;
     try {
       await member.consensus.readBarrier();
       for (const memberId of await findInconsistentPeers(member)) {
@@ -76,10 +75,8 @@ export function startPeriodicCorruptionCheck(member: Member, interval: number): 
       }
     } catch (error) {
       logger("etcd").warn("Failed to run the corruption check", { error: String(error) });
-    } finally {
-      running = false;
     }
   };
-  const timer = setInterval(check, interval).unref();
-  return () => clearInterval(timer);
+  const timer = every(member.clock, interval, check, UNREF);
+  return () => timer.cancel();
 }

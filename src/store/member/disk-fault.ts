@@ -1,6 +1,7 @@
 // Tracks and reports WAL write failures.
 
 import { type Logger, logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Transport } from "../peer/transport.ts";
@@ -15,6 +16,7 @@ interface DiskFaultHost {
   readonly consensus: Pick<RaftConsensus, "isSingleMember" | "isLeader" | "leader">;
   readonly transport: Pick<Transport, "peer">;
   onFatalError(error: Error): void;
+  readonly clock: Clock;
 }
 
 export class DiskFault {
@@ -41,7 +43,7 @@ export class DiskFault {
     const { error, at } = this.#failure;
     if (error.isFatal) return new Refused("storage-failed", { cause: error });
     // A single member retries with the next write. In a larger cluster, the driver retries by itself.
-    if (this.#member.consensus.isSingleMember && performance.now() - at >= RETRY_FULL_DISK) return undefined;
+    if (this.#member.consensus.isSingleMember && this.#member.clock.elapsed() - at >= RETRY_FULL_DISK) return undefined;
     return new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
   }
 
@@ -53,7 +55,7 @@ export class DiskFault {
   onWriteFailed(error: WalError): void {
     const before = this.#failure;
     if (!before) this.#log.error("Failed to write to the WAL; rejecting writes", error, { broken: error.isFatal });
-    this.#failure = { error, at: performance.now() };
+    this.#failure = { error, at: this.#member.clock.elapsed() };
     if (this.#member.consensus.isSingleMember) return;
     if (error.noSpace) this.reportNoSpace();
     else if (error.isFatal && !before?.error.isFatal) this.#member.onFatalError(error);

@@ -1,51 +1,50 @@
 // Runs the garbage collector when the store becomes idle. The engine only collects on allocation, so an idle store
 // would keep the garbage of its last requests: 85 of 255 MiB after 100 000 pairs of 1 KB.
 import { collectGarbage } from "../../platform/runtime/memory.ts";
+import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
+
+/** Milliseconds without activity after which the store is idle. */
+const IDLE_DELAY = 1000;
 
 export interface IdleGcOptions {
   /** Bytes that were written or freed since the start. */
   churnBytes(): number;
   collect?(): void;
-  /** Milliseconds without activity after which the store is idle. Default 1000. */
-  idleDelay?: number;
   /** The growth of `churnBytes` that justifies a collection. Default 16 MiB. */
   thresholdBytes?: number;
   /** A collection that takes longer than this many milliseconds doubles the threshold, up to 16 × `thresholdBytes`. Default 100. */
   maxPause?: number;
-  /** A monotonic clock in milliseconds. */
-  now?(): number;
+  clock: Clock;
 }
 
 export class IdleGc {
   readonly #churnBytes: () => number;
   readonly #collect: () => void;
-  readonly #idleDelay: number;
   readonly #maxPause: number;
-  readonly #now: () => number;
+  readonly #clock: Clock;
   readonly #thresholdBytes: number;
   /** The multiplier of the threshold. */
   #factor = 1;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #churnAtCheck = 0;
   #churnAtCollection = 0;
 
   constructor(options: IdleGcOptions) {
-    const { churnBytes, collect = collectGarbage, idleDelay = 1000, thresholdBytes = 16 * 1024 * 1024, maxPause = 100 } = options;
+    const { churnBytes, collect = collectGarbage, thresholdBytes = 16 * 1024 * 1024, maxPause = 100 } = options;
     this.#churnBytes = churnBytes;
     this.#collect = collect;
-    this.#idleDelay = idleDelay;
     this.#thresholdBytes = thresholdBytes;
     this.#maxPause = maxPause;
-    this.#now = options.now ?? (() => performance.now());
+    this.#clock = options.clock;
   }
 
   /** Called after data was written or freed. */
   scheduleCheck(): void {
-    this.#timer ??= setTimeout(() => this.#check(), this.#idleDelay).unref();
+    this.#timer ??= this.#clock.after(IDLE_DELAY, () => this.#check(), UNREF);
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   #check(): void {
@@ -56,9 +55,9 @@ export class IdleGc {
     if (busy) return this.scheduleCheck();
     if (churnBytes - this.#churnAtCollection < this.#thresholdBytes * this.#factor) return;
     this.#churnAtCollection = churnBytes;
-    const startedAt = this.#now();
+    const startedAt = this.#clock.elapsed();
     this.#collect();
     // A slow collection may be due to a busy machine, so fast ones lower the threshold again.
-    this.#factor = this.#now() - startedAt > this.#maxPause ? Math.min(16, this.#factor * 2) : Math.max(1, this.#factor / 2);
+    this.#factor = this.#clock.elapsed() - startedAt > this.#maxPause ? Math.min(16, this.#factor * 2) : Math.max(1, this.#factor / 2);
   }
 }

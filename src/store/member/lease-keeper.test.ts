@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import type { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
 import { LeaseExpirer } from "../lease/clock.ts";
@@ -11,7 +12,8 @@ const TTL = 10;
 /** Creates a paused leader on which lease 7 has expired and lease 8 has not. Its first read barrier reveals whether it still leads. */
 function paused(isLeader: boolean) {
   const state = new StateMachine();
-  const now = performance.now();
+  const time = new SimulatedClock();
+  const now = time.elapsed();
   state.lessor.grant(7n, TTL, now - 2000 * TTL);
   state.lessor.grant(8n, TTL, now);
   const consensus = {
@@ -29,7 +31,7 @@ function paused(isLeader: boolean) {
   };
   const leader = { renewLease: answer, leaseTimeToLive: answer } as unknown as Client<typeof Peer>;
   const transport = { peer: (id: bigint) => (id === 2n ? leader : undefined) };
-  const clock = new LeaseExpirer(state.lessor, async () => {});
+  const clock = new LeaseExpirer(state.lessor, async () => {}, time);
   const keeper = new LeaseKeeper({ state, transport, consensus: consensus as unknown as Consensus }, clock);
   return { keeper, requested };
 }

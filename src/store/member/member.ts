@@ -4,6 +4,7 @@ import { withDefaults } from "../../api/options/settings.ts";
 import type { StoreMember } from "../../client/etcd.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { collectGarbage } from "../../platform/runtime/memory.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { AuthInfo } from "../auth/types.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
@@ -44,6 +45,7 @@ const VERSION_TIMEOUT = 2000;
 
 export class Member implements ConsensusHost {
   readonly state = new StateMachine();
+  readonly clock: Clock;
   readonly watches: Watches;
   readonly leaseExpirer: LeaseExpirer;
   readonly leaseKeeper: LeaseKeeper;
@@ -57,7 +59,7 @@ export class Member implements ConsensusHost {
   #wal!: Wal;
   #consensus!: RaftConsensus;
   #transport!: Transport;
-  readonly #idleGc = new IdleGc({ churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes });
+  readonly #idleGc: IdleGc;
   #lock: { release(): void } | undefined;
   readonly snapshotTrigger: SnapshotTrigger;
   readonly #fault = new DiskFault(this);
@@ -79,7 +81,9 @@ export class Member implements ConsensusHost {
   constructor(partialOptions: MemberOptions) {
     const options = { ...partialOptions, ...withDefaults(storeOptions, partialOptions) };
     this.#options = options;
-    this.state.mvcc.compressor = options.compressor ?? newZstdCompressor();
+    this.clock = options.clock ?? realClock;
+    this.#idleGc = new IdleGc({ churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes, clock: this.clock });
+    this.state.mvcc.compressor = options.compressor ?? newZstdCompressor(this.clock);
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
     // As in etcd, the minimum lease TTL is 1.5 election timeouts, rounded down to whole ticks and then up to whole seconds.
@@ -87,11 +91,12 @@ export class Member implements ConsensusHost {
     this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
     this.watches = new Watches(this.state.mvcc, REVISIONS_PER_YIELD);
-    this.leaseExpirer = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }));
+    this.leaseExpirer = new LeaseExpirer(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), this.clock);
     this.leaseKeeper = new LeaseKeeper(this, this.leaseExpirer);
     this.#removal = new Removal(this, options.electionTimeout);
     this.#changer = new MembershipChanger(this, options);
     this.#versionMonitor = new VersionMonitor({
+      clock: this.clock,
       state: this.state,
       localId: () => this.identity.memberId,
       versionOf: async (id) => {
@@ -101,7 +106,7 @@ export class Member implements ConsensusHost {
       },
       setClusterVersion: (version) => this.propose({ type: "clusterVersion", version }),
     });
-    this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, REVISIONS_PER_YIELD, this.metrics);
+    this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, REVISIONS_PER_YIELD, this.metrics, this.clock);
   }
 
   /** Called when a member of a multi-member cluster has a broken disk or has lost entries. The others can serve while it restarts. */
@@ -295,7 +300,7 @@ export class Member implements ConsensusHost {
 
   apply(entry: Entry, command: Command): unknown {
     this.snapshotTrigger.recordEntry(entry.data.length);
-    const now = performance.now();
+    const now = this.clock.elapsed();
     this.metrics.startApply(now);
     const answer = this.state.apply(entry.index, entry.term, command, now);
     if (command.type === "compact") this.snapshots.prune();
@@ -316,7 +321,7 @@ export class Member implements ConsensusHost {
   }
 
   onBatchApplied(): void {
-    this.metrics.finishApply(performance.now());
+    this.metrics.finishApply(this.clock.elapsed());
     this.watches.publish();
     this.leaseExpirer.reschedule();
     this.#idleGc.scheduleCheck();
@@ -348,7 +353,7 @@ export class Member implements ConsensusHost {
     }
     if (isLeader && !this.#leading) {
       // Reset every lease to its full TTL, because a new leader does not know when each lease was last renewed.
-      this.state.lessor.renewAll(performance.now());
+      this.state.lessor.renewAll(this.clock.elapsed());
       this.leaseExpirer.start();
       this.#versionMonitor.start();
     } else if (!isLeader) {

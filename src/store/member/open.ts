@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { bootTime } from "../../platform/boot-time.ts";
 import { logger } from "../../platform/log.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
 import { Replay } from "../consensus/replay.ts";
 import { checkInitialCluster, checkTimeouts, type NewCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
@@ -27,6 +28,7 @@ import type { ResolvedMemberOptions } from "./options.ts";
 
 /** The subset of Member that `openMember` initializes or calls. */
 interface MemberParts {
+  readonly clock: Clock;
   readonly state: StateMachine;
   readonly snapshots: Snapshots;
   readonly snapshotTrigger: SnapshotTrigger;
@@ -56,10 +58,10 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
   const walDir = options.walDir ?? join(dataDir, "wal");
   const lock = lockAll(options.walDir ? [dataDir, walDir] : [dataDir]);
   try {
-    const { state, snapshots } = member;
+    const { state, snapshots, clock } = member;
     await snapshots.load();
     member.snapshotTrigger.reset(state.index);
-    const replay = new Replay(state, member.snapshotTrigger, performance.now(), catchUpEntries);
+    const replay = new Replay(state, member.snapshotTrigger, clock.elapsed(), catchUpEntries);
     const bootstrapped = Wal.exists(walDir) ? undefined : await bootstrapMember(options);
     const wal = Wal.open(walDir, {
       segmentBytes: options.segmentBytes,
@@ -124,7 +126,7 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
         return newest && member.consensus.snapshotMetaAt(newest.meta.index) ? newest : snapshots.save();
       },
     };
-    const transport = new Transport(wal.identity, options.peer?.clientTls, electionTimeout, events, member.metrics.peers);
+    const transport = new Transport(wal.identity, options.peer?.clientTls, electionTimeout, events, member.metrics.peers, clock);
     transport.currentUrls = options.peer?.currentUrls;
     return {
       lock,
@@ -137,7 +139,8 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
           {
             id: memberId,
             random: Math.random,
-            clock: bootTime,
+            // A leader's lease must also expire while the machine is suspended, which the real clock does not count.
+            clock: clock === realClock ? bootTime : () => clock.elapsed(),
             electionTicks: Math.round(electionTimeout / heartbeatInterval),
             tickMillis: heartbeatInterval,
             catchUpEntries,
@@ -146,7 +149,7 @@ export async function openMember(member: MemberParts, options: ResolvedMemberOpt
         );
         transport.configure(peers);
         const readMode = options.leaseReads ? ("lease" as const) : ("quorum" as const);
-        const timing = { tickMillis: heartbeatInterval, electionMillis: electionTimeout, readMode };
+        const timing = { tickMillis: heartbeatInterval, electionMillis: electionTimeout, readMode, clock };
         return new RaftConsensus(raft, wal, state.index, host, transport, timing);
       },
       async listenForPeers(member) {
@@ -173,12 +176,12 @@ async function bootstrapMember(options: ResolvedMemberOptions): Promise<JoinResu
   checkInitialCluster(name, peerUrls, cluster);
   if (options.initialClusterState === "existing") {
     const { joinCluster } = await import("../peer/join.ts");
-    return { ...(await joinCluster(name, cluster, peer?.clientTls)), cluster: undefined };
+    return { ...(await joinCluster(name, cluster, { tls: peer?.clientTls, clock: options.clock })), cluster: undefined };
   }
   const created = newCluster(name, cluster, initialClusterToken);
   if (cluster.size > 1) {
     const { checkNotBootstrapped } = await import("../peer/join.ts");
-    await checkNotBootstrapped(name, created.memberId, cluster, peer?.clientTls);
+    await checkNotBootstrapped(name, created.memberId, cluster, { tls: peer?.clientTls, clock: options.clock });
   }
   const { clusterId, memberId, membership } = created;
   return { identity: { clusterId, memberId }, members: membership.members, cluster: created };

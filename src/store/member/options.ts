@@ -1,3 +1,4 @@
+import type { Clock } from "../../platform/time/clock.ts";
 import type { ValueCompressor } from "../mvcc/compressor.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
 import type { StoreSettings } from "./settings.ts";
@@ -11,6 +12,8 @@ export interface MemberOptions extends ClusterOptions {
   segmentBytes?: number;
   /** Compresses the values in memory. The default uses zstd. */
   compressor?: ValueCompressor;
+  /** The clock of elections, leases and timeouts. Default: the machine's. */
+  clock?: Clock;
 }
 
 /** The options with every default filled in. */

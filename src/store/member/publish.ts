@@ -1,4 +1,5 @@
 import { logger } from "../../platform/log.ts";
+import { UNREF, wait } from "../../platform/time/clock.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two attempts. */
@@ -16,7 +17,7 @@ export async function publishMember(member: Member, name: string, clientUrls: re
     } catch (error) {
       if (!member.running) return false;
       logger("etcd").warn("Failed to publish this member's client URLs; will retry", { error: String(error) });
-      await new Promise<void>((resolve) => setTimeout(resolve, RETRY_INTERVAL).unref());
+      await wait(member.clock, RETRY_INTERVAL, undefined, UNREF);
     }
   }
   return false;

@@ -2,6 +2,7 @@
 // (raft/types.ts). So the member keeps running until Raft reports the removal as complete, every peer confirms it, or a timeout passes.
 
 import { logger } from "../../platform/log.ts";
+import { type Clock, every, type Timer } from "../../platform/time/clock.ts";
 import type { Transport } from "../peer/transport.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
@@ -14,6 +15,7 @@ const POLL_INTERVAL = 200;
 const STOP_DELAY = 500;
 
 interface RemovalHost {
+  readonly clock: Clock;
   readonly identity: Identity;
   readonly state: StateMachine;
   readonly transport: Pick<Transport, "probeRemoval">;
@@ -26,8 +28,8 @@ export class Removal {
   readonly #timeout: number;
   readonly #confirmedBy = new Set<bigint>();
   #done: PromiseWithResolvers<void> | undefined;
-  #pollTimer: ReturnType<typeof setInterval> | undefined;
-  #timeoutTimer: ReturnType<typeof setTimeout> | undefined;
+  #pollTimer: Timer | undefined;
+  #timeoutTimer: Timer | undefined;
 
   /** @param electionTimeout milliseconds */
   constructor(member: RemovalHost, electionTimeout: number) {
@@ -50,8 +52,8 @@ export class Removal {
     const { memberId } = this.#member.identity;
     logger("etcd").warn("The member has been permanently removed from the cluster", { member: memberId.toString(16) });
     this.#done = Promise.withResolvers();
-    this.#pollTimer = setInterval(() => this.#poll(), POLL_INTERVAL);
-    this.#timeoutTimer = setTimeout(() => this.finishWaiting(), this.#timeout);
+    this.#pollTimer = every(this.#member.clock, POLL_INTERVAL, () => this.#poll());
+    this.#timeoutTimer = this.#member.clock.after(this.#timeout, () => this.finishWaiting());
     return this.#done.promise;
   }
 
@@ -59,7 +61,7 @@ export class Removal {
   stopWhenSafe(): void {
     if (this.hasStarted || !this.#member.running) return;
     this.waitUntilSafeToStop().then(() => {
-      if (this.#member.running) setTimeout(() => this.#member.onRemoved(), STOP_DELAY);
+      if (this.#member.running) this.#member.clock.after(STOP_DELAY, () => this.#member.onRemoved());
     });
   }
 
@@ -72,8 +74,8 @@ export class Removal {
 
   /** Ends the wait, if there is one. Idempotent. */
   finishWaiting(): void {
-    clearInterval(this.#pollTimer);
-    clearTimeout(this.#timeoutTimer);
+    this.#pollTimer?.cancel();
+    this.#timeoutTimer?.cancel();
     this.#done?.resolve();
   }
 

@@ -1,9 +1,11 @@
 // The leader sets the cluster version to the lowest of the members' versions (etcd's server/etcdserver/version).
 import { logger } from "../../platform/log.ts";
+import { type Clock, every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { VERSION } from "../model/version.ts";
 import type { StateMachine } from "../state/machine.ts";
 
 export interface VersionHost {
+  readonly clock: Clock;
   readonly state: StateMachine;
   localId(): bigint;
   /** Rejects if the member is unreachable. */
@@ -26,7 +28,7 @@ export const commonVersion = (versions: readonly string[]): string => withoutPat
 
 export class VersionMonitor {
   readonly #host: VersionHost;
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: Timer | undefined;
   #checking = false;
 
   constructor(host: VersionHost) {
@@ -35,12 +37,12 @@ export class VersionMonitor {
 
   /** Called when this member becomes the leader. */
   start(): void {
-    this.#timer ??= setInterval(() => this.check(), INTERVAL).unref();
+    this.#timer ??= every(this.#host.clock, INTERVAL, () => this.check(), UNREF);
     setImmediate(() => this.check());
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
   }
 

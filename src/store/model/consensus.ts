@@ -1,5 +1,6 @@
 // The interfaces between the member, the Raft driver and the peer transport.
 
+import type { Clock } from "../../platform/time/clock.ts";
 import type { Refused } from "../mvcc/errors.ts";
 import type { Entry, Position, ReadMode, SnapshotMeta } from "../raft/entry.ts";
 import type { Message } from "../raft/messages.ts";
@@ -92,4 +93,5 @@ export interface Timing {
   electionMillis: number;
   /** How linearizable reads are confirmed. */
   readMode: ReadMode;
+  clock: Clock;
 }

@@ -2,7 +2,8 @@
 import { logger } from "../../platform/log.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { type DescribeResponse, Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
-import { RpcError, type TlsClientOptions } from "../../rpc/model/types.ts";
+import { RpcError } from "../../rpc/model/types.ts";
+import type { ChannelOptions } from "../../rpc/transport/channel.ts";
 import { BootstrapError, findLocalMemberId, type InitialCluster } from "../membership/bootstrap.ts";
 import type { ClusterMember } from "../membership/members.ts";
 import type { Identity } from "../wal/format.ts";
@@ -11,8 +12,10 @@ import { addressOf } from "./url.ts";
 /** Milliseconds that a member has to answer. */
 const TIMEOUT = 2000;
 
-async function describe(url: string, tls: TlsClientOptions | undefined): Promise<DescribeResponse | RpcError> {
-  using channel = connect(addressOf(url), { tls: url.startsWith("https:") ? (tls ?? {}) : undefined, connectTimeout: TIMEOUT });
+type DialOptions = Pick<ChannelOptions, "tls" | "clock">;
+
+async function describe(url: string, { tls, clock }: DialOptions): Promise<DescribeResponse | RpcError> {
+  using channel = connect(addressOf(url), { tls: url.startsWith("https:") ? (tls ?? {}) : undefined, connectTimeout: TIMEOUT, clock });
   try {
     return await createClient(Peer, channel).describe({}, { timeout: TIMEOUT });
   } catch (error) {
@@ -25,11 +28,11 @@ async function describe(url: string, tls: TlsClientOptions | undefined): Promise
 async function describePeers(
   name: string,
   cluster: InitialCluster,
-  tls: TlsClientOptions | undefined,
+  options: DialOptions,
   onError: (url: string, error: RpcError) => void = () => {},
 ): Promise<DescribeResponse[]> {
   const urls = [...cluster].filter(([other]) => other !== name).flatMap(([, urls]) => urls);
-  const responses = await Promise.all(urls.map((url) => describe(url, tls)));
+  const responses = await Promise.all(urls.map((url) => describe(url, options)));
   return responses.filter((answer, i): answer is DescribeResponse => {
     if (!(answer instanceof RpcError)) return true;
     onError(urls[i]!, answer);
@@ -47,8 +50,8 @@ export interface JoinResult {
  * Asks the peers for the cluster ID, this member's ID and the member list. This member must already have been added to the cluster.
  * @throws BootstrapError with etcd's message
  */
-export async function joinCluster(name: string, cluster: InitialCluster, tls: TlsClientOptions | undefined): Promise<JoinResult> {
-  const responses = await describePeers(name, cluster, tls, (url, error) => {
+export async function joinCluster(name: string, cluster: InitialCluster, options: DialOptions): Promise<JoinResult> {
+  const responses = await describePeers(name, cluster, options, (url, error) => {
     logger("etcd").warn("Failed to get cluster information from peer", { url, error: error.message });
   });
   // The peer with the highest index has the newest membership.
@@ -65,13 +68,8 @@ export async function joinCluster(name: string, cluster: InitialCluster, tls: Tl
  *
  * @throws BootstrapError with etcd's message
  */
-export async function checkNotBootstrapped(
-  name: string,
-  memberId: bigint,
-  cluster: InitialCluster,
-  tls: TlsClientOptions | undefined,
-): Promise<void> {
-  for (const { members } of await describePeers(name, cluster, tls)) {
+export async function checkNotBootstrapped(name: string, memberId: bigint, cluster: InitialCluster, options: DialOptions): Promise<void> {
+  for (const { members } of await describePeers(name, cluster, options)) {
     const known = members.find((m) => m.id === memberId);
     if (known && known.clientUrls.length > 0) {
       throw new BootstrapError(`member ${memberId.toString(16)} has already been bootstrapped`);

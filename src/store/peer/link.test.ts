@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { setLogWriter } from "../../platform/log.ts";
 import { freePorts } from "../../testing/ports.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
 import { until } from "../../testing/until.ts";
 import { PeerLink } from "./link.ts";
 
@@ -9,8 +10,14 @@ test("an unreachable peer is logged once per URL, not once per attempt", async (
   const lines: string[] = [];
   const restore = setLogWriter((line) => lines.push(line));
   let unreachable = 0;
+  using clock = new RunningClock();
   const link = new PeerLink({
-    ...{ id: 2n, urls, headers: {}, tls: undefined, idleTimeout: 100 },
+    id: 2n,
+    urls,
+    headers: {},
+    tls: undefined,
+    idleTimeout: 100,
+    clock,
     onUnreachable: () => unreachable++,
     onStreamError: () => {},
     onRoundTrip: () => {},

@@ -1,5 +1,6 @@
 // The message stream to one peer, which reconnects when it ends. Messages that can't be sent soon are dropped, because Raft retries.
 import { logger } from "../../platform/log.ts";
+import { type Clock, UNREF } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient, openRequestStream, type RequestStream } from "../../rpc/client.ts";
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { Raft } from "../../rpc/gen/kubun/store/raft_pb.ts";
@@ -19,6 +20,7 @@ export interface LinkOptions {
   readonly tls: TlsClientOptions | undefined;
   /** The idle timeout of a connection, in milliseconds. */
   readonly idleTimeout: number;
+  readonly clock: Clock;
   /** Called when messages were lost. */
   onUnreachable(): void;
   onRoundTrip(seconds: number): void;
@@ -61,7 +63,7 @@ export class PeerLink {
     this.options = options;
     this.#channel = this.#dial();
     const { idleTimeout } = options;
-    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }), options.onRoundTrip);
+    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }), options.onRoundTrip, options.clock);
   }
 
   /** When the current connection was established, in milliseconds. */
@@ -116,12 +118,13 @@ export class PeerLink {
   }
 
   #dial(): Channel {
-    const { urls, headers, tls, idleTimeout } = this.options;
+    const { urls, headers, tls, idleTimeout, clock } = this.options;
     const url = urls[this.#nextUrlIndex++ % urls.length]!;
     const address: Address = addressOf(url);
     return connect(address, {
       tls: url.startsWith("https:") ? (tls ?? {}) : undefined,
       headers,
+      clock,
       maxReceiveSize: MAX_MESSAGE,
       connectTimeout: Math.max(idleTimeout, 1000),
       backoff: { initial: 50, max: 1000 },
@@ -131,7 +134,7 @@ export class PeerLink {
 
   #stream(): void {
     this.#streaming = true;
-    const started = performance.now();
+    const started = this.options.clock.elapsed();
     const controller = new AbortController();
     const onStreamEnd = (error?: RpcError) => {
       controller.abort();
@@ -151,16 +154,20 @@ export class PeerLink {
         this.#channel.close();
         this.#channel = this.#dial();
       }
-      const wait = performance.now() - started > 1000 ? 0 : 100;
-      setTimeout(() => {
-        this.#streaming = false;
-        if (this.#queue.length > 0 && !this.#closed) this.#stream();
-      }, wait).unref();
+      const wait = this.options.clock.elapsed() - started > 1000 ? 0 : 100;
+      this.options.clock.after(
+        wait,
+        () => {
+          this.#streaming = false;
+          if (this.#queue.length > 0 && !this.#closed) this.#stream();
+        },
+        UNREF,
+      );
     };
     const requests = openRequestStream(this.#channel, Raft.method.send, onStreamEnd);
     const onConnected = () => {
       if (controller.signal.aborted || this.#closed) return;
-      this.#connectedAt = performance.now();
+      this.#connectedAt = this.options.clock.elapsed();
       this.#requests = requests;
       this.#probe.start();
       this.isPeerStopping = false;

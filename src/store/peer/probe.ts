@@ -1,27 +1,30 @@
+import { type Clock, every, type Timer, UNREF } from "../../platform/time/clock.ts";
+
 /** In milliseconds, as in etcd. */
 const INTERVAL = 5000;
 
 /** Measures a peer's round-trip time periodically. Failures are ignored. */
 export class Probe {
+  readonly #clock: Clock;
   readonly #ping: () => Promise<unknown>;
   readonly #onRoundTrip: (seconds: number) => void;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
   #inflight = false;
 
-  constructor(ping: () => Promise<unknown>, onRoundTrip: (seconds: number) => void) {
+  constructor(ping: () => Promise<unknown>, onRoundTrip: (seconds: number) => void, clock: Clock) {
+    this.#clock = clock;
     this.#ping = ping;
     this.#onRoundTrip = onRoundTrip;
   }
 
   start(): void {
-    clearInterval(this.#timer);
-    this.#timer = setInterval(() => this.#probeOnce(), INTERVAL);
-    this.#timer.unref();
+    this.#timer?.cancel();
+    this.#timer = every(this.#clock, INTERVAL, () => this.#probeOnce(), UNREF);
     this.#probeOnce();
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
   }
 
   async #probeOnce(): Promise<void> {

@@ -1,6 +1,7 @@
 // Manages the connections to all peers, like etcd's rafthttp.Transport.
 
 import { logger } from "../../platform/log.ts";
+import { type Clock, UNREF } from "../../platform/time/clock.ts";
 import type { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import type { Address, Client, RpcError, TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import type { RpcListener } from "../../rpc/server.ts";
@@ -46,6 +47,7 @@ const logAnnounceFailure = (error: unknown) =>
   logger("etcd").info("Failed to notify peer of this member's shutdown", { error: String(error) }, 2);
 
 export class Transport implements Network {
+  readonly #clock: Clock;
   readonly #identity: Identity;
   #tls: TlsClientOptions | undefined;
   readonly #idleTimeout: number;
@@ -66,7 +68,15 @@ export class Transport implements Network {
   currentUrls: PeerOptions["currentUrls"];
 
   /** @param idleTimeout milliseconds after which an unresponsive connection is closed */
-  constructor(identity: Identity, tls: TlsClientOptions | undefined, idleTimeout: number, events: TransportEvents, metrics: PeerMetrics) {
+  constructor(
+    identity: Identity,
+    tls: TlsClientOptions | undefined,
+    idleTimeout: number,
+    events: TransportEvents,
+    metrics: PeerMetrics,
+    clock: Clock,
+  ) {
+    this.#clock = clock;
     this.#identity = identity;
     this.#tls = tls && { ...tls };
     this.#idleTimeout = idleTimeout;
@@ -121,7 +131,7 @@ export class Transport implements Network {
       if (desiredUrls.get(id)?.join() === link.options.urls.join()) continue;
       this.#links.delete(id);
       // Let in-flight messages arrive, such as the one that commits the peer's removal.
-      setTimeout(() => link.close(), 1000).unref();
+      this.#clock.after(1000, () => link.close(), UNREF);
     }
     for (const [id, urls] of desiredUrls) if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
   }
@@ -169,6 +179,10 @@ export class Transport implements Network {
     });
   }
 
+  get isSendingSnapshot(): boolean {
+    return this.#snapshotsInFlight.size > 0;
+  }
+
   /** The members that are connected now. */
   get connectedPeers(): bigint[] {
     return [...this.#links].filter(([, link]) => link.connectedSince !== undefined).map(([id]) => id);
@@ -197,6 +211,7 @@ export class Transport implements Network {
       urls,
       tls: this.#tls,
       idleTimeout: this.#idleTimeout,
+      clock: this.#clock,
       headers: {
         ...identityHeaders(this.#identity, id, this.currentUrls ?? this.#urlsOf(this.#identity.memberId)),
         ...(this.currentUrls && { [URLS_ARE_CURRENT_HEADER]: "true" }),

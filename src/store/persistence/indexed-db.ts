@@ -1,4 +1,6 @@
 // Keeps a cluster in an IndexedDB database. A Web Lock gives one tab or worker exclusive use of it.
+
+import { realClock, withDeadline } from "../../platform/time/clock.ts";
 import { type ClusterStorage, StorageInUseError } from "./storage.ts";
 
 const OBJECT_STORE = "kubun-records";
@@ -12,8 +14,7 @@ const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
   });
 
 /** Resolves with a function that releases the lock. The browser also releases it when the tab closes or crashes. */
-function lockDatabase(name: string): Promise<() => void> {
-  const signal = AbortSignal.timeout(LOCK_TIMEOUT);
+function lockDatabase(name: string, signal: AbortSignal): Promise<() => void> {
   const inUse = `another cluster is using the IndexedDB database "${name}": stop it, close its tab, or use another name`;
   return new Promise((resolve, reject) => {
     navigator.locks
@@ -42,7 +43,7 @@ class IndexedDbStorage implements ClusterStorage {
   async open(): Promise<Map<string, Uint8Array>> {
     if (!globalThis.indexedDB || !navigator.locks)
       throw new Error("indexedDbStorage needs IndexedDB and Web Locks: use it in a browser, on a page from HTTPS or localhost");
-    this.#unlock = await lockDatabase(this.#name);
+    this.#unlock = await withDeadline(realClock, LOCK_TIMEOUT, (signal) => lockDatabase(this.#name, signal));
     try {
       const request = indexedDB.open(this.#name);
       request.onupgradeneeded = () => request.result.createObjectStore(OBJECT_STORE);

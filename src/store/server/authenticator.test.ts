@@ -1,5 +1,6 @@
 // Tests authentication on a member that lags behind.
 import { expect, test } from "bun:test";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { AuthChange, AuthInfo } from "../auth/types.ts";
 import type { Member } from "../member/member.ts";
@@ -19,6 +20,7 @@ const setup: AuthChange[] = [
 class LaggingMember {
   readonly state = new StateMachine();
   readonly committed: AuthChange[] = [];
+  readonly clock = new SimulatedClock();
   barriers = 0;
   readonly consensus = {
     readBarrier: async () => {
@@ -34,7 +36,7 @@ class LaggingMember {
 
   catchUp(): void {
     for (const change of this.committed.splice(0)) {
-      this.state.apply(this.state.index + 1, 1, { type: "auth", change }, performance.now());
+      this.state.apply(this.state.index + 1, 1, { type: "auth", change }, this.clock.elapsed());
     }
   }
 

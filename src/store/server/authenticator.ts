@@ -105,7 +105,7 @@ export class Authenticator {
 
   #lookUpSimpleToken(token: string): AuthInfo | undefined {
     const { auth } = this.#member.state;
-    const user = auth.tokens.lookUpAndRenew(token, performance.now());
+    const user = auth.tokens.lookUpAndRenew(token, this.#member.clock.elapsed());
     return user === undefined ? undefined : { user, revision: auth.revision };
   }
 }

@@ -17,7 +17,8 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd for every user and
       const { auth } = sides.ours.store.member.state;
       const steps = new AuthSteps(new Random(seed));
       const tokens = new Map<string, [string, string]>([["bad", ["bad.1", "bad.1"]]]);
-      const good = (user: string) => auth.tokens.lookUpAndRenew(tokens.get(user)?.[1] ?? "", performance.now()) !== undefined;
+      const good = (user: string) =>
+        auth.tokens.lookUpAndRenew(tokens.get(user)?.[1] ?? "", sides.ours.store.member.clock.elapsed()) !== undefined;
       // Auth cannot be enabled without this.
       await sides.runOnBoth(async (channel) => {
         await createClient(Auth, channel).userAdd({ name: "root", password: "pw-root" });

@@ -1,5 +1,7 @@
 // The checks of etcd's server/etcdserver/api/v3rpc/interceptor.go. Learners serve few methods, and require-leader calls
 // fail without a leader.
+
+import { type Timer, UNREF } from "../../platform/time/clock.ts";
 import { Maintenance, RangeRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../../rpc/model/protobuf.ts";
 import { type RawCall, RawMethod } from "../../rpc/model/raw.ts";
@@ -30,7 +32,7 @@ export class LeaderLossMonitor {
   readonly #member: Member;
   readonly #timeout: number;
   readonly #streams = new Set<() => void>();
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: Timer | undefined;
 
   /** @param election milliseconds of an election timeout */
   constructor(member: Member, election: number) {
@@ -48,9 +50,9 @@ export class LeaderLossMonitor {
 
   #updateTimer(): void {
     const leaderLost = this.#member.consensus.leader === 0n && this.#streams.size > 0;
-    if (leaderLost) this.#timer ??= setTimeout(() => this.#end(), this.#timeout).unref();
+    if (leaderLost) this.#timer ??= this.#member.clock.after(this.#timeout, () => this.#end(), UNREF);
     else {
-      clearTimeout(this.#timer);
+      this.#timer?.cancel();
       this.#timer = undefined;
     }
   }

@@ -7,6 +7,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Op } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { KV, Lease, Maintenance, Watch, type WatchRequestSchema, type WatchResponse } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
@@ -22,7 +23,7 @@ let directoryCount = 0;
 const local = { host: "127.0.0.1", port: 0 };
 
 async function serve(options: Partial<StoreOptions> = {}): Promise<Store> {
-  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [local], ...options });
+  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [local], clock: new SimulatedClock(), ...options });
   await store.start();
   return store;
 }
@@ -306,13 +307,15 @@ describe("a watch stream", () => {
   });
 
   test("idle watches get the progress notifications that they request", async () => {
-    const quick = await serve({ progressInterval: 30 });
+    const clock = new SimulatedClock();
+    const quick = await serve({ clock, progressInterval: 30_000 });
     try {
       using own = connect({ host: "127.0.0.1", port: Number(new URL(quick.address!).port) });
       const queue = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
       queue.push({ requestUnion: create({ key: bytes("a"), progressNotify: true }) });
       const answers = createClient(Watch, own).watch(queue)[Symbol.asyncIterator]();
       expect(((await answers.next()).value as WatchResponse).created).toBe(true);
+      clock.advance(30_000);
       expect((await answers.next()).value).toMatchObject({ watchId: 0n, created: false, canceled: false, events: [] });
       await answers.return?.();
     } finally {

@@ -1,5 +1,6 @@
 // The Watch service: many watchers on one stream.
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import {
   Watch,
   type WatchCreateRequest,
@@ -58,7 +59,7 @@ class WatchStream implements RawListener {
   #ended = false;
   /** The chain of requests that wait for authorization. */
   #authorizing: Promise<void> | undefined;
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: Timer | undefined;
 
   constructor(context: ServerContext, writer: EventWriter, call: RawCall) {
     this.#context = context;
@@ -105,7 +106,7 @@ class WatchStream implements RawListener {
 
   #removeWatchers(): void {
     this.#ended = true;
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     for (const { watcher } of this.#watches.values()) this.#context.member.watches.remove(watcher);
     this.#watches.clear();
   }
@@ -199,8 +200,7 @@ class WatchStream implements RawListener {
     const format = { watchId: id, prevKv: request.prevKv, fragment: request.fragment };
     this.#watches.set(id, { watcher, format, progressNotify: request.progressNotify, isIdle: true });
     if (request.progressNotify && !this.#timer) {
-      this.#timer = setInterval(() => this.#notifyIdleWatches(), this.#context.progressInterval);
-      this.#timer.unref();
+      this.#timer = every(this.#context.member.clock, this.#context.progressInterval, () => this.#notifyIdleWatches(), UNREF);
     }
   }
 

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { MemberMetrics } from "../model/metrics.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import { StateMachine } from "../state/machine.ts";
@@ -14,6 +15,7 @@ export interface SavedSnapshot {
 }
 
 export class Snapshots {
+  readonly #clock: Clock;
   readonly dir: string;
   readonly #state: StateMachine;
   /** The number of revisions to prune before yielding to the event loop. */
@@ -26,7 +28,8 @@ export class Snapshots {
 
   readonly #metrics: MemberMetrics;
 
-  constructor(dir: string, state: StateMachine, revisionsPerYield: number, metrics: MemberMetrics) {
+  constructor(dir: string, state: StateMachine, revisionsPerYield: number, metrics: MemberMetrics, clock: Clock = realClock) {
+    this.#clock = clock;
     this.dir = dir;
     this.#state = state;
     this.#revisionsPerYield = revisionsPerYield;
@@ -151,7 +154,7 @@ export class Snapshots {
    * @param pause awaited between chunks. Without it, loading blocks the event loop.
    */
   async #read(path: string, { index, term }: SnapshotId, into: StateMachine, pause?: () => Promise<void>): Promise<void> {
-    const now = performance.now();
+    const now = this.#clock.elapsed();
     const loader = new SnapshotLoader(into, { index, term });
     await readSnapshot(path, (chunk) => {
       loader.add(chunk, now);

@@ -1,5 +1,6 @@
 // Runs the real Raft core and driver without a disk or sockets. Tests control writes and message delivery.
 
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
 import { encodeCommand } from "../model/codec.ts";
@@ -12,7 +13,7 @@ import type { Wal } from "../wal/wal.ts";
 
 /** Ticks of an election timeout. */
 const ELECTION = 5;
-const defaultTiming: Timing = { tickMillis: 10, electionMillis: 10 * ELECTION, readMode: "quorum" };
+const defaultTiming: Omit<Timing, "clock"> = { tickMillis: 10, electionMillis: 10 * ELECTION, readMode: "quorum" };
 
 const noopHost: ConsensusHost = {
   apply: (entry) => entry.index,
@@ -31,6 +32,7 @@ export interface CoreOptions {
   host?: Partial<ConsensusHost>;
   /** Replaces the WAL's append. */
   append?: () => Promise<void>;
+  /** By default, the clock stands still. */
   timing?: Partial<Timing>;
   /** Ticks without a leader until it campaigns. */
   electionTicks?: number;
@@ -44,8 +46,9 @@ export interface Core {
 }
 
 export function core(id: bigint, stored: StoredState, { host, append, timing, electionTicks = ELECTION, send }: CoreOptions = {}): Core {
+  const clock = timing?.clock ?? new SimulatedClock();
   const raft = new Raft(
-    { id, random: Math.random, clock: () => performance.now(), electionTicks, tickMillis: defaultTiming.tickMillis },
+    { id, random: Math.random, clock: () => clock.elapsed(), electionTicks, tickMillis: defaultTiming.tickMillis },
     stored,
   );
   const wal = { append: append ?? (async () => {}), resetToSnapshot() {}, hardState: undefined } as unknown as Wal;
@@ -54,7 +57,11 @@ export function core(id: bigint, stored: StoredState, { host, append, timing, el
     connectedSince: () => 0,
     isPeerStopping: () => false,
   };
-  const consensus = new RaftConsensus(raft, wal, stored.base.index, { ...noopHost, ...host }, network, { ...defaultTiming, ...timing });
+  const consensus = new RaftConsensus(raft, wal, stored.base.index, { ...noopHost, ...host }, network, {
+    ...defaultTiming,
+    ...timing,
+    clock,
+  });
   return { raft, consensus };
 }
 

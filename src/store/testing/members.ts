@@ -1,22 +1,36 @@
-// An in-process cluster whose members communicate over real sockets.
+// An in-process cluster whose members communicate over real sockets, in simulated time.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort, freePorts } from "../../testing/ports.ts";
 import { until } from "../../testing/until.ts";
+// Members load these on demand, and simulated time would pass meanwhile.
+import "../peer/link.ts";
+import "../peer/server.ts";
+import "../server/server.ts";
+import { RunningClock } from "../../testing/running-clock.ts";
+import type { Member } from "../member/member.ts";
 import { Store, type StoreOptions } from "../mod.ts";
 
 const LOCAL = "127.0.0.1";
 
+function usesDisk({ consensus, snapshots, transport }: Member): boolean {
+  const isOpening = consensus === undefined;
+  return isOpening || consensus.isWriting || snapshots.isSaving || transport.isSendingSnapshot;
+}
+
 export class Members implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), "kubun-members-"));
   readonly stores = new Map<string, Store>();
+  /** The members' clock, unless the options name another. It stands still while any of them waits for the disk. */
+  readonly clock = new RunningClock(() => [...this.#members].some(usesDisk));
+  /** Includes members that are starting or stopping. */
+  readonly #members = new Set<Member>();
   readonly #peerPorts = new Map<string, number>();
   readonly #options: Partial<StoreOptions>;
 
   constructor(options: Partial<StoreOptions> = {}) {
-    // With less than etcd's default election timeout, members on a busy machine lose their connections and their leader.
-    this.#options = { heartbeatInterval: 20, electionTimeout: 1000, ...options };
+    this.#options = { heartbeatInterval: 20, electionTimeout: 1000, clock: this.clock, ...options };
   }
 
   /** Starts a new cluster of members with these names. */
@@ -52,7 +66,13 @@ export class Members implements AsyncDisposable {
       peer: { ...(options.peer ?? this.#options.peer), listen: [{ host: LOCAL, port: Number(new URL(url).port) }] },
     });
     this.stores.set(name, store);
-    await store.start();
+    this.#members.add(store.member);
+    try {
+      await store.start();
+    } catch (error) {
+      this.#members.delete(store.member);
+      throw error;
+    }
     return store;
   }
 
@@ -72,11 +92,15 @@ export class Members implements AsyncDisposable {
 
   /** Waits until all running members agree on a leader. */
   leader(): Promise<Store> {
-    return until("one leader for all", () => {
-      const stores = [...this.stores.values()];
-      const leader = stores.find((s) => s.member.consensus.isLeader);
-      return leader && stores.every((s) => s.member.consensus.leader === leader.member.identity.memberId) && leader;
-    });
+    return until(
+      "one leader for all",
+      () => {
+        const stores = [...this.stores.values()];
+        const leader = stores.find((s) => s.member.consensus.isLeader);
+        return leader && stores.every((s) => s.member.consensus.leader === leader.member.identity.memberId) && leader;
+      },
+      { clock: this.clock },
+    );
   }
 
   /** A member that does not lead. */
@@ -91,6 +115,7 @@ export class Members implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stopAll();
+    this.clock[Symbol.dispose]();
     rmSync(this.dir, { recursive: true, force: true });
   }
 }

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { Permission_Type } from "../../rpc/gen/etcd/auth_pb.ts";
 import { Auth, KV, Watch, type WatchRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
@@ -44,6 +45,7 @@ export class TestServer implements AsyncDisposable {
       dataDir: directory ?? "",
       listen: [{ host: "127.0.0.1", port: 0 }],
       auth: { bcryptCost: 4 },
+      clock: new SimulatedClock(),
       ...options,
     });
     try {

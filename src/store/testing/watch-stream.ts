@@ -1,8 +1,10 @@
 // Records the responses of a watch stream step by step, for differential tests.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { RequestQueue } from "../../client/etcd-grpc-endpoints.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { KV, Watch, type WatchRequestSchema, type WatchResponse } from "../../rpc/gen/etcd/rpc_pb.ts";
+import { DEADLINE } from "../../testing/until.ts";
 import { normalizeResponse } from "./store-pair.ts";
 
 export type WatchRequestInit = NonNullable<MessageInitShape<typeof WatchRequestSchema>["requestUnion"]>;
@@ -10,8 +12,6 @@ export type WatchRequestInit = NonNullable<MessageInitShape<typeof WatchRequestS
 /** This key sorts before all others. */
 const barrier = Uint8Array.of(1);
 const BARRIER_ID = 777n;
-/** In milliseconds. */
-const TIMEOUT = 15_000;
 
 export class WatchStream implements Disposable {
   readonly kv;
@@ -41,7 +41,7 @@ export class WatchStream implements Disposable {
 
   /** Reads until a response matches. */
   async until(what: string, matches: (r: WatchResponse) => boolean): Promise<void> {
-    const timer = setTimeout(() => this.#stop.abort(new Error(`not told within ${TIMEOUT} ms: ${what}`)), TIMEOUT);
+    const timer = realClock.after(DEADLINE, () => this.#stop.abort(new Error(`not told within ${DEADLINE} ms: ${what}`)));
     try {
       for (;;) {
         const { value, done } = await this.#responses.next();
@@ -50,7 +50,7 @@ export class WatchStream implements Disposable {
         if (matches(value)) return;
       }
     } finally {
-      clearTimeout(timer);
+      timer.cancel();
     }
   }
 

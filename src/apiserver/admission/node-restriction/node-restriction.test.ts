@@ -11,6 +11,7 @@ import { NodeAgent } from "../../../kubelet/node/agent.ts";
 import { readMachineInfo } from "../../../kubelet/node/machine.ts";
 import { StatusManager } from "../../../kubelet/pod/status-manager.ts";
 import { logger } from "../../../platform/log.ts";
+import { realClock } from "../../../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { certificateRequest } from "../../../testing/certificates.ts";
 
@@ -60,6 +61,7 @@ beforeAll(async () => {
       volumesInUse: async () => [],
       notReadyReasons: () => [],
     },
+    clock: realClock,
   });
   await agent.start();
   await agent.update();
