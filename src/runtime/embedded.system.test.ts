@@ -171,6 +171,12 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     expect(absent.message).toContain("/absent");
     const ps = await host.runtime.execSync({ containerId, cmd: ["ps"], timeout: 60n });
     expect(text(ps.stdout)).not.toContain("sleep 50");
+    // As in containerd, the answer waits for the children of a killed shell, so the next probe finds none.
+    const shell = await refused(
+      host.runtime.execSync({ containerId, cmd: ["sh", "-c", "(sleep 1.5; touch /done) & exec sleep 500"], timeout: 1n }),
+    );
+    expect(shell.code).toBe(Code.DeadlineExceeded);
+    expect((await host.runtime.execSync({ containerId, cmd: ["ls", "/done"] })).exitCode).toBe(0);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 

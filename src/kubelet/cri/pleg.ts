@@ -77,6 +77,7 @@ export class Pleg {
   readonly #stop = new AbortController();
   #timer: Timer | undefined;
   #hasEventStream = false;
+  #isRelisting = false;
   #lastRelistTime = 0;
   #relistStartedAt: number | undefined;
   #failures = 0;
@@ -119,16 +120,21 @@ export class Pleg {
   #schedule(period = this.#hasEventStream ? LIST_PERIOD_WITH_EVENTS : LIST_PERIOD): void {
     this.#timer?.cancel();
     if (this.#stop.signal.aborted) return;
-    this.#timer = this.#options.clock.after(
-      period,
-      () => {
-        this.relist().then(
-          () => this.#schedule(),
-          (error: unknown) => this.#handleError(error),
-        );
-      },
-      UNREF,
-    );
+    this.#timer = this.#options.clock.after(period, () => void this.#relistAndSchedule(), UNREF);
+  }
+
+  async #relistAndSchedule(): Promise<void> {
+    // Failures of the event stream also schedule relists, which must not pile up behind a slow one.
+    if (this.#isRelisting) return;
+    this.#isRelisting = true;
+    try {
+      await this.relist();
+      this.#schedule();
+    } catch (error) {
+      this.#handleError(error);
+    } finally {
+      this.#isRelisting = false;
+    }
   }
 
   #handleError(error: unknown): void {

@@ -1,9 +1,11 @@
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { tmpdir } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { notFound } from "../../api/status.ts";
 import { nodes } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { eventually } from "../../testing/until.ts";
 import type { Cri } from "../cri/client.ts";
@@ -96,4 +98,16 @@ test("the Node follows the machine's address", async () => {
   await agent.update();
   await agent.update();
   expect((await api.get<coreV1.Node>(target)).status!.addresses).toContainEqual({ type: "InternalIP", address });
+});
+
+test("retries of the Lease do not multiply while its namespace is missing", async () => {
+  const missing = () => Promise.reject(notFound({ group: "", resource: "namespaces" }, "kube-node-lease"));
+  using _patch = spyOn(api, "patch").mockImplementation(missing);
+  using create = spyOn(api, "create").mockImplementation(missing);
+  for (let step = 0; step < 300; step++) {
+    create.mockClear();
+    clock.advance(200);
+    await nextTurn();
+  }
+  expect(create).toHaveBeenCalledTimes(1);
 });

@@ -8,7 +8,7 @@ import type { EventSink, EventType } from "../../client/events.ts";
 import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
-import { type Clock, type Timer, UNREF, wait } from "../../platform/time/clock.ts";
+import { type Clock, UNREF, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
 import { fileSystemCapacity, type Machine } from "./machine.ts";
@@ -17,6 +17,7 @@ import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } fro
 const LEASE_NAMESPACE = "kube-node-lease";
 const LEASE_SECONDS = 40;
 const LEASE_PERIOD = 10_000;
+const LEASE_RETRY_DELAY = 200;
 const STATUS_PERIOD = 10_000;
 /** Milliseconds between reports of an unchanged status. */
 const REPORT_PERIOD = 300_000;
@@ -74,7 +75,6 @@ export class NodeAgent {
   #features: coreV1.NodeFeatures | undefined;
   #updating: Promise<void> | undefined;
   #updatePending = false;
-  #timers: Timer[] = [];
   #podCidr = "";
   #runtimeProblems: string[] = ["container runtime status check may not have completed yet"];
 
@@ -111,28 +111,23 @@ export class NodeAgent {
     await this.#checkRuntime();
     await this.#register();
     this.#event("Starting", "Starting kubelet.");
-    void this.#renewLease();
+    void this.#renewLease().then(() => this.#every(LEASE_PERIOD, () => this.#renewLease()));
     void this.#untilReady();
-    this.#every(LEASE_PERIOD, () => this.#renewLease());
-    this.#every(STATUS_PERIOD, () => this.update());
+    void this.#every(STATUS_PERIOD, () => this.update());
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    for (const t of this.#timers) t.cancel();
     await waitAtMost(this.#updating, 200, this.#o.clock);
   }
 
-  #every(ms: number, work: () => Promise<void>): void {
-    const i = this.#timers.length;
-    const next = () => {
+  async #every(ms: number, work: () => Promise<void>): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
       // Jitter spreads out nodes that started together.
-      this.#timers[i] = this.#o.clock.after(
-        ms * (1 + 0.04 * Math.random()),
-        () => void work().finally(() => this.#stop.signal.aborted || next()),
-      );
-    };
-    next();
+      await wait(this.#o.clock, ms * (1 + 0.04 * Math.random()), signal);
+      if (!signal.aborted) await work();
+    }
   }
 
   /** Updates the status until the node is ready. The runtime's network may become ready a little later than the runtime. */
@@ -355,9 +350,10 @@ export class NodeAgent {
       try {
         await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
       } catch (createError) {
+        if (!isNotFound(createError)) return this.#leaseError(createError);
         // The Lease namespace may not exist yet.
-        if (isNotFound(createError)) this.#timers.push(this.#o.clock.after(200, () => void this.#renewLease()));
-        else this.#leaseError(createError);
+        await wait(this.#o.clock, LEASE_RETRY_DELAY, this.#stop.signal);
+        if (!this.#stop.signal.aborted) await this.#renewLease();
       }
     }
   }

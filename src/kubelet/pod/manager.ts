@@ -37,6 +37,7 @@ export class PodManager {
   /** Pods with a pending resize, with their desired resources. */
   readonly #pendingResizes = new Map<string, coreV1.Pod>();
   #synced = false;
+  #isCleaningUp = false;
   /** Pods that await admission. */
   #awaitingAdmission: PodWorker[] = [];
   #timer: Timer | undefined;
@@ -288,11 +289,16 @@ export class PodManager {
   async #removeOrphans(): Promise<void> {
     const { pleg } = this.#o.context;
     await Promise.all([...pleg.pods.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#removeOrphan(rt)));
-    await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.pods.keys()]));
+    // A driver or a mount that hangs must not get another call in every period.
+    if (this.#isCleaningUp) return;
+    this.#isCleaningUp = true;
     try {
+      await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.pods.keys()]));
       await this.#removeOrphanedDirs();
     } catch (error) {
       this.#o.log.error("Failed to clean up orphaned pod directories", error);
+    } finally {
+      this.#isCleaningUp = false;
     }
   }
 

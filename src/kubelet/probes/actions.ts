@@ -20,8 +20,6 @@ export function resolvePort(port: number | string, container: coreV1.Container):
 }
 
 const MAX_OUTPUT = 10_240;
-/** Extra milliseconds for the runtime to report an exec timeout. */
-const EXEC_GRACE = 10_000;
 /** Attempts for a probe that errors (upstream's maxProbeRetries). */
 const TRIES = 3;
 
@@ -67,10 +65,8 @@ function tcp(host: string, port: number, timeout: number, clock: Clock): Promise
 
 async function exec(cri: Cri, containerId: string, command: string[], timeout: number): Promise<ProbeOutcome> {
   try {
-    const response = await cri.runtime.execSync(
-      { containerId, cmd: command, timeout: BigInt(Math.ceil(timeout / 1000)) },
-      { timeout: timeout + EXEC_GRACE },
-    );
+    // The CRI client waits two minutes longer, as upstream's. Giving up sooner would start the next probe beside this one's children.
+    const response = await cri.runtime.execSync({ containerId, cmd: command, timeout: BigInt(Math.ceil(timeout / 1000)) });
     const output = Buffer.concat([response.stdout, response.stderr]).subarray(0, MAX_OUTPUT).toString("utf8");
     return { ok: response.exitCode === 0, output };
   } catch (error) {

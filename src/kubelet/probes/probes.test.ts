@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, mock, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
@@ -8,6 +8,7 @@ import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/
 import { service } from "../../rpc/model/service.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
+import { until } from "../../testing/until.ts";
 import type { Cri } from "../cri/client.ts";
 import { runProbe } from "./actions.ts";
 import { ProbeCounter } from "./counter.ts";
@@ -53,6 +54,7 @@ describe("probe actions", () => {
   const probe = (p: coreV1.Probe, clock = new SimulatedClock()): Promise<ProbeOutcome> =>
     runProbe(p, {
       cri: {} as Cri,
+      allowsH2c: true,
       clock,
       container: { name: "c", ports: [{ name: "web", containerPort: server.port! }] },
       containerId: "c1",
@@ -87,6 +89,37 @@ describe("probe actions", () => {
       refused: true,
     });
   });
+  test.each<[string, (port: number) => coreV1.Probe]>([
+    ["httpGet", (port) => ({ httpGet: { port } })],
+    ["HTTPS", (port) => ({ httpGet: { port, scheme: "HTTPS" } })],
+    ["h2c", (port) => ({ httpGet: { port, protocol: "HTTP2" } })],
+    ["grpc", (port) => ({ grpc: { port } })],
+    ["grpc with TLS", (port) => ({ grpc: { port, mode: "TLS" } })],
+  ])("%s closes its connection to a silent server at the timeout", async (_, spec) => {
+    const asked = Promise.withResolvers<void>();
+    let isClosed = false;
+    const close = (): void => {
+      isClosed = true;
+    };
+    using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => asked.resolve(), close } });
+    const clock = new SimulatedClock();
+    const outcome = probe(spec(silent.port), clock);
+    await asked.promise;
+    clock.advance(1000);
+    expect((await outcome).ok).toBe(false);
+    await until("the connection to close", () => isClosed);
+  });
+
+  test("exec leaves the deadline of the call to the CRI client", async () => {
+    const execSync = mock(async () => ({ exitCode: 0, stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) }));
+    const cri = { runtime: { execSync } } as unknown as Cri;
+    await runProbe(
+      { exec: { command: ["true"] } },
+      { cri, clock: new SimulatedClock(), container: { name: "c" }, containerId: "c1", podIP: "" },
+    );
+    expect(execSync).toHaveBeenCalledWith({ containerId: "c1", cmd: ["true"], timeout: 1n });
+  });
+
   test("a probe error counts as neither success nor failure", async () => {
     const output = 'couldn\'t find port: "none" in container c';
     expect(await probe({ tcpSocket: { port: "none" } })).toEqual({ ok: false, output, errored: "unknown" });

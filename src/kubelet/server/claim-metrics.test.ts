@@ -37,3 +37,9 @@ test("a shared PVC is reported once, and measured once a minute", async () => {
   expect(measured).toEqual(["a", "going", "b"]);
   expect(await metrics.text([], 60_000)).not.toContain("ns");
 });
+
+test("scrapes share a measurement that takes longer than a minute", () => {
+  const metrics = new ClaimMetrics({ volumes: { usage: () => new Promise(() => {}) }, log: logger("kubelet") });
+  const pods = [pod("a", [{ name: "data", persistentVolumeClaim: { claimName: "c" } }])];
+  expect(metrics.text(pods, 0)).toBe(metrics.text(pods, 600_000));
+});

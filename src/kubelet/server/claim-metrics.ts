@@ -28,6 +28,7 @@ export class ClaimMetrics {
   readonly #o: Source;
   #text: Promise<string> | undefined;
   #measuredAt = 0;
+  #isMeasuring = false;
 
   constructor(source: Source) {
     this.#o = source;
@@ -35,9 +36,12 @@ export class ClaimMetrics {
 
   /** In Prometheus' format. */
   text(pods: readonly coreV1.Pod[], now = performance.now()): Promise<string> {
-    if (this.#text === undefined || now - this.#measuredAt >= PERIOD) {
+    if (this.#text === undefined || (!this.#isMeasuring && now - this.#measuredAt >= PERIOD)) {
       this.#measuredAt = now;
-      this.#text = this.#measure(pods);
+      this.#isMeasuring = true;
+      this.#text = this.#measure(pods).finally(() => {
+        this.#isMeasuring = false;
+      });
       this.#text.catch(() => {
         this.#text = undefined;
       });

@@ -1,25 +1,91 @@
-import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setLogWriter } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { Code } from "../../rpc/model/types.ts";
+import { until } from "../../testing/until.ts";
 import { OciRuntime } from "../oci/runtime.ts";
-import { type ExecTarget, prepareExec } from "./exec.ts";
+import { ExecProcess, type ExecTarget, execSync, prepareExec } from "./exec.ts";
 
-const bundle = mkdtempSync(join(tmpdir(), "exec-"));
-afterAll(() => rmSync(bundle, { recursive: true, force: true }));
+/** Like runc, it outlives the command until the command's children have closed their output. The test allows each step. */
+const RUNTIME = `#!/bin/sh
+cd "$(dirname "$0")"
+await() { while [ -e runtime ] && [ ! -e "$1" ]; do sleep 0.01; done; }
+while [ "$1" != --pid-file ]; do shift; done
+await start
+await exit &
+echo $! > command
+echo $! > "$2"
+wait $!
+code=$?
+: > reaped
+await close
+: > drained
+exit $code
+`;
 
-test("a failure to kill a command is logged, not thrown", () => {
-  const target = { id: "c1", bundle, spec: { process: { env: [] } }, runtime: new OciRuntime("runc", bundle) } as unknown as ExecTarget;
+let target: ExecTarget;
+let clock: SimulatedClock;
+const path = (name: string): string => join(target.bundle, name);
+const allow = (step: "start" | "exit" | "close"): void => writeFileSync(path(step), "");
+const run = (signal = new AbortController().signal): Promise<unknown> =>
+  execSync(target, ["probe"], { timeout: 1000, signal, clock }).catch((error: unknown) => error);
+const untilStarted = () => until("the timeout to start", () => clock.nextTimerDelay === 1000);
+const untilReaped = () => until("the command to exit", () => existsSync(path("reaped")));
+
+beforeEach(() => {
+  const bundle = mkdtempSync(join(tmpdir(), "exec-"));
+  const runtime = new OciRuntime(join(bundle, "runtime"), bundle);
+  writeFileSync(runtime.path, RUNTIME, { mode: 0o755 });
+  target = { id: "c1", bundle, spec: { process: { env: [] } }, runtime } as unknown as ExecTarget;
+  clock = new SimulatedClock();
+});
+afterEach(() => rmSync(target.bundle, { recursive: true, force: true }));
+
+test("a timeout counts from the command's start, kills it, and is reported once its children have closed their output", async () => {
+  const result = run();
+  clock.advance(60_000);
+  allow("start");
+  await untilStarted();
+  clock.advance(1000);
+  await untilReaped();
+  allow("close");
+  expect(await result).toMatchObject({ code: Code.DeadlineExceeded });
+  expect(existsSync(path("drained"))).toBe(true);
+});
+
+test("a command that exits in time succeeds, even if its children outlast the timeout", async () => {
+  const result = run();
+  allow("start");
+  await untilStarted();
+  allow("exit");
+  await untilReaped();
+  clock.advance(1000);
+  allow("close");
+  expect(await result).toMatchObject({ exitCode: 0 });
+});
+
+test("a call that is canceled before the PID file exists kills its command, and does not wait for the children", async () => {
+  const call = new AbortController();
+  const result = run(call.signal);
+  call.abort();
+  allow("start");
+  expect(await result).toBe(call.signal.reason);
+  expect(existsSync(`/proc/${Number(readFileSync(path("command"), "utf8"))}`)).toBe(false);
+  expect(readdirSync(target.bundle).filter((name) => name.startsWith("exec-"))).toEqual([]);
+});
+
+test("a failure to kill a command is logged, not thrown", async () => {
   const session = prepareExec(target, ["true"], false);
-  const [dir] = readdirSync(bundle);
-  mkdirSync(join(bundle, dir!, "pid"));
+  mkdirSync(session.pidFile);
   const lines: string[] = [];
   const undo = setLogWriter((line) => lines.push(line));
   try {
-    session.kill();
+    expect(await new ExecProcess(session, { exited: new Promise(() => {}), kill() {} }).kill()).toBe(false);
   } finally {
     undo();
   }
-  expect(lines.join("")).toContain(`Failed to kill exec process err="EISDIR`);
+  expect(lines.join("")).toContain(`Failed to find exec process err="EISDIR`);
 });

@@ -1,12 +1,13 @@
 // Runs commands in containers. The OCI runtime stays a child of this process, so exec sessions, unlike containers, do
 // not survive a restart.
 
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
-import { identifyProcess, signalProcess } from "../../platform/process.ts";
-import { spawnPiped } from "../../platform/runtime/spawn.ts";
-import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
+import { identifyProcess, type ProcessId, signalProcess } from "../../platform/process.ts";
+import { type Child, spawnPiped } from "../../platform/runtime/spawn.ts";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { newId } from "../model/ids.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
@@ -25,8 +26,8 @@ export interface ExecTarget {
 export interface Session {
   /** The command line of the OCI runtime. */
   argv: string[];
-  /** Kills the command itself, not just the OCI runtime. Never throws, because timers and abort handlers call it. */
-  kill(): void;
+  /** Where the OCI runtime writes the PID of the command, once that has started. */
+  pidFile: string;
   /** Returns the error if the command could not be started. */
   startError(code: number): string | undefined;
   cleanup(): void;
@@ -49,14 +50,7 @@ export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boo
       ...[...runtime.globalFlags, ...runtime.logFlags(runtimeLog)],
       ...["exec", "--process", join(dir, "process.json"), "--pid-file", pidFile, target.id],
     ],
-    kill() {
-      try {
-        const found = identifyProcess(Number(readOr(pidFile, "NaN")));
-        if (found !== undefined) signalProcess(found, "SIGKILL");
-      } catch (error) {
-        log.error("Failed to kill exec process", error, { containerID: target.id });
-      }
-    },
+    pidFile,
     startError(code) {
       // A PID file shows that the command started. Otherwise, the runtime's log has the error.
       if (code === 0 || readOr(pidFile, "") !== "") return undefined;
@@ -72,6 +66,53 @@ function readOr(path: string, fallback: string): string {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return fallback;
     throw error;
+  }
+}
+
+/** Milliseconds between checks of whether the OCI runtime has started or reaped a command. */
+const POLL_INTERVAL = 20;
+
+/** The command of an exec session. Nothing here rejects, because timers and abort handlers call it. */
+export class ExecProcess {
+  /** Resolves once the command has started, or the OCI runtime has exited. */
+  readonly started: Promise<void>;
+  readonly #runtime: Child;
+  readonly #runtimeExit = new AbortController();
+  #id: ProcessId | undefined;
+
+  /** @param runtime the process that runs the session's `argv` */
+  constructor({ pidFile }: Session, runtime: Child) {
+    this.#runtime = runtime;
+    void runtime.exited.then(() => this.#runtimeExit.abort());
+    // Identify the command early: its children can keep the session open until its PID has been reused.
+    this.started = this.#identify(pidFile).catch((error: unknown) => log.error("Failed to find exec process", error, { pidFile }));
+  }
+
+  /** Kills the command, as soon as it has started. Resolves with whether it was still running. */
+  async kill(): Promise<boolean> {
+    await this.started;
+    try {
+      return this.#id !== undefined && signalProcess(this.#id, "SIGKILL");
+    } catch (error) {
+      log.error("Failed to kill exec process", error, { pid: this.#id?.pid });
+      return false;
+    }
+  }
+
+  /** Kills the command, and then the OCI runtime, which would otherwise wait for the output of the command's children. */
+  async abandon(): Promise<void> {
+    // A command that is not reaped keeps its container from exiting.
+    if (await this.kill()) await this.#poll(() => !existsSync(`/proc/${this.#id!.pid}`));
+    this.#runtime.kill("SIGKILL");
+  }
+
+  async #identify(pidFile: string): Promise<void> {
+    const pid = await this.#poll(() => Number(readOr(pidFile, "")) || undefined);
+    if (pid !== undefined) this.#id = identifyProcess(pid);
+  }
+
+  #poll<T>(condition: () => T | false | undefined): Promise<T | undefined> {
+    return pollUntil(condition, { interval: POLL_INTERVAL, signal: this.#runtimeExit.signal });
   }
 }
 
@@ -94,27 +135,40 @@ async function collect(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> 
   return Buffer.concat(chunks);
 }
 
-/** Runs a command to its end. `timeout` in milliseconds, 0 for none. @throws RpcError DeadlineExceeded. */
-export async function execSync(target: ExecTarget, cmd: readonly string[], timeout: number): Promise<ExecResult> {
+export interface ExecOptions {
+  /** Milliseconds from the start of the command until it is killed; 0 for no limit. */
+  timeout: number;
+  /** Kills the command, and ends the wait for its output. */
+  signal: AbortSignal;
+  clock?: Clock;
+}
+
+/**
+ * Runs a command until it has exited and its output is closed. As in containerd, that also holds after a timeout: the
+ * children of a killed shell delay the answer, and with it the next probe, so that they do not pile up.
+ *
+ * @throws RpcError DeadlineExceeded if the command was killed at its timeout
+ */
+export async function execSync(target: ExecTarget, cmd: readonly string[], options: ExecOptions): Promise<ExecResult> {
+  const { timeout, signal, clock = realClock } = options;
+  signal.throwIfAborted();
   const session = prepareExec(target, cmd, false);
-  let timedOut = false;
+  const finished = new AbortController();
+  let timer: Timer | undefined;
+  let timedOut: Promise<boolean> | undefined;
   try {
     const child = spawnPiped(session.argv);
-    const timer =
-      timeout > 0
-        ? setTimeout(
-            () => {
-              timedOut = true;
-              session.kill();
-              // The command's children could keep the pipes open forever.
-              child.kill("SIGKILL");
-            },
-            Math.min(timeout, MAX_TIMER_DELAY),
-          )
-        : undefined;
-    const [stdout, stderr, exitCode] = await Promise.all([collect(child.stdout), collect(child.stderr), child.exited]);
-    clearTimeout(timer);
-    if (timedOut) {
+    const command = new ExecProcess(session, child);
+    signal.addEventListener("abort", () => void command.abandon(), { signal: finished.signal });
+    const expire = (): void => {
+      timedOut = command.kill();
+    };
+    const armed = command.started.then(() => {
+      if (timeout > 0) timer = clock.after(timeout, expire);
+    });
+    const [stdout, stderr, exitCode] = await Promise.all([collect(child.stdout), collect(child.stderr), child.exited, armed]);
+    signal.throwIfAborted();
+    if (await timedOut) {
       throw new RpcError(
         Code.DeadlineExceeded,
         `failed to exec in container: timeout ${timeout / 1000}s exceeded: context deadline exceeded`,
@@ -125,6 +179,8 @@ export async function execSync(target: ExecTarget, cmd: readonly string[], timeo
       throw new RpcError(Code.Unknown, `failed to exec in container: OCI runtime exec failed: ${failure}: unknown`);
     return { stdout, stderr, exitCode };
   } finally {
+    timer?.cancel();
+    finished.abort();
     session.cleanup();
   }
 }

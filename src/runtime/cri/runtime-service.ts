@@ -221,8 +221,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       return {};
     },
 
-    async execSync({ containerId, cmd, timeout }) {
-      return await execSync(execTarget(containers.getRunning(containerId)), cmd, Number(timeout) * 1000);
+    async execSync({ containerId, cmd, timeout }, { signal }) {
+      return await execSync(execTarget(containers.getRunning(containerId)), cmd, { timeout: Number(timeout) * 1000, signal });
     },
 
     exec: async ({ containerId, cmd, tty, stdin, stdout, stderr }) => {

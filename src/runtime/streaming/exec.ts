@@ -2,7 +2,7 @@
 import { spawnInTerminal, spawnPiped } from "../../platform/runtime/spawn.ts";
 import type { ExecSession, Sink } from "../../rpc/remotecommand/exec-server.ts";
 import { exitStatus, failureStatus } from "../../rpc/remotecommand/protocol.ts";
-import { type ExecTarget, prepareExec, type Session } from "../container/exec.ts";
+import { ExecProcess, type ExecTarget, prepareExec, type Session } from "../container/exec.ts";
 import { errorMessage } from "../model/errors.ts";
 
 export interface ExecRequest {
@@ -54,10 +54,8 @@ async function runInTerminal(client: ExecSession, session: Session): Promise<num
   const terminal = spawnInTerminal(session.argv, (data) => {
     sent = sent.then(() => client.stdout?.write(data));
   });
-  const onDisconnect = () => {
-    session.kill();
-    terminal.kill("SIGKILL");
-  };
+  const command = new ExecProcess(session, terminal);
+  const onDisconnect = (): void => void command.abandon();
   client.signal.addEventListener("abort", onDisconnect);
   void (async () => {
     for await (const { width, height } of client.resize ?? []) if (width > 0 && height > 0) terminal.resize(width, height);
