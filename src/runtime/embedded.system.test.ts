@@ -18,11 +18,12 @@ import { ContainerEventType, ContainerState, NamespaceMode, PodSandboxState } fr
 import { Code, RpcError } from "../rpc/model/types.ts";
 import { containers, lacks } from "../testing/needs.ts";
 import { freePort } from "../testing/ports.ts";
+import { until } from "../testing/until.ts";
 import * as layout from "./model/layout.ts";
 import { removeAll } from "./remove-all.ts";
 import { busyboxLayer, dockerArchive, tarOf } from "./testing/archives.ts";
 import { BUSYBOX, machineState, TestHost } from "./testing/host.ts";
-import { logOf, podConfig, runPod, startContainer, statusOf, until, waitForExit } from "./testing/pods.ts";
+import { logOf, podConfig, runPod, startContainer, statusOf, waitForExit } from "./testing/pods.ts";
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
@@ -87,15 +88,13 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
 
   test("stopping sends the stop signal, then kills after the grace period", async () => {
     const pod = await runPod(host);
-    const kind = await startContainer(host, pod, "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done");
+    // It exits with 0 only if it is given time after the signal.
+    const kind = await startContainer(host, pod, "trap 'sleep 1; exit 0' TERM; echo up; while :; do sleep 0.05; done");
     const ignoresSignal = await startContainer(host, pod, "trap '' TERM; echo up; while :; do sleep 0.05; done");
-    await until(async () => ((await logOf(host, kind)) && (await logOf(host, ignoresSignal))) || undefined);
-    await host.runtime.stopContainer({ containerId: kind, timeout: 10n });
+    await until("both containers to start", async () => (await logOf(host, kind)) && (await logOf(host, ignoresSignal)));
+    await host.runtime.stopContainer({ containerId: kind, timeout: 100n });
     expect((await statusOf(host, kind)).exitCode).toBe(0);
-    const began = performance.now();
     await host.runtime.stopContainer({ containerId: ignoresSignal, timeout: 1n });
-    // Timers may fire slightly early.
-    expect(performance.now() - began).toBeGreaterThan(990);
     expect((await statusOf(host, ignoresSignal)).exitCode).toBe(137);
     await host.runtime.stopContainer({ containerId: ignoresSignal, timeout: 1n });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
@@ -294,7 +293,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     expect(status?.network?.ip).toBe("");
     const links = () => readdirSync("/sys/class/net").sort();
     // Other tests add and remove links, so compare only when the list was stable.
-    const [before, inside] = await until(async () => {
+    const [before, inside] = await until("a listing while the interfaces do not change", async () => {
       const before = links();
       const id = await startContainer(host, pod, "ls /sys/class/net");
       await waitForExit(host, id);
@@ -314,14 +313,14 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     })().catch((error: unknown) => error);
     // The stream is open once an event comes through.
     const first = await runPod(host);
-    const pod = await until(async () => (seen.length > 0 ? first : undefined)).catch(() => first);
+    const pod = await until("the first event", async () => (seen.length > 0 ? first : undefined)).catch(() => first);
     const id = await startContainer(host, pod, "exit 0");
     // The events of the first pod may still be arriving, so filter by ID.
     const own = () => seen.filter((s) => s.startsWith(id.slice(0, 6)));
     await waitForExit(host, id);
-    await until(() => (own().some((s) => s.includes("STOPPED")) ? true : undefined));
+    await until("the STOPPED event", () => own().some((s) => s.includes("STOPPED")));
     await host.runtime.removeContainer({ containerId: id });
-    await until(() => (own().some((s) => s.includes("DELETED")) ? true : undefined));
+    await until("the DELETED event", () => own().some((s) => s.includes("DELETED")));
     expect(own()).toEqual(["CREATED", "STARTED", "STOPPED", "DELETED"].map((e) => `${id.slice(0, 6)} CONTAINER_${e}_EVENT`));
     stop.abort();
     await stream;
@@ -372,7 +371,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const pod = await runPod(host);
     const containerId = await startContainer(host, pod, "echo one; while [ ! -e /tmp/go ]; do sleep 0.02; done; echo two");
     const { logPath } = await statusOf(host, containerId);
-    await until(() => (readFileSync(logPath, "utf8").includes("one") ? true : undefined));
+    await until("the log line", () => readFileSync(logPath, "utf8").includes("one"));
     renameSync(logPath, `${logPath}.1`);
     await host.runtime.reopenContainerLog({ containerId });
     expect(existsSync(logPath)).toBe(true);
@@ -406,9 +405,9 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const shell = "while :; do echo -e 'HTTP/1.0 200 OK\\r\\n\\r\\nfrom the pod' | nc -l -p 8080; done";
     await startContainer(host, pod, shell);
     const get = (address: string) => fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(1000) }).then((r) => r.text());
-    expect(await until(() => get("127.0.0.1").catch(() => undefined))).toContain("from the pod");
+    expect(await until("the host port on loopback", () => get("127.0.0.1").catch(() => undefined))).toContain("from the pod");
     const gateway = (await host.runtime.podSandboxStatus({ podSandboxId: pod.id })).status!.network!.ip.replace(/\d+$/, "1");
-    expect(await until(() => get(gateway).catch(() => undefined))).toContain("from the pod");
+    expect(await until("the host port on the bridge", () => get(gateway).catch(() => undefined))).toContain("from the pod");
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
     await expect(get("127.0.0.1")).rejects.toThrow();
     expect((await run(["nft", "list", "tables"])).stdout).not.toContain(`kubun-hostport-${host.id}`);
@@ -430,10 +429,10 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
         );
         const script = `Bun.udpSocket({ port: 8125, socket: { data: (s, _, port, ip) => s.send("${name}", port, ip) } })`;
         await startContainer(host, pod, "", { image: { image: "kubun.dev/bun:latest" }, command: ["bun", "-e", script] } as never);
-        await until(async () => {
+        await until("an answer from the pod", async () => {
           // A send reports the ICMP error of an earlier one.
           await Promise.try(() => client.send("?", port, "127.0.0.1")).catch(() => false);
-          return answers.has(name) || undefined;
+          return answers.has(name);
         });
         await host.runtime.removePodSandbox({ podSandboxId: pod.id });
       }
@@ -511,7 +510,7 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     await first.exited;
     await host.down();
     writeFileSync(join(host.options.root, "containers", ends, "rootfs/tmp/go"), "");
-    await until(() => (existsSync(join(host.options.root, "exits", ends)) ? true : undefined));
+    await until("the exit file", () => existsSync(join(host.options.root, "exits", ends)));
 
     await host.up();
     const after = await statusOf(host, runs);

@@ -4,9 +4,10 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { readText } from "../platform/files.ts";
 import { MountPropagation, NamespaceMode } from "../rpc/gen/cri/runtime_pb.ts";
 import { containers, lacks } from "../testing/needs.ts";
+import { until } from "../testing/until.ts";
 import * as layout from "./model/layout.ts";
 import { TestHost } from "./testing/host.ts";
-import { type ContainerInit, logOf, type PodInit, runPod, startContainer, until, waitForExit } from "./testing/pods.ts";
+import { type ContainerInit, logOf, type PodInit, runPod, startContainer, waitForExit } from "./testing/pods.ts";
 
 describe.skipIf(lacks(...containers))("the machine is safe from containers that are not privileged", () => {
   let host: TestHost;
@@ -123,7 +124,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
       pod,
       "n=0; trap 'n=$((n+1))' TERM; echo up; until [ $n -gt 0 ]; do sleep 0.02; done; sleep 0.5; echo $n",
     );
-    await until(async () => (await logOf(host, id)) || undefined);
+    await until("the container's output", async () => await logOf(host, id));
     await Promise.all([10n, 9n, 8n].map((timeout) => host.runtime.stopContainer({ containerId: id, timeout })));
     expect(await logOf(host, id)).toBe("up\n1");
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });

@@ -3,8 +3,9 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { containers, lacks } from "../testing/needs.ts";
+import { until } from "../testing/until.ts";
 import { TestHost } from "./testing/host.ts";
-import { runPod, startContainer, until } from "./testing/pods.ts";
+import { runPod, startContainer, waitForExit } from "./testing/pods.ts";
 
 /** A runtime in a PID namespace of its own, whose first process only waits. */
 async function serveWithoutReaper(host: TestHost): Promise<AsyncDisposable> {
@@ -39,20 +40,16 @@ function execProcess(host: TestHost, id: string): number | undefined {
   });
 }
 
-test.skipIf(lacks(...containers))(
-  "a container exits even if an exec'd command in it has lost its parent",
-  async () => {
-    await using host = new TestHost();
-    await using _ = await serveWithoutReaper(host);
-    await host.busybox();
-    const pod = await runPod(host);
-    const containerId = await startContainer(host, pod, "sleep 600");
-    const command = host.runtime.execSync({ containerId, cmd: ["sleep", "600"], timeout: 0n }).catch(() => {});
-    process.kill(await until(() => execProcess(host, containerId)), "SIGKILL");
-    await command;
-    const stopped = host.runtime.stopContainer({ containerId, timeout: 0n }).then(() => "ended");
-    expect(await Promise.race([stopped, Bun.sleep(5000).then(() => "runs")])).toBe("ended");
-    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
-  },
-  60_000,
-);
+test.skipIf(lacks(...containers))("a container exits even if an exec'd command in it has lost its parent", async () => {
+  await using host = new TestHost();
+  await using _ = await serveWithoutReaper(host);
+  await host.busybox();
+  const pod = await runPod(host);
+  const containerId = await startContainer(host, pod, "sleep 600");
+  const command = host.runtime.execSync({ containerId, cmd: ["sleep", "600"], timeout: 0n }).catch(() => {});
+  process.kill(await until("the command to start", () => execProcess(host, containerId)), "SIGKILL");
+  await command;
+  await host.runtime.stopContainer({ containerId, timeout: 0n });
+  expect((await waitForExit(host, containerId)).exitCode).toBe(137);
+  await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+});

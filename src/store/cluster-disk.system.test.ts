@@ -68,7 +68,6 @@ test.skipIf(lacks("root", "mount"))(
       await members[Symbol.asyncDispose]();
     }
   },
-  60_000,
 );
 
 test("in a multi-member cluster, a disk failure is also reported to a handler that is set later", async () => {
@@ -84,4 +83,4 @@ test("in a multi-member cluster, a disk failure is also reported to a handler th
   };
   expect(await reported(["a", "b"])).toBe("it broke");
   expect(await reported(["a"])).toBeUndefined();
-}, 30_000);
+});

@@ -46,7 +46,7 @@ test("a cluster grows from one member to three and back, and keeps its data", as
   const restarted = await members.start("a");
   expect((await keys(restarted.client())).sort()).toEqual(expected.sort());
   await put(restarted.client(), "last");
-}, 60_000);
+});
 
 test("a member starts after a crash between receiving and installing a snapshot", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 10 });
@@ -65,4 +65,4 @@ test("a member starts after a crash between receiving and installing a snapshot"
   expect(readdirSync(dir).filter((name) => name.endsWith(".tmp"))).toEqual([]);
   await members.stop("c");
   expect(await keys((await members.start("c")).client())).toHaveLength(31);
-}, 30_000);
+});

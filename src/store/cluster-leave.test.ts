@@ -54,29 +54,25 @@ test("a leader that removes itself transfers leadership, and stops once it is no
   await until("it has gone", () => !a.member.running, { clock: members.clock });
   members.stores.delete("a");
   for (const store of [b, c]) await put(store, "after");
-}, 60_000);
+});
 
-test.each([false, true])(
-  "a removed leader stays until the remaining member knows of the removal (restart: %p)",
-  async (again) => {
-    await using members = await startWithLeaderA(["b"], 1000);
-    const [a, b] = [members.get("a"), members.get("b")];
-    const heal = silence(a);
-    await removeA(members);
-    await until("it leads nobody", () => !a.member.consensus.isLeader, { clock: members.clock });
-    expect({ removed: a.member.removed, running: a.member.running }).toEqual({ removed: true, running: true });
-    expect(b.member.state.membership.size).toBe(2);
-    if (again) {
-      await members.stop("a");
-      expect(b.member.consensus.isLeader).toBe(false);
-      await expect(members.start("a")).rejects.toThrow("the member has been permanently removed from the cluster");
-    } else {
-      heal();
-      await until("it has gone", () => !a.member.running);
-    }
-    members.stores.delete("a");
-    await until("the other is alone", () => b.member.consensus.isLeader && b.member.consensus.isSingleMember);
-    await put(b, "after");
-  },
-  60_000,
-);
+test.each([false, true])("a removed leader stays until the remaining member knows of the removal (restart: %p)", async (again) => {
+  await using members = await startWithLeaderA(["b"], 1000);
+  const [a, b] = [members.get("a"), members.get("b")];
+  const heal = silence(a);
+  await removeA(members);
+  await until("it leads nobody", () => !a.member.consensus.isLeader, { clock: members.clock });
+  expect({ removed: a.member.removed, running: a.member.running }).toEqual({ removed: true, running: true });
+  expect(b.member.state.membership.size).toBe(2);
+  if (again) {
+    await members.stop("a");
+    expect(b.member.consensus.isLeader).toBe(false);
+    await expect(members.start("a")).rejects.toThrow("the member has been permanently removed from the cluster");
+  } else {
+    heal();
+    await until("it has gone", () => !a.member.running);
+  }
+  members.stores.delete("a");
+  await until("the other is alone", () => b.member.consensus.isLeader && b.member.consensus.isSingleMember);
+  await put(b, "after");
+});

@@ -54,5 +54,5 @@ for (const [what, lose] of Object.entries(losses)) {
     const rejoined = await members.start(name, { initialClusterState: "existing" });
     await until("it has it all", () => rejoined.member.state.index === leader.member.state.index);
     expect((await rejoined.client().range(bytes("after"))).kvs.length).toBe(1);
-  }, 60_000);
+  });
 }

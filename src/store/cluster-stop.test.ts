@@ -12,7 +12,7 @@ test("a leader transfers leadership before it stops", async () => {
   const name = [...members.stores].find(([, s]) => s === leader)![0];
   await members.stop(name);
   expect([...members.stores.values()].some((s) => s.member.consensus.isLeader)).toBe(true);
-}, 60_000);
+});
 
 test("members that stop together do not wait for one another to lead", async () => {
   await using members = await Members.start(["a", "b", "c"], { electionTimeout: ELECTION });
@@ -22,7 +22,7 @@ test("members that stop together do not wait for one another to lead", async () 
   const stores = [...members.stores.values()];
   await members.stopAll();
   expect(stores.map((store) => store.member.running)).toEqual([false, false, false]);
-}, 60_000);
+});
 
 test("a leader does not transfer leadership to a member that announced its shutdown", async () => {
   await using members = await Members.start(["a", "b", "c"], { electionTimeout: ELECTION });
@@ -38,4 +38,4 @@ test("a leader does not transfer leadership to a member that announced its shutd
     await until("it leads again", () => leader.member.consensus.isLeader);
     leader.member.transport.links.get(stops.member.identity.memberId)!.isPeerStopping = false;
   }
-}, 60_000);
+});

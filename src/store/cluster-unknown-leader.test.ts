@@ -32,7 +32,7 @@ test("a restarted member follows a leader that it does not know", async () => {
   await until("it has what it missed", async () => c.member.state.membership.get(leader.leader) !== undefined);
   expect(await count(c.client())).toBe(2);
   expect(leader.isLeader).toBe(true);
-}, 60_000);
+});
 
 test("a member follows the leader after installing a snapshot from before the leader joined", async () => {
   await using members = await Members.start(["a", "b"], { snapshotCount: 10 });
@@ -47,7 +47,7 @@ test("a member follows the leader after installing a snapshot from before the le
   await until("it knows its leader as a member", () => d.member.state.membership.get(leader.identity.memberId) !== undefined);
   await put(d.client(), "k-last");
   expect(await count(d.client())).toBe(31);
-}, 60_000);
+});
 
 test("a caller's peer URLs must be valid", () => {
   const urlsFromHeader = (urls?: string) =>

@@ -60,7 +60,7 @@ test("a write through any member is read from any other, and survives the leader
   await Promise.all(["a", "b", "c"].map((name) => members.start(name)));
   await members.leader();
   for (const store of members.stores.values()) expect(await get(store.client(), "without")).toBe(stopped);
-}, 30_000);
+});
 
 test("clients get the members, the leader, and each member's latency or error", async () => {
   await using members = await Members.start(["a", "b", "c"]);
@@ -103,7 +103,7 @@ test("without a quorum no write is acknowledged, while serializable reads and wa
   await written;
   await seen.until((s) => s.seen.length === 2);
   expect(seen.lines()).toEqual(["put k=1", "put k=2"]);
-}, 30_000);
+});
 
 test("a learner only serves serializable reads, and can be promoted, updated and removed", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 50 });
@@ -153,7 +153,7 @@ test("a learner only serves serializable reads, and can be promoted, updated and
   await put(follower.client(), "after", "d");
   expect((await failure(members.start("d"))).message).toContain("permanently removed");
   members.stores.delete("d");
-}, 30_000);
+});
 
 test("peers use TLS and require a client certificate", async () => {
   const pki = testPki();
@@ -165,7 +165,7 @@ test("peers use TLS and require a client certificate", async () => {
   expect(await get((await members.leader()).client(), "k")).toBe("1");
   using channel = connect({ host: "127.0.0.1", port: Number(new URL(members.peerUrl("a")).port) }, { tls: { ca: pki.ca } });
   expect((await failure(createClient(Peer, channel).describe({}))).message).toMatch(/./);
-}, 30_000);
+});
 
 test("a wrong cluster or member ID is rejected, and a member cannot bootstrap twice", async () => {
   await using members = await Members.start(["a", "b", "c"]);
@@ -182,7 +182,7 @@ test("a wrong cluster or member ID is rejected, and a member cannot bootstrap tw
   rmSync(members.dataDir("b"), { recursive: true });
   expect((await failure(members.start("b"))).message).toBe(`member ${b.memberId.toString(16)} has already been bootstrapped`);
   members.stores.delete("b");
-}, 30_000);
+});
 
 test("a corrupt member raises a cluster-wide alarm, and fails the initial check", async () => {
   await using members = await Members.start(["a", "b", "c"], { corruptCheckTime: 50 });
@@ -205,14 +205,14 @@ test("a corrupt member raises a cluster-wide alarm, and fails the initial check"
   const again = members.start(name, { initialCorruptCheck: true });
   expect((await failure(again)).message).toBe(`${id.toString(16)} found data inconsistency with peers`);
   members.stores.delete(name);
-}, 30_000);
+});
 
 test("the cluster agrees on its version, and every member reports it", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   for (const store of members.stores.values()) {
     await until("a version", () => store.member.state.membership.version === "3.6.0");
   }
-}, 30_000);
+});
 
 test("require-leader requests fail without a leader, and such watches end", async () => {
   await using members = await Members.start(["a", "b", "c"]);
@@ -237,7 +237,7 @@ test("require-leader requests fail without a leader, and such watches end", asyn
   expect((await range()).count).toBe(0n);
   expect((await failure(answers.next())).message).toBe("etcdserver: no leader");
   expect((await failure(kv.put({ key: bytes("k") }))).message).toMatch(/^etcdserver: request timed out/);
-}, 40_000);
+});
 
 test("MoveLeader transfers leadership, and only works on the leader", async () => {
   await using members = await Members.start(["a", "b", "c"]);
@@ -256,7 +256,7 @@ test("MoveLeader transfers leadership, and only works on the leader", async () =
     return Number(status.raftAppliedIndex) >= index && status;
   });
   expect([status.leader, status.errors, status.raftTerm]).toEqual([targetID, [], BigInt(follower.member.consensus.term)]);
-}, 30_000);
+});
 
 test("a lease is kept alive through any member, outlives its leader, and expires once it is not renewed", async () => {
   await using members = await Members.start(["a", "b", "c"]);
@@ -267,12 +267,14 @@ test("a lease is kept alive through any member, outlives its leader, and expires
   const leader = await members.leader();
   await members.stop([...members.stores].find(([, s]) => s === leader)![0]);
   await members.leader();
+  const beforeExpiry = new Promise((resolve) => members.clock.after(4999, () => resolve(follower.member.state.lessor.has(id))));
   expect(await follower.client().leaseKeepAlive(id)).toEqual({ ttl: 5 });
   const { ttl, grantedTtl, keys } = await follower.member.leaseKeeper.timeToLive(id);
   expect([ttl > 0, grantedTtl, keys.map(text)]).toEqual([true, 5, ["leased"]]);
+  expect(await beforeExpiry).toBe(true);
   await until("the lease has expired", async () => (await get(follower.client(), "leased")) === undefined);
   expect((await failure(follower.client().leaseKeepAlive(id))).message).toBe("etcdserver: requested lease not found");
-}, 30_000);
+});
 
 test("a member that was down for long gets a snapshot, and its watches miss nothing", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 20 });
@@ -295,7 +297,7 @@ test("a member that was down for long gets a snapshot, and its watches miss noth
   expect(store.member.snapshots.newest!.meta.index).toBeGreaterThan(1000);
   await seen.until((s) => s.seen.length === 90);
   expect(new Set(seen.seen.map((e) => e.kv.modRevision)).size).toBe(90);
-}, 40_000);
+});
 
 test("--force-new-cluster continues with one member's data", async () => {
   await using members = await Members.start(["a", "b", "c"]);
@@ -311,4 +313,4 @@ test("--force-new-cluster continues with one member's data", async () => {
   expect(await get(again.client(), "k")).toBe("again");
   using a = api(again);
   expect((await a.cluster.memberList({})).members).toHaveLength(1);
-}, 30_000);
+});

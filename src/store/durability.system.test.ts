@@ -81,7 +81,7 @@ test("acknowledged writes survive repeated kill -9", async () => {
   }
   expect(acknowledged.length).toBeGreaterThan(2000);
   expect(readdirSync(join(dir, "snap"))).toHaveLength(1);
-}, 120_000);
+});
 
 test("a data directory is locked while a store uses it", async () => {
   const dir = tempDirectory();

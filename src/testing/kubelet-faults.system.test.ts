@@ -1,5 +1,5 @@
 // A misbehaving pod, disk or clock must not affect other pods' containers.
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, setSystemTime, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import {
   chmodSync,
   closeSync,
@@ -16,13 +16,12 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { container, eventually, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
+import { container, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { FOREVER } from "../kubelet/testing/suite/subject.ts";
 import { detachMount, mount } from "../platform/linux/mount.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
-
-setDefaultTimeout(120_000);
+import { until } from "./until.ts";
 
 const PIDS = 40;
 /** KUBUN_CRASHING sets the number of crashing pods, up to 200. Every ten cost a few CPU seconds. */
@@ -77,7 +76,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       await node.run("behind", FOREVER, { volumeMounts: [{ name: "v", mountPath: "/v" }] }, { volumes: [{ name: "v", hostPath }] });
       const { pods } = (await (await node.get("/stats/summary")).json()) as { pods: { volume: { name: string }[] }[] };
       expect(pods.flatMap((pod) => pod.volume.map(({ name }) => name))).toEqual(["below"]);
-      await eventually("the reason", async () => (await node.events("behind")).some((e) => e.includes("did not respond")));
+      await until("the reason", async () => (await node.events("behind")).some((e) => e.includes("did not respond")));
       for (const name of ["behind", "fuse"]) await node.delete(name);
       for (const name of ["behind", "fuse"]) await node.waitForDeletion(name);
     } finally {
@@ -114,7 +113,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
         ],
       },
     );
-    await eventually("the secret is written", async () => (await node.logs("private")).includes("top-secret"));
+    await until("the secret is written", async () => (await node.logs("private")).includes("top-secret"));
     chmodSync(runtime.dir, 0o755);
     // Assume that file names are known, so a searchable directory counts as exposed.
     const exposed = (path: string): string[] => {
@@ -147,8 +146,8 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     await untouched();
     // Two containers are kept per pod, and older ones leave no open files.
     const kept = join(runtime.dir, "root/containers");
-    await eventually("dead containers are removed", () => readdirSync(kept).length <= 2 * crashing + 1 || undefined);
-    await eventually("their files are closed", () => openFiles() <= before + 5 || undefined);
+    await until("dead containers are removed", () => readdirSync(kept).length <= 2 * crashing + 1);
+    await until("their files are closed", () => openFiles() <= before + 5);
     await Promise.all(names.map((name) => node.delete(name)));
     for (const name of names) await node.waitForDeletion(name);
     await untouched();
@@ -176,10 +175,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
       for (;;) writeFileSync(filler, Buffer.alloc(1 << 20), { flag: "a" });
     }).toThrow("ENOSPC");
     await node.run("late", FOREVER);
-    await eventually(
-      "a failure that is told",
-      async () => (await node.events("late")).some((e) => e.includes("no space left")) || undefined,
-    );
+    await until("a failure that is told", async () => (await node.events("late")).some((e) => e.includes("no space left")));
     await untouched();
     rmSync(filler);
     await node.waitForReady("late");

@@ -16,11 +16,11 @@ describe.skipIf(lacks(...containers))("a container", () => {
   beforeAll(async () => {
     runtime = await startEmbedded();
     node = await TestNode.start(runtime, { memorySwapBehavior: "LimitedSwap", seccompDefault: true });
-  }, 120_000);
+  });
   afterAll(async () => {
     await node?.[Symbol.asyncDispose]();
     await runtime?.[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   async function outputOf(...[name, script, container, spec]: Parameters<TestNode["run"]>): Promise<string> {
     await node.run(name, script, container, { restartPolicy: "Never", ...spec });

@@ -38,7 +38,7 @@ test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Bool
         { volumes: [{ name: "v", nfs: { server: "127.0.0.1", path: "/", ...nfs } }] },
       );
     const untilLogged = (name: string, text: string) =>
-      until(`${name} to say ${text}`, async () => (await node.logs(name)).includes(text), 120_000);
+      until(`${name} to say ${text}`, async () => (await node.logs(name)).includes(text), { productDelay: 90_000 });
 
     await run("writer", "echo of a pod > /v/made; echo done; exec sleep 600", {}, { subPath: "part" });
     await untilLogged("writer", "done");
@@ -46,12 +46,16 @@ test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Bool
     await untilLogged("reader", "Read-only file system");
     expect(await node.logs("reader")).toContain("of the server\nof a pod\n");
     await run("lost", "true", { path: "/nowhere" });
-    await until("the reason", async () => (await node.events("lost")).some((e) => /FailedMount.*mount\.nfs: /s.test(e)), 120_000);
+    await until("the reason", async () => (await node.events("lost")).some((e) => /FailedMount.*mount\.nfs: /s.test(e)), {
+      productDelay: 90_000,
+    });
 
     await sh(CUT);
     const writer = await node.pod("writer");
     await killCgroup(`${podCgroup(runtime, writer)}/${container(writer).containerID!.split("//")[1]}`);
-    await until("the wait to be told", async () => (await node.events("writer")).some((e) => e.includes("did not respond")), 120_000);
+    await until("the wait to be told", async () => (await node.events("writer")).some((e) => e.includes("did not respond")), {
+      productDelay: 90_000,
+    });
     await node.run("other", "echo done; exec sleep 600");
     await untilLogged("other", "done");
     const { pods } = await (await node.get("/stats/summary")).json();

@@ -3,11 +3,12 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as certificatesV1 from "../api/gen/certificates/v1.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { clusterTrustBundles, podCertificateRequests, pods, serviceAccounts } from "../client/resources.ts";
-import { container, eventually, IMAGE, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
+import { container, IMAGE, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { issueCertificate } from "../platform/crypto/certificate.ts";
 import { cgroups } from "../platform/linux/cgroup.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
+import { until } from "./until.ts";
 
 const NAMESPACE = "default";
 const DAY = 86_400_000;
@@ -20,19 +21,14 @@ describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
   beforeAll(async () => {
     runtime = await startEmbedded();
     node = await TestNode.start(runtime, { kubernetesVersion: "1.37", cpuCFSQuotaPeriod: 50 });
-  }, 120_000);
+  });
   afterAll(async () => {
     await node?.[Symbol.asyncDispose]();
     await runtime?.[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   const logged = (name: string, text: string) =>
-    eventually(
-      `${name} logs ${text}`,
-      async () => (await node.logs(name)).includes(text),
-      undefined,
-      () => node.logs(name),
-    );
+    until(`${name} logs ${text}`, async () => (await node.logs(name)).includes(text), { details: () => node.logs(name) });
 
   test("a pod starts when its certificate is issued, and sees changes of its trust bundle", async () => {
     const [leaf, first, second] = ["leaf", "first", "second"].map(certificate) as [string, string, string];
@@ -48,7 +44,7 @@ describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
       { volumeMounts: [{ name: "tls", mountPath: "/tls" }], securityContext: { runAsUser: 1000 } },
       { volumes: [{ name: "tls", projected: { sources } }] },
     );
-    const request = await eventually("the request", async () =>
+    const request = await until("the request", async () =>
       (await node.api.list<certificatesV1.PodCertificateRequest>(podCertificateRequests)).items.at(0),
     );
     expect((await node.pod("identified")).status?.phase).toBe("Pending");

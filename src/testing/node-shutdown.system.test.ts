@@ -2,9 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { TestLogind } from "../kubelet/testing/logind.ts";
-import { eventually, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
+import { TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
+import { until } from "./until.ts";
 
 /** Takes a second to exit, and then prints the uptime. */
 const SLOW = "trap 'sleep 1; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done";
@@ -37,13 +38,13 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
   });
 
   test("waits for its pods to exit, in order of priority", async () => {
-    await eventually("the kubelet has its lock", () => logind.inhibitors === 1 || undefined);
+    await until("the kubelet has its lock", () => logind.inhibitors === 1);
     const spec = { terminationGracePeriodSeconds: 15 };
     await node.run("low", SLOW, {}, spec);
     await node.run("high", SLOW, {}, { ...spec, priority: 5000 });
     for (const name of ["low", "high"]) await node.waitForReady(name);
     logind.emitPrepareForShutdown(true);
-    await eventually("the lock is given back", () => logind.inhibitors === 0 || undefined);
+    await until("the lock is given back", () => logind.inhibitors === 0);
 
     const ended = { low: await node.pod("low"), high: await node.pod("high") };
     for (const pod of Object.values(ended)) {
@@ -52,7 +53,7 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     }
     expect(Number.parseFloat(await node.logs("high")) - Number.parseFloat(await node.logs("low"))).toBeGreaterThan(0.9);
 
-    const ready = await eventually("the node is not Ready", async () => {
+    const ready = await until("the node is not Ready", async () => {
       const found = condition(await node.node(), "Ready");
       return found?.status === "False" ? found : undefined;
     });
@@ -71,8 +72,8 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
 
   test("admits pods again if the shutdown is canceled", async () => {
     logind.emitPrepareForShutdown(false);
-    await eventually("the kubelet has its lock", () => logind.inhibitors === 1 || undefined);
-    await eventually("the node is Ready", async () => condition(await node.node(), "Ready")?.status === "True" || undefined);
+    await until("the kubelet has its lock", () => logind.inhibitors === 1);
+    await until("the node is Ready", async () => condition(await node.node(), "Ready")?.status === "True");
     await node.run("after", SLOW);
     await node.waitForReady("after");
   });

@@ -7,14 +7,15 @@ import { Lock } from "../../src/rpc/gen/etcd/lock_pb.ts";
 import { Auth, KV, Lease } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import { type CallOptions, Code, RpcError } from "../../src/rpc/model/types.ts";
 import { lacks } from "../../src/testing/needs.ts";
+import { eventually, until } from "../../src/testing/until.ts";
 import { allServing, leaderOf, serving, watchersAt } from "./support/checks.ts";
 import { type Kind, type Member, StoreCluster } from "./support/cluster.ts";
-import { until } from "./support/commands.ts";
+import { RETRY_ERRORS } from "./support/commands.ts";
 
 const flags = ["--bcrypt-cost", "4"];
 const bytes = (s: string) => new TextEncoder().encode(s);
 
-const kinds = (["etcd", "kubun"] as Kind[]).filter((kind) => kind !== "etcd" || !lacks("etcd"));
+const kinds: readonly Kind[] = ["etcd", "kubun"];
 
 const open: (() => PromiseLike<void> | void)[] = [];
 afterEach(async () => {
@@ -49,23 +50,14 @@ const code = (promise: Promise<unknown>) =>
 /** etcd 3.4 returns this with the code Unknown for requests lost in a leader change. */
 const LEADER_CHANGED = "etcdserver: leader changed";
 
+const isLeaderless = (error: unknown): boolean =>
+  error instanceof RpcError && ([Code.Unavailable, Code.DeadlineExceeded].includes(error.code) || error.message === LEADER_CHANGED);
+
 /** Retries while there is no leader. */
-const retryWithoutLeader = <T>(call: () => Promise<T>): Promise<T> =>
-  until("an answer", async () => {
-    try {
-      return { answer: await call() };
-    } catch (error) {
-      if (!(error instanceof RpcError)) return { error };
-      if ([Code.Unavailable, Code.DeadlineExceeded].includes(error.code) || error.message === LEADER_CHANGED) return undefined;
-      return { error };
-    }
-  }).then((r) => {
-    if ("error" in r) throw r.error;
-    return r.answer;
-  });
+const retryWithoutLeader = <T>(call: () => Promise<T>): Promise<T> => eventually(call, { isRetriable: isLeaderless });
 
 for (const kind of kinds) {
-  describe(`three members of ${kind}`, () => {
+  describe.skipIf(kind === "etcd" && lacks("etcd"))(`three members of ${kind}`, () => {
     test("accept each other's tokens, and apply a role change everywhere at once", async () => {
       const { members } = await cluster(kind);
       const leader = await leaderOf(members[0]!.cluster);
@@ -88,9 +80,7 @@ for (const kind of kinds) {
       const perm = { permType: Permission_Type.READWRITE, key: bytes("a") };
       // A lagging etcd member proposes with an old auth revision, and leaves the retry to the client.
       const retryStaleAuth = <T>(call: () => Promise<T>): Promise<T> =>
-        call().catch((error) =>
-          kind === "etcd" && String(error).includes("auth store is old") ? retryStaleAuth(call) : Promise.reject(error),
-        );
+        eventually(call, { isRetriable: (error) => kind === "etcd" && String(error).includes("auth store is old") });
       for (let round = 0; round < 12; round++) {
         const [writer, reader] = [all[round % 3]!, all[(round + 1 + (round % 2)) % 3]!];
         const grant = round % 2 === 0;
@@ -121,6 +111,7 @@ for (const kind of kinds) {
       await until(
         "the member that was killed",
         async () => (await code(restarted.auth.authenticate({ name: "alice", password: "apw" }, { timeout: 1000 }))) === "OK",
+        RETRY_ERRORS,
       );
       const fresh = await token("alice", "apw", restarted);
       for (const m of members) expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("a") }, fresh)))).toBe("OK");
@@ -128,7 +119,7 @@ for (const kind of kinds) {
       for (const m of members) {
         const written = () => code(retry(() => connectTo(m).kv.put({ key: bytes("a") }, fresh)));
         // A lagging etcd member still accepts the token.
-        if (kind === "etcd") await until("etcd to refuse the token", async () => (await written()) === "Unauthenticated");
+        if (kind === "etcd") await until("etcd to refuse the token", async () => (await written()) === "Unauthenticated", RETRY_ERRORS);
         else expect(await written()).toBe("Unauthenticated");
         expect(
           await code(retryWithoutLeader(() => connectTo(m).auth.authenticate({ name: "alice", password: "apw" }, { timeout: 5000 }))),
@@ -137,7 +128,7 @@ for (const kind of kinds) {
       expect(await code(retryWithoutLeader(() => connectTo(survivors[1]!).auth.authDisable({}, root)))).toBe("OK");
       for (const m of members)
         expect(await code(retryWithoutLeader(() => connectTo(m).kv.put({ key: bytes("x") }, { timeout: 5000 })))).toBe("OK");
-    }, 90_000);
+    });
 
     test("pass on a lock that is released at another member, or whose lease expires after a leader failure", async () => {
       const { members } = await cluster(kind);
@@ -149,7 +140,7 @@ for (const kind of kinds) {
       const waiting = two.lock.lock({ name: bytes("l") });
       const count = async (n: number) => {
         const range = { key: bytes("l/"), rangeEnd: bytes("l0"), countOnly: true };
-        await until(`${n} keys`, async () => Number((await two.kv.range(range)).count) === n);
+        await until(`${n} keys`, async () => Number((await two.kv.range(range)).count) === n, RETRY_ERRORS);
       };
       await count(2);
       await lead.lock.unlock({ key });
@@ -157,7 +148,8 @@ for (const kind of kinds) {
       expect(next.key).not.toEqual(key);
       await lead.lock.unlock({ key: next.key });
 
-      const waits = (n: number) => until(`${n} waiting for a lock`, async () => (await watchersAt(followers[1].endpoint)) === n);
+      const waits = (n: number) =>
+        until(`${n} waiting for a lock`, async () => (await watchersAt(followers[1].endpoint)) === n, RETRY_ERRORS);
       await waits(0);
       const { ID } = await one.lease.leaseGrant({ TTL: 2n });
       await one.lock.lock({ name: bytes("l"), lease: ID });
@@ -169,6 +161,6 @@ for (const kind of kinds) {
       expect((await last).key.length).toBeGreaterThan(2);
       leader.start();
       await serving(leader);
-    }, 90_000);
+    });
   });
 }

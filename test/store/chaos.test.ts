@@ -1,9 +1,10 @@
 // Members are killed, frozen and partitioned while clients read and write. The history must stay linearizable.
 import { afterEach, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
+import { until } from "../../src/testing/until.ts";
 import { allServing, leaderOf, serving, statusOf, verifyHistory } from "./support/checks.ts";
 import type { Member, StoreCluster } from "./support/cluster.ts";
-import { until } from "./support/commands.ts";
+import { RETRY_ERRORS } from "./support/commands.ts";
 import { elected, kind, others, scenarios, smallLog } from "./support/scenario.ts";
 
 const { scenario, compactedScenario, end } = scenarios();
@@ -134,7 +135,7 @@ describe.skipIf(lacks("root", "ip", "nft"))(`three members of ${kind} on separat
       const missed = load.unanswered;
       await until("the follower's clients to go without answers", () => load.unanswered > missed);
       if (what !== "is not heard any more")
-        await until("the follower to miss its leader", async () => (await statusOf(follower)).leader === 0n);
+        await until("the follower to miss its leader", async () => (await statusOf(follower)).leader === 0n, RETRY_ERRORS);
       await load.progress(50, leader.index);
       cluster.hosts!.heal();
       await serving(follower);

@@ -4,9 +4,10 @@ import { createClient } from "../../src/rpc/client.ts";
 import { AlarmRequest_AlarmAction, AlarmType, KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../src/rpc/model/types.ts";
 import { lacks } from "../../src/testing/needs.ts";
+import { until } from "../../src/testing/until.ts";
 import { allServing, sameHashes, serving, verifyHistory, withChannel } from "./support/checks.ts";
 import { type ClusterOptions, type Member, StoreCluster } from "./support/cluster.ts";
-import { must, until } from "./support/commands.ts";
+import { must, RETRY_ERRORS } from "./support/commands.ts";
 import { Load } from "./support/load.ts";
 import { idOf } from "./support/members.ts";
 import { timing } from "./support/scenario.ts";
@@ -95,7 +96,7 @@ describe.skipIf(lacks("root"))("a member whose disk is full", () => {
 
     must("mount", "-o", `remount,size=${32 * MIB}`, member.dataDir);
     await disarm(member);
-    await until("room to be noticed", () => put(member, "/after", "x"));
+    await until("room to be noticed", () => put(member, "/after", "x"), RETRY_ERRORS);
     expect((await alarms(member)).alarms).toEqual([]);
     expect(await all(member, "/after")).toEqual(new Map([["/after", "x"]]));
   });
@@ -111,12 +112,10 @@ describe.skipIf(lacks("root"))("a member whose disk is full", () => {
     expect([refused.code, refused.message]).toEqual([Code.ResourceExhausted, "etcdserver: mvcc: database space exceeded"]);
     const id = await idOf(full);
     for (const m of cluster.members) {
-      await until(
-        `${m.name} to say so`,
-        async () => (await alarms(m)).alarms.length > 0,
-        30_000,
-        () => cluster.logs(),
-      );
+      await until(`${m.name} to say so`, async () => (await alarms(m)).alarms.length > 0, {
+        ...RETRY_ERRORS,
+        details: () => cluster.logs(),
+      });
       expect((await alarms(m)).alarms).toMatchObject([{ memberID: id, alarm: AlarmType.NOSPACE }]);
     }
     // Deletes are allowed, and need only a quorum.
@@ -132,7 +131,7 @@ describe.skipIf(lacks("root"))("a member whose disk is full", () => {
     // Free space does not clear the alarm.
     expect((await alarms(full)).alarms).toHaveLength(1);
     await disarm(full, id);
-    const end = await until("puts to be taken again", () => put(full, "/after", "x"));
+    const end = await until("puts to be taken again", () => put(full, "/after", "x"), RETRY_ERRORS);
     await allServing(cluster);
     for (const m of cluster.members) expect((await alarms(m)).alarms).toEqual([]);
     await sameHashes(cluster, Number(end.header!.revision));

@@ -2,11 +2,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IOptions, type Namespace, type Watcher } from "etcd3";
 import { lacks } from "../../src/testing/needs.ts";
+import { until } from "../../src/testing/until.ts";
 import { allServing, serving } from "./support/checks.ts";
 import { type Kind, StoreCluster } from "./support/cluster.ts";
-import { until } from "./support/commands.ts";
+import { RETRY_ERRORS } from "./support/commands.ts";
 
-const kinds = (["etcd", "kubun"] as Kind[]).filter((kind) => kind !== "etcd" || !lacks("etcd"));
+const kinds: readonly Kind[] = ["etcd", "kubun"];
 
 /** What a watcher saw, as "put key=value" and "delete key". */
 function events(watcher: Watcher): string[] {
@@ -23,7 +24,7 @@ const failure = (promise: Promise<unknown>) =>
   );
 
 for (const kind of kinds) {
-  describe(`etcd3 with ${kind}`, () => {
+  describe.skipIf(kind === "etcd" && lacks("etcd"))(`etcd3 with ${kind}`, () => {
     let cluster: StoreCluster;
     const clients: Etcd3[] = [];
     const connect = (options: Partial<IOptions> = {}) => {
@@ -126,12 +127,9 @@ for (const kind of kinds) {
       await ns.put("b").value("1");
       await ns.delete().key("a");
       await ns.put("end").value("x");
-      await until(
-        "the end",
-        () => all.length === 4 && one.length === 2 && past.length === 5 && puts.length === 3 && deletes.length === 1,
-        30_000,
-        () => JSON.stringify({ all, one, past, puts, deletes }),
-      );
+      await until("the end", () => all.length === 4 && one.length === 2 && past.length === 5 && puts.length === 3 && deletes.length === 1, {
+        details: () => JSON.stringify({ all, one, past, puts, deletes }),
+      });
       expect(all).toEqual(["put a=2 before 1", "put b=1", "delete a before 2", "put end=x"]);
       expect(one).toEqual(["put a=2", "delete a"]);
       expect(past).toEqual(["put a=1", "put a=2", "put b=1", "delete a", "put end=x"]);
@@ -157,7 +155,7 @@ for (const kind of kinds) {
 
       const short = ns.lease(1, { autoKeepAlive: false });
       await short.put("short").value("1");
-      await until("the key to go with its lease", async () => (await ns.get("short").string()) === null);
+      await until("the key to go with its lease", async () => (await ns.get("short").string()) === null, RETRY_ERRORS);
 
       const renewed = ns.lease(1);
       let renewals = 0;
@@ -166,7 +164,7 @@ for (const kind of kinds) {
       await until("more keep-alives than one TTL has", () => renewals > 3);
       expect(await ns.get("kept").string()).toBe("1");
       renewed.release();
-      await until("the key of a lease that was let go", async () => (await ns.get("kept").string()) === null);
+      await until("the key of a lease that was let go", async () => (await ns.get("kept").string()) === null, RETRY_ERRORS);
     });
 
     namespacedTest("locks are exclusive until released", async () => {

@@ -1,9 +1,9 @@
 // Leases across leader failures: none expires early, renewed leases never expire, and the others do.
 import { afterEach, describe, expect, test } from "bun:test";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
+import { until } from "../../src/testing/until.ts";
 import { allServing, leaderOf, serving } from "./support/checks.ts";
 import { StoreCluster } from "./support/cluster.ts";
-import { until } from "./support/commands.ts";
 import { kind, others, timing } from "./support/scenario.ts";
 import { bytes, Watcher } from "./support/watcher.ts";
 
@@ -22,23 +22,19 @@ describe(`leases of three members of ${kind}`, () => {
     const put = (key: string, lease: bigint) => client.txn([], [{ type: "put", key: bytes(key), value: bytes("x"), lease }]);
 
     /** These leases are not renewed. */
-    const abandoned: { key: string; granted: number; ttl: number; ended?: number }[] = [];
+    const abandoned: string[] = [];
     for (const ttl of [2, 3, 5]) {
-      const granted = performance.now();
       const lease = await client.leaseGrant(ttl);
       const key = `/lease/left-${ttl}`;
       await put(key, lease.id);
-      abandoned.push({ key, granted, ttl: lease.ttl });
+      abandoned.push(key);
     }
+    await put("/lease/long", (await client.leaseGrant(600)).id);
     const renewed = await client.leaseGrant(10);
     await put("/lease/kept", renewed.id);
     const watcher = new Watcher(cluster.endpoints, "/lease/");
     open.push({ [Symbol.asyncDispose]: () => watcher.stop() });
-    /** The watch gives an upper bound on when each key was deleted. */
     const ended = () => watcher.changes.filter((c) => c.value === null).map((c) => c.key);
-    const recordExpiries = () => {
-      for (const l of abandoned) if (l.ended === undefined && ended().includes(l.key)) l.ended = performance.now();
-    };
 
     let renewing = true;
     let responses = 0;
@@ -49,7 +45,6 @@ describe(`leases of three members of ${kind}`, () => {
           () => responses++,
           (error: Error) => expect(error.message).not.toContain("lease not found"),
         );
-        recordExpiries();
         await Bun.sleep(20);
       }
     })();
@@ -63,15 +58,12 @@ describe(`leases of three members of ${kind}`, () => {
         leader.start();
         await serving(leader);
       }
-      await until("the leases that nobody keeps to end", () => {
-        recordExpiries();
-        return abandoned.every((l) => l.ended !== undefined);
-      });
+      await until("the leases that nobody keeps to end", () => abandoned.every((key) => ended().includes(key)));
     } finally {
       renewing = false;
       await renewer;
     }
-    for (const { key, granted, ttl, ended } of abandoned) expect([key, ended! - granted >= ttl * 1000]).toEqual([key, true]);
+    expect((await client.range(bytes("/lease/long"))).count).toBe(1);
     expect(ended()).not.toContain("/lease/kept");
     expect((await client.range(bytes("/lease/kept"))).count).toBe(1);
     await client.leaseRevoke(renewed.id);

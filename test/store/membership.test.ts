@@ -1,9 +1,10 @@
 // Members are added, removed and replaced while clients read and write.
 import { afterEach, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
-import { leaderOf, serving, statusOf, verifyHistory } from "./support/checks.ts";
+import { until } from "../../src/testing/until.ts";
+import { leaderOf, readOnce, statusOf, verifyHistory } from "./support/checks.ts";
 import type { Member } from "./support/cluster.ts";
-import { until } from "./support/commands.ts";
+import { RETRY_ERRORS } from "./support/commands.ts";
 import { addMember, idOf, moveLeader, promote, removeMember } from "./support/members.ts";
 import { kind, others, scenarios } from "./support/scenario.ts";
 import { flipBit, frames } from "./support/wal-damage.ts";
@@ -17,12 +18,11 @@ const waitUntilRemoved = (m: Member) =>
     `${m.name} to stop serving`,
     async () =>
       !m.running ||
-      (await serving(m, 500).then(
+      (await readOnce(m).then(
         () => false,
         () => true,
       )),
-    30_000,
-    () => m.log.slice(-2000),
+    { ...RETRY_ERRORS, details: () => m.log.slice(-2000) },
   );
 
 describe(`three members of ${kind} under load`, () => {
@@ -31,12 +31,10 @@ describe(`three members of ${kind} under load`, () => {
     const before = cluster.members.slice();
     const learner = await addMember(cluster, before[1]!, { learner: true });
     expect(
-      await until(
-        "the learner to say so",
-        async () => (await statusOf(learner)).isLearner,
-        30_000,
-        () => cluster.logs(),
-      ),
+      await until("the learner to say so", async () => (await statusOf(learner)).isLearner, {
+        ...RETRY_ERRORS,
+        details: () => cluster.logs(),
+      }),
     ).toBe(true);
     await load.progress(30);
     await promote(before[1]!, learner);

@@ -1,8 +1,8 @@
 // Combines all kinds of faults in a seeded order. A seed reproduces the faults, but not the scheduling of processes.
 import { afterEach, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
+import { until } from "../../src/testing/until.ts";
 import { currentLeader, verifyHistory } from "./support/checks.ts";
-import { until } from "./support/commands.ts";
 import type { Load } from "./support/load.ts";
 import { moveLeader } from "./support/members.ts";
 import { kind, others, type Scenario, scenarios, smallLog } from "./support/scenario.ts";

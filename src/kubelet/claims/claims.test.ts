@@ -1,5 +1,5 @@
 // Tests ResourceClaims with a test DRA driver that uses the real registration protocol.
-import { afterAll, beforeAll, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +16,6 @@ import { DRIVER, type TestDriver, testDriver } from "../testing/device-driver.ts
 import { DeviceDrivers } from "./drivers.ts";
 import { ClaimManager } from "./manager.ts";
 
-setDefaultTimeout(20_000);
 const dir = mkdtempSync(join(tmpdir(), "kubun-claims-"));
 const log = logger("claims-test");
 const api = new MemoryApi();

@@ -1,5 +1,5 @@
 // Tests a CSI driver from its registration to the teardown of its last volume.
-import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -32,7 +32,6 @@ import { CsiDrivers } from "./csi-drivers.ts";
 import { csiHost } from "./csi-host.ts";
 import { PluginRegistry, registryDir } from "./registry.ts";
 
-setDefaultTimeout(20_000);
 const isRoot = process.getuid?.() === 0;
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-csi-"));

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +11,6 @@ import { DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_p
 import { createRpcServer, type RpcListener, service } from "../../rpc/server.ts";
 import { DeviceManager, devicesDir } from "./devices.ts";
 
-setDefaultTimeout(20_000);
 const RESOURCE = "example.com/lamp";
 const dir = mkdtempSync(join(tmpdir(), "kubun-devices-"));
 const active = new Set(["a", "b"]);

@@ -31,4 +31,4 @@ test("a plugin that hangs does not keep another from registering", async () => {
   expect(await register("quick")).toBe("");
   released.resolve();
   expect(await stuck).toBe("");
-}, 60_000);
+});

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
+import { until } from "../../testing/until.ts";
 import { busyboxArchive } from "./images.ts";
 import type { TestRuntime } from "./node.ts";
 
@@ -83,11 +84,9 @@ export async function startContainerd({ hostPorts = true } = {}): Promise<TestRu
     rmSync(dir, { recursive: true, force: true });
   };
   try {
-    const deadline = Date.now() + 60_000;
-    while (!existsSync(socket)) {
-      if (Date.now() > deadline || daemon.exitCode !== null) throw new Error(`containerd did not start: ${readFileSync(logFile, "utf8")}`);
-      await Bun.sleep(10);
-    }
+    const details = (): string => readFileSync(logFile, "utf8");
+    await until("containerd to listen", () => existsSync(socket) || daemon.exitCode !== null, { details });
+    if (daemon.exitCode !== null) throw new Error(`containerd did not start: ${details()}`);
     const pause = await busyboxArchive(["kubun.dev/pause:test"], { Entrypoint: ["/bin/busybox", "sleep", "2147483647"] });
     await run([...ctr, "images", "import", "-"], pause);
     await run([...ctr, "images", "import", "-"], await busyboxArchive(["kubun.test/busybox:1"]));

@@ -6,7 +6,7 @@ import { tryLock } from "../../platform/ffi.ts";
 import { Bus, type ReceivedMessage } from "../../platform/linux/dbus/bus.ts";
 import type { OutgoingMessage } from "../../platform/linux/dbus/messages.ts";
 import { every, realClock, type Timer } from "../../platform/time/clock.ts";
-import { eventually } from "./node.ts";
+import { until } from "../../testing/until.ts";
 
 const MANAGER = "org.freedesktop.login1.Manager";
 
@@ -35,7 +35,7 @@ export class TestLogind implements AsyncDisposable {
 
   static async start(): Promise<TestLogind> {
     const logind = new TestLogind();
-    await eventually("the message bus listens", () => existsSync(logind.socket) || undefined);
+    await until("the message bus listens", () => existsSync(logind.socket));
     const bus = await Bus.connect(logind.socket);
     const own = { destination: "org.freedesktop.DBus", path: "/org/freedesktop/DBus", interface: "org.freedesktop.DBus", signature: "su" };
     for (const name of ["org.freedesktop.login1", "org.freedesktop.systemd1"])

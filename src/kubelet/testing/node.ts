@@ -5,6 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { configMaps, coreEvents, nodes, pods, secrets } from "../../client/resources.ts";
 import { type TestPki, testPki } from "../../testing/certificates.ts";
+import { until } from "../../testing/until.ts";
 import { Kubelet } from "../kubelet.ts";
 import type { KubeletOptions } from "../options.ts";
 import { removeAllPods } from "../remove-all.ts";
@@ -21,22 +22,6 @@ export interface TestRuntime extends AsyncDisposable {
 
 export const IMAGE = "kubun.test/busybox:1";
 const NAMESPACE = "default";
-
-/** Waits until the callback returns a value. Throws with the last value seen after `timeout` ms. */
-export async function eventually<T>(
-  what: string,
-  probe: () => Promise<T | undefined> | T | undefined,
-  timeout = 60_000,
-  describe?: () => unknown,
-): Promise<T> {
-  const deadline = Date.now() + timeout;
-  for (;;) {
-    const found = await probe();
-    if (found !== undefined && (found as unknown) !== false) return found;
-    if (Date.now() > deadline) throw new Error(`not in time: ${what}${describe ? `; ${JSON.stringify(await describe(), null, 1)}` : ""}`);
-    await Bun.sleep(5);
-  }
-}
 
 export class TestNode implements AsyncDisposable {
   readonly api = new KubeletTestApi();
@@ -83,7 +68,7 @@ export class TestNode implements AsyncDisposable {
       ...this.#options,
     });
     await this.kubelet.start();
-    await eventually("the node is ready", () => this.kubelet.notReady() === undefined || undefined);
+    await until("the node is ready", () => this.kubelet.notReady() === undefined);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -156,20 +141,19 @@ export class TestNode implements AsyncDisposable {
   }
 
   /** Waits until a pod satisfies `test`. */
-  until(name: string, what: string, test: (pod: coreV1.Pod) => unknown, timeout?: number): Promise<coreV1.Pod> {
-    return eventually(
+  until(name: string, what: string, test: (pod: coreV1.Pod) => unknown): Promise<coreV1.Pod> {
+    return until(
       `${name} ${what}`,
       async () => {
         const pod = await this.pod(name);
         return test(pod) ? pod : undefined;
       },
-      timeout,
-      async () => [(await this.pod(name)).status, await this.events(name)],
+      { details: async () => [(await this.pod(name)).status, await this.events(name)] },
     );
   }
 
-  waitForReady(name: string, timeout?: number): Promise<coreV1.Pod> {
-    return this.until(name, "is ready", (p) => p.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True"), timeout);
+  waitForReady(name: string): Promise<coreV1.Pod> {
+    return this.until(name, "is ready", (p) => p.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True"));
   }
 
   waitForCompletion(name: string): Promise<coreV1.Pod> {
@@ -181,15 +165,14 @@ export class TestNode implements AsyncDisposable {
   }
 
   waitForDeletion(name: string): Promise<unknown> {
-    return eventually(
+    return until(
       `${name} is gone`,
       () =>
         this.pod(name).then(
           () => undefined,
           (error: unknown) => isNotFound(error) || undefined,
         ),
-      undefined,
-      () => this.pod(name),
+      { details: () => this.pod(name) },
     );
   }
 

@@ -1,7 +1,8 @@
 // Kubelet tests that run against every container runtime.
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks, type Need } from "../../testing/needs.ts";
-import { eventually, TestNode, type TestRuntime } from "./node.ts";
+import { until } from "../../testing/until.ts";
+import { TestNode, type TestRuntime } from "./node.ts";
 import { claimTests } from "./suite/claims.ts";
 import { containerTests } from "./suite/containers.ts";
 import { defaultsTests } from "./suite/defaults.ts";
@@ -10,8 +11,6 @@ import { recoveryTests } from "./suite/recovery.ts";
 import { rejectionTests } from "./suite/refusals.ts";
 import { serverTests } from "./suite/server.ts";
 import { volumeTests } from "./suite/volumes.ts";
-
-setDefaultTimeout(120_000);
 
 /** Defines the suite for one runtime. */
 export function kubeletSuite(name: string, needs: readonly Need[], start: () => Promise<TestRuntime>): void {
@@ -24,11 +23,11 @@ function tests(name: string, start: () => Promise<TestRuntime>): void {
   beforeAll(async () => {
     runtime = await start();
     node = await TestNode.start(runtime);
-  }, 120_000);
+  });
   afterAll(async () => {
     await node?.[Symbol.asyncDispose]();
     await runtime?.[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   test("registers a node that is Ready, with a lease", async () => {
     const { status, metadata } = await node.node();
@@ -36,7 +35,7 @@ function tests(name: string, start: () => Promise<TestRuntime>): void {
     expect(metadata.labels).toMatchObject({ "kubernetes.io/hostname": "n1", "kubernetes.io/os": "linux" });
     expect(status?.nodeInfo?.containerRuntimeVersion).toStartWith(`${name}://`);
     expect(status?.capacity).toMatchObject({ pods: "110" });
-    const lease = await eventually("a lease", () =>
+    const lease = await until("a lease", () =>
       node.api
         .get<{ spec: { holderIdentity: string } }>({
           group: "coordination.k8s.io",

@@ -35,6 +35,6 @@ test("a timer keeps the process alive unless it has UNREF", async () => {
     wait(realClock, 2 ** 40, undefined, UNREF).then(() => console.log("too early"));
     realClock.after(20, () => console.log("fired"));`;
   const child = Bun.spawn([process.execPath, "-e", program, join(import.meta.dir, "clock.ts")]);
-  expect(await child.stdout.text()).toBe("fired\n");
+  expect(await new Response(child.stdout).text()).toBe("fired\n");
   expect(await child.exited).toBe(0);
 });

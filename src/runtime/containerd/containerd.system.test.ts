@@ -10,6 +10,7 @@ import { run } from "../../platform/process.ts";
 import { ContainerState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { executable } from "../../testing/executable.ts";
 import { containers, lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { machineState, TestHost } from "../testing/host.ts";
 import { logOf, runPod, startContainer, waitForExit } from "../testing/pods.ts";
 import { Containerd } from "./mod.ts";
@@ -60,8 +61,8 @@ test.skipIf(lacks(...containers, "containerd"))(
       expect(await over.promise).toBe(short);
 
       process.kill(Number(pid), "SIGKILL");
-      while ((await run(["cat", join(options.state, "containerd.pid")])).stdout === pid || again.notReady() !== undefined)
-        await Bun.sleep(10);
+      const hasNewPid = async () => (await run(["cat", join(options.state, "containerd.pid")])).stdout !== pid;
+      await until("containerd to restart", async () => (await hasNewPid()) && again.notReady() === undefined);
       expect((await host.images.imageStatus({ image }, { waitForReady: true })).image).toBeDefined();
 
       const longRunning = { image, command: [], args: ["-e", "setInterval(() => {}, 1e6)"], metadata: { name: "lasting" } } as never;
@@ -83,7 +84,6 @@ test.skipIf(lacks(...containers, "containerd"))(
     }
     expect((await machineState([...marks, ...links])).filter((line) => line !== `link kb-${host.id}`)).toEqual(before);
   },
-  60_000,
 );
 
 test.skipIf(lacks(...containers, "containerd"))(
@@ -124,5 +124,4 @@ test.skipIf(lacks(...containers, "containerd"))(
       rmSync(dir, { recursive: true, force: true });
     }
   },
-  60_000,
 );

@@ -44,8 +44,8 @@ function some(response: ServerResponse, from: number, count: number): void {
   });
   const part = layer.subarray(from, from + count);
   if (from + count >= layer.length) response.end(part);
-  // Wait for the write, because closing would discard buffered data.
-  else response.write(part, () => setTimeout(() => response.destroy(), 20));
+  // Unlike destroy(), end() sends the buffered data first.
+  else response.write(part, () => response.socket?.end());
 }
 
 const first = (request: IncomingMessage): number => Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? "")?.[1] ?? 0);

@@ -8,6 +8,7 @@ import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import { Code } from "../../rpc/model/types.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
+import { eventually, until } from "../../testing/until.ts";
 import { configOf, type OciParts, ociParts, tarOf } from "../testing/archives.ts";
 import { wrapPullError } from "./errors.ts";
 import { architecture, type ImageConfig } from "./oci.ts";
@@ -50,16 +51,7 @@ describe.skipIf(lacks("root", "docker-registry"))("Debian's docker-registry", ()
     const server = Bun.spawn([registry!, "serve", config], { stdout: "ignore", stderr: "ignore" });
     try {
       const base = `http://127.0.0.1:${port}`;
-      const deadline = Date.now() + 30_000;
-      while (
-        !(await fetch(`${base}/v2/`).then(
-          (r) => r.ok,
-          () => false,
-        ))
-      ) {
-        if (Date.now() > deadline) throw new Error("docker-registry doesn't answer");
-        await Bun.sleep(20);
-      }
+      await eventually(async () => expect((await fetch(`${base}/v2/`)).ok).toBe(true));
       const parts = ociParts([await tarOf([{ name: "hello", content: "world" }])], { Cmd: ["x"] });
       await push(base, "team/app", "v1", parts);
       const { store, puller: p } = puller();
@@ -161,12 +153,10 @@ describe.skipIf(lacks("root"))("a registry", () => {
     store.add({ config: configOf([other]), names: ["other:1"] });
     const pull = p.pull(`127.0.0.1:${server.port}/a:1`);
     const { diff_ids } = (JSON.parse(parts.config.toString()) as ImageConfig).rootfs;
-    const deadline = Date.now() + 60_000;
-    // Wait until only the second layer is still downloading.
-    while (!store.hasLayer(diff_ids[0]!) || readdirSync(join(store.root, "tmp")).length !== 1) {
-      expect(Date.now()).toBeLessThan(deadline);
-      await Bun.sleep(2);
-    }
+    await until(
+      "only the second layer to be downloading",
+      () => store.hasLayer(diff_ids[0]!) && readdirSync(join(store.root, "tmp")).length === 1,
+    );
     await store.remove("other:1");
     expect(store.hasLayer(digestOf(other))).toBe(false);
     last.resolve();

@@ -82,9 +82,7 @@ test("a sparse map is read in linear time, and rejected past the limit", async (
   const map = (extents: number) => padded(`${extents}\n${Array.from({ length: extents }, (_, i) => `${2 * i}\n1\n`).join("")}`);
   const data = Buffer.alloc(20_000, "x");
   expect(await read(sparse(Buffer.concat([map(20_000), data])))).toBe(20_000);
-  const endless = Buffer.from(`${"9".repeat(15)}\n${`${"1".padStart(99, "0")}\n`.repeat(50_000)}`);
-  const started = performance.now();
+  // A quadratic reader would parse ten billion lines, and never finish.
+  const endless = Buffer.from(`${"9".repeat(15)}\n${"1\n".repeat(2_500_000)}`);
   await expect(read(sparse(padded(endless)))).rejects.toThrow("its map is too long");
-  // This takes about 100 ms. A quadratic reader would take a minute.
-  expect(performance.now() - started).toBeLessThan(10_000);
 });

@@ -1,10 +1,12 @@
 import { describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { ContainerConfigSchema, LinuxContainerResourcesSchema, MountPropagation, NamespaceMode } from "../../rpc/gen/cri/runtime_pb.ts";
+import { lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { signalNumber } from "../model/signals.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { capabilitySets } from "./capabilities.ts";
@@ -299,23 +301,27 @@ test.each([
   expect(signalNumber(name)).toBe(number);
 });
 
-test("the pause program runs, and is an ELF file for both architectures", async () => {
+test("the pause program is an ELF file for both architectures", async () => {
   expect(pauseProgram("arm64").readUInt16LE(18)).toBe(183);
   expect(() => pauseProgram("mips")).toThrow("no pause program for mips");
-  if (process.arch !== "x64" && process.arch !== "arm64") return;
-  const dir = mkdtempSync(join(tmpdir(), "kubun-pause-"));
-  try {
-    writeFileSync(join(dir, "pause"), pauseProgram(), { mode: 0o755 });
-    const child = Bun.spawn([join(dir, "pause")]);
-    const first = await Promise.race([child.exited, Bun.sleep(50).then(() => "waits")]);
-    expect(first).toBe("waits");
-    child.kill("SIGTERM");
-    await child.exited;
-    expect(child.signalCode).toBe("SIGTERM");
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
 });
+
+test.skipIf(lacks(["an x64 or arm64 CPU", ["x64", "arm64"].includes(process.arch)]))(
+  "the pause program sleeps until a signal",
+  async () => {
+    const dir = mkdtempSync(join(tmpdir(), "kubun-pause-"));
+    try {
+      writeFileSync(join(dir, "pause"), pauseProgram(), { mode: 0o755 });
+      const child = Bun.spawn([join(dir, "pause")]);
+      await until("it to sleep", () => readFileSync(`/proc/${child.pid}/stat`, "utf8").includes("(pause) S"));
+      child.kill("SIGTERM");
+      await child.exited;
+      expect(child.signalCode).toBe("SIGTERM");
+    } finally {
+      rmSync(dir, { recursive: true, force: true });
+    }
+  },
+);
 
 test("a runtime's error message is found in its log", () => {
   expect(lastMessage('time="x" level=warning msg="first"\ntime="x" level=error msg="exec: \\"a\\": not found"\n')).toBe(

@@ -4,8 +4,9 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { dialExec, dialPortForward, type ExecStreams, exitCode, UpgradeRefused } from "../../rpc/remotecommand/mod.ts";
 import { containers, lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { TestHost } from "../testing/host.ts";
-import { logOf, runPod, startContainer, until, waitForExit } from "../testing/pods.ts";
+import { logOf, runPod, startContainer, waitForExit } from "../testing/pods.ts";
 
 const utf8 = new TextEncoder();
 async function all(stream: AsyncIterable<Uint8Array> | undefined): Promise<string> {
@@ -68,10 +69,9 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     const reading = (async () => {
       for await (const chunk of command.stdout!) text += Buffer.from(chunk).toString();
     })();
-    await until(async () => {
+    await until("the terminal's size", async () => {
       command.stdin!.write(utf8.encode("stty size\n"));
-      await Bun.sleep(50);
-      return text.includes("45 123") || undefined;
+      return text.includes("45 123");
     });
     command.stdin!.write(utf8.encode("tty; exit 3\n"));
     expect(exitCode(await command.status)).toBe(3);
@@ -82,10 +82,10 @@ describe.skipIf(lacks(...containers))("streaming", () => {
   test("a command without a terminal continues when its client disconnects, even if the client had blocked it", async () => {
     const flood = "head -c 30000000 /dev/zero";
     const command = await exec(["sh", "-c", `touch /begun; ${flood} && cat && ${flood} >&2 && touch /finished`], streams("ioe"));
-    const has = async (file: string) => (await host.runtime.execSync({ containerId, cmd: ["ls", file] })).exitCode === 0 || undefined;
-    await until(() => has("/begun"));
+    const has = async (file: string) => (await host.runtime.execSync({ containerId, cmd: ["ls", file] })).exitCode === 0;
+    await until("the command to start", () => has("/begun"));
     command.close();
-    expect(await until(() => has("/finished"))).toBe(true);
+    expect(await until("the command to finish", () => has("/finished"))).toBe(true);
   });
 
   test("a command with a terminal ends when its client disconnects", async () => {
@@ -94,9 +94,9 @@ describe.skipIf(lacks(...containers))("streaming", () => {
       const { stdout } = await host.runtime.execSync({ containerId, cmd: ["ps"], timeout: 60n });
       return new TextDecoder().decode(stdout).includes("sleep 777");
     };
-    await until(async () => (await running()) || undefined);
+    await until("the command to start", async () => await running());
     command.close();
-    await until(async () => !(await running()) || undefined);
+    await until("the command to be killed", async () => !(await running()));
   });
 
   test("a missing command is reported on the error stream", async () => {
@@ -136,7 +136,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
       session.stdin!.end();
       expect(exitCode(await session.status)).toBe(0);
     }
-    await until(async () => (await logOf(host, id)).includes("got one\ngot two") || undefined);
+    await until("both lines in the log", async () => (await logOf(host, id)).includes("got one\ngot two"));
     expect(await logOf(host, id)).not.toContain("over");
     await host.runtime.stopContainer({ containerId: id, timeout: 0n });
   });
@@ -182,7 +182,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
       args: ["/app/main.ts"],
       mounts: [{ containerPath: "/app", hostPath: server, readonly: true }],
     } as never);
-    await until(async () => (await logOf(host, id)).includes("up") || undefined);
+    await until("the container to start", async () => (await logOf(host, id)).includes("up"));
     const { url } = await host.runtime.portForward({ podSandboxId: pod.id, port: [7070] });
     const forward = await dialPortForward({ url });
     const connection = await forward.connect(7070);

@@ -8,6 +8,7 @@ import { detachAllUnder, mountOverlay } from "../../platform/linux/mount.ts";
 import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { seeded } from "../../testing/seed.ts";
+import { until } from "../../testing/until.ts";
 import { importArchive } from "../images/archive.ts";
 import { ImageStore } from "../images/store.ts";
 import { dockerArchive, ociArchive } from "../testing/archives.ts";
@@ -29,11 +30,7 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
     const config = `version = 2\nroot = "${dir}/root"\nstate = "${dir}/state"\ndisabled_plugins = ${disabled}\n[grpc]\naddress = "${socket}"\n`;
     writeFileSync(join(dir, "config.toml"), config);
     containerd = Bun.spawn(["containerd", "--config", join(dir, "config.toml")], { stdout: "ignore", stderr: "ignore" });
-    const deadline = Date.now() + 30_000;
-    while (!existsSync(socket) || (await ctr("version")).code !== 0) {
-      expect(Date.now()).toBeLessThan(deadline);
-      await Bun.sleep(10);
-    }
+    await until("containerd to answer", async () => existsSync(socket) && (await ctr("version")).code === 0);
   });
 
   afterAll(async () => {
@@ -65,7 +62,7 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
       const untimed = impliedDirs(layers);
       expect({ seed, files: listing(ours, untimed) }).toEqual({ seed, files: listing(theirs, untimed) });
     }
-  }, 60_000);
+  });
 
   test("imports archives that containerd cannot read itself, under the requested names", async () => {
     const target = containerdImages(socket);

@@ -6,6 +6,7 @@ import {
   type ContainerStatus,
   type PodSandboxConfigSchema,
 } from "../../rpc/gen/cri/runtime_pb.ts";
+import { until } from "../../testing/until.ts";
 import { BUSYBOX, type TestHost } from "./host.ts";
 
 export type PodInit = MessageInitShape<typeof PodSandboxConfigSchema>;
@@ -54,23 +55,12 @@ export async function statusOf(host: TestHost, containerId: string): Promise<Con
   return (await host.runtime.containerStatus({ containerId })).status!;
 }
 
-/** Waits for a container's end. Rejects after 30 s. */
+/** Waits for a container's end. */
 export async function waitForExit(host: TestHost, containerId: string): Promise<ContainerStatus> {
-  return await until(async () => {
+  return await until("the container to exit", async () => {
     const status = await statusOf(host, containerId);
     return status.state === ContainerState.CONTAINER_EXITED ? status : undefined;
   });
-}
-
-/** Polls until the callback returns a value. Rejects after 30 s. */
-export async function until<T>(probe: () => Promise<T | undefined> | T | undefined): Promise<T> {
-  const deadline = Date.now() + 30_000;
-  for (;;) {
-    const value = await probe();
-    if (value !== undefined) return value;
-    if (Date.now() > deadline) throw new Error(`nothing after 30 s: ${probe.toString().slice(0, 200)}`);
-    await Bun.sleep(5);
-  }
 }
 
 /** Returns a container's output, without the prefixes of the CRI log format. */

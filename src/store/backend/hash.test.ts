@@ -76,7 +76,7 @@ describe.skipIf(lacks("etcd"))("compared with Debian's etcd", () => {
       }),
       { numRuns: 3, endOnFailure: true },
     );
-  }, 60_000);
+  });
 });
 
 test("Hash depends on the data, not on the log index", async () => {
@@ -90,7 +90,7 @@ test("Hash depends on the data, not on the log index", async () => {
   expect((await api.hash({})).hash).toBe(hash);
   await client.txn([], [{ type: "put", key: bytes("a"), value: bytes("1") }]);
   expect((await api.hash({})).hash).not.toBe(hash);
-}, 30_000);
+});
 
 test("defragmentation frees the disk space of compacted history", async () => {
   await using store = await serve();
@@ -113,7 +113,7 @@ test("defragmentation frees the disk space of compacted history", async () => {
   // The limit allows for the remaining key-value pair, the current WAL segment and the preallocated one.
   expect(used()).toBeLessThan(36_000_000);
   expect((await client.range(bytes("k"))).kvs[0]!.value.length).toBe(1_250_000);
-}, 30_000);
+});
 
 test("a downgrade is validated, enabled, reported, persisted and canceled", async () => {
   await using store = await serve();
@@ -148,4 +148,4 @@ test("a downgrade is validated, enabled, reported, persisted and canceled", asyn
   await second.downgrade({ action: Action.CANCEL });
   expect((await second.status({})).storageVersion).toBe("3.6.0");
   await restored.stop();
-}, 30_000);
+});

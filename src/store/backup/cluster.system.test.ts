@@ -126,7 +126,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     const left = members.get(last);
     await until("no leader", () => left.member.consensus.leader === 0n);
     await checkIsolatedHealth(left);
-  }, 90_000);
+  });
 
   test("of upstream etcd starts from any kubun member's snapshot", async () => {
     const file = join(dir, "ours.db");
@@ -169,5 +169,5 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     } finally {
       for (const etcd of started) await etcd[Symbol.asyncDispose]();
     }
-  }, 90_000);
+  });
 });

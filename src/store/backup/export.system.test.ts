@@ -67,7 +67,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", (
       client.watch(all.key, { end: all.end, startRevision: 151 }, fromOurs);
       theirs.watch(all.key, { end: all.end, startRevision: 151 }, fromTheirs);
       const sawLastEvent = (c: WatchRecorder) => c.seen.some((e) => text(e.kv.key) === "empty");
-      for (const collector of [fromOurs, fromTheirs]) await collector.until(sawLastEvent, 20_000);
+      for (const collector of [fromOurs, fromTheirs]) await collector.until(sawLastEvent);
       const eventLines = (c: WatchRecorder) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
       expect(eventLines(fromTheirs)).toEqual(eventLines(fromOurs));
       await expect(theirs.range(bytes("k1"), { revision: 140 })).rejects.toThrow("required revision has been compacted");
@@ -80,7 +80,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", (
     } finally {
       await store.stop();
     }
-  }, 60_000);
+  });
 
   test("is streamed in little memory, while writes continue", async () => {
     const child = Bun.spawn([executable, "store", "--data-dir", join(dir, "large"), "--listen-client-urls", "http://127.0.0.1:0"], {
@@ -129,5 +129,5 @@ describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", (
       child.kill("SIGKILL");
       await child.exited;
     }
-  }, 60_000);
+  });
 });

@@ -54,7 +54,7 @@ const sameHistory = async (a: StoreClient, b: StoreClient, from: number, last: s
   const collectors = [new WatchRecorder(), new WatchRecorder()] as const;
   for (const [i, client] of [a, b].entries()) client.watch(all.key, { end: all.end, startRevision: from }, collectors[i]!);
   const sawLastEvent = (c: WatchRecorder) => c.seen.some((e) => e.type === "delete" && text(e.kv.key) === last);
-  for (const c of collectors) await c.until(sawLastEvent, 20_000);
+  for (const c of collectors) await c.until(sawLastEvent);
   const summary = (c: WatchRecorder) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
   expect(summary(collectors[1])).toEqual(summary(collectors[0]));
 };
@@ -147,7 +147,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
     const asAlice = (...args: string[]) => etcdctl("--endpoints", second.endpoint, "--user=alice:wonder", ...args);
     await expect(asAlice("get", "next")).rejects.toThrow("permission denied");
     expect(await asAlice("get", "k1", "--print-value-only")).toBe("value 241\n");
-  }, 60_000);
+  });
 
   test("the revision can be raised, so that no client has seen a later one", async () => {
     const file = join(dir, "bumped.db");
@@ -169,7 +169,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
       expect(plain(found)).toEqual(plain(range));
       const watch = new WatchRecorder();
       client.watch(all.key, { end: all.end, startRevision: range.revision + 1 }, watch);
-      await watch.until((c) => c.closeReason !== undefined, 20_000);
+      await watch.until((c) => c.closeReason !== undefined);
       expect(watch.closeReason!.compacted).toBe(found.revision);
       expect((await client.txn([], [{ type: "put", key: bytes("next"), value: bytes("1") }])).revision).toBe(found.revision + 1);
     } finally {
@@ -179,7 +179,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
       const wrong = await kubun("restore", file, "--data-dir", join(dir, "none"), flag);
       expect([wrong.code, wrong.err]).toEqual([2, "kubun: --mark-compacted required if --bump-revision > 0, and not without it\n"]);
     }
-  }, 60_000);
+  });
 
   test("its data directory is rejected with migration advice", async () => {
     const theirDir = join(dir, "live");
@@ -210,7 +210,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
     } finally {
       await store.stop();
     }
-  }, 60_000);
+  });
 
   test("a damaged snapshot and wrong arguments are refused", async () => {
     const file = join(dir, "damaged.db");
@@ -248,5 +248,5 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
     for (const [i, { code, err }] of results.entries()) expect([code, err]).toEqual([2, expect.stringContaining(wrong[i]![1])]);
     expect(existsSync(options.dataDir)).toBe(false);
     expect(readdirSync(dir).filter((name) => name.includes("restoring"))).toEqual([]);
-  }, 60_000);
+  });
 });

@@ -57,7 +57,7 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
   await again.start();
   expect((await again.client().range(all.key, { end: all.end })).kvs).toEqual(before.kvs);
   await again.stop();
-}, 60_000);
+});
 
 test("a member of a multi-member cluster and a directory without etcd data are rejected with advice", async () => {
   const initialCluster = ["a", "b", "c"].map((name, i) => `${name}=http://127.0.0.1:${i + 1}`).join(",");
@@ -82,7 +82,7 @@ test("a member of a multi-member cluster and a directory without etcd data are r
     expect(existsSync(join(dir, "none.db"))).toBe(false);
   }
   expect(existsSync(join(dir, "nothing"))).toBe(false);
-}, 60_000);
+});
 
 test("a store that was rebuilt from objects keeps all keys of one transaction in its snapshot", async () => {
   const [source, file] = [join(dir, "rebuilt"), join(dir, "rebuilt.db")];

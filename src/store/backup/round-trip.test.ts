@@ -123,7 +123,7 @@ test("keys, revisions, history and leases survive any history", () => {
     }),
     { numRuns: 150 },
   );
-}, 30_000);
+});
 
 test("a backup is consistent despite concurrent writes and compactions", () => {
   const state = new StateMachine();
@@ -147,7 +147,7 @@ test("a backup is consistent despite concurrent writes and compactions", () => {
   expect([restored.mvcc.revision, restored.mvcc.compactRevision]).toEqual([revision, 9000]);
   const at = (s: StateMachine) => s.mvcc.range({ key: Uint8Array.of(0), end: Uint8Array.of(0), revision }).kvs.map((kv) => ({ ...kv }));
   expect(at(restored)).toEqual(at(state));
-}, 30_000);
+});
 
 test("revisions that a restore had bumped leave a gap, which is taken as compacted", () => {
   const state = new StateMachine();
@@ -165,7 +165,7 @@ test("revisions that a restore had bumped leave a gap, which is taken as compact
   const restored = new StateMachine();
   loadBackend(reader(bumped), restored, 0);
   expect([restored.mvcc.revision, restored.mvcc.compactRevision, restored.mvcc.keys.liveCount]).toEqual([1_000_006, 1_000_005, 6]);
-}, 30_000);
+});
 
 test("a pair is encoded as in etcd", () => {
   const state = new StateMachine();
@@ -192,4 +192,4 @@ test("a pair is encoded as in etcd", () => {
   expect(decodeRevision(key.subarray(1))).toBeUndefined();
   expect(() => decodeKeyValue({ main: 9, sub: 0, tombstone: false }, value)).toThrow("revision 2 and version 1");
   expect(() => decodeKeyValue({ main: 2, sub: 0, tombstone: false }, value.subarray(0, 40))).toThrow("cut short");
-}, 30_000);
+});

@@ -123,25 +123,21 @@ test("the checksum is FNV-1a", () => {
   expect(fnv1a64(bytes("foobar"))).toBe(0x85944171f73967e8n);
 });
 
-test.skipIf(lacks("etcdctl"))(
-  "Debian's etcdctl reads it as a database",
-  async () => {
-    const key = (revision: number) => {
-      const k = Buffer.alloc(17);
-      k.writeBigUInt64BE(BigInt(revision));
-      k[8] = 0x5f;
-      return k as Uint8Array;
-    };
-    const file = join(dir, "db");
-    const revisions = Array.from({ length: 3000 }, (_, i): Pair => [key(i + 2), new Uint8Array(i % 97 === 0 ? 9000 : 120)]);
-    await Bun.write(file, write({ key: revisions, meta: [[bytes("consistent_index"), new Uint8Array(8)]] }));
-    const child = Bun.spawn(["etcdctl", "snapshot", "status", file, "-w", "json"], {
-      env: { ...process.env, ETCDCTL_API: "3" },
-      stdout: "pipe",
-      stderr: "inherit",
-    });
-    const { revision, totalKey } = JSON.parse(await new Response(child.stdout).text());
-    expect({ revision, totalKey }).toEqual({ revision: 3001, totalKey: 3001 });
-  },
-  30_000,
-);
+test.skipIf(lacks("etcdctl"))("Debian's etcdctl reads it as a database", async () => {
+  const key = (revision: number) => {
+    const k = Buffer.alloc(17);
+    k.writeBigUInt64BE(BigInt(revision));
+    k[8] = 0x5f;
+    return k as Uint8Array;
+  };
+  const file = join(dir, "db");
+  const revisions = Array.from({ length: 3000 }, (_, i): Pair => [key(i + 2), new Uint8Array(i % 97 === 0 ? 9000 : 120)]);
+  await Bun.write(file, write({ key: revisions, meta: [[bytes("consistent_index"), new Uint8Array(8)]] }));
+  const child = Bun.spawn(["etcdctl", "snapshot", "status", file, "-w", "json"], {
+    env: { ...process.env, ETCDCTL_API: "3" },
+    stdout: "pipe",
+    stderr: "inherit",
+  });
+  const { revision, totalKey } = JSON.parse(await new Response(child.stdout).text());
+  expect({ revision, totalKey }).toEqual({ revision: 3001, totalKey: 3001 });
+});

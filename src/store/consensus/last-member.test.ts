@@ -48,7 +48,7 @@ test("the last remaining voter becomes the leader even if the removed leader die
   clock.advance(5100);
   expect(await forwarded).toStartWith("etcdserver: request timed out");
   await Promise.all([a, b].map((c) => c.consensus.stop()));
-}, 30_000);
+});
 
 test("the last remaining voter serves no read before it has applied the writes that the removed leader acknowledged", async () => {
   let change = Number.POSITIVE_INFINITY;
@@ -77,4 +77,4 @@ test("the last remaining voter serves no read before it has applied the writes t
   expect(applied).toBeGreaterThanOrEqual(written);
   expect(b.consensus.readBarrier()).toBeUndefined();
   await Promise.all([a, b].map((c) => c.consensus.stop()));
-}, 30_000);
+});

@@ -31,4 +31,4 @@ test("a single member's pending proposals keep their full timeout when a voter i
   consensus.step([{ type: "appendResponse", ...answer }]);
   expect(await written).toBe(raft.lastIndex);
   await consensus.stop();
-}, 30_000);
+});

@@ -24,19 +24,24 @@ const commands: Command[] = [
   { type: "clusterVersion", version: "3.6.0" },
 ];
 
-test("a damaged command is quickly rejected or decoded as another", () => {
+function countElements(value: unknown): number {
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return 0;
+  return Object.values(value).reduce((sum: number, child) => sum + countElements(child), Array.isArray(value) ? value.length : 0);
+}
+
+test("a damaged command is rejected, or decoded as another with no more list elements than it has bytes", () => {
   const random = seeded();
   let refused = 0;
   for (let round = rounds(3000); round > 0; round--) {
     const corrupted = corruptBytes(encodeCommand(commands[round % commands.length]!), random);
-    const startedAt = performance.now();
+    let decoded: Command | undefined;
     try {
-      decodeCommand(corrupted);
+      decoded = decodeCommand(corrupted);
     } catch (error) {
       refused++;
       if (error instanceof TypeError) throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(corrupted).toString("hex")}`, { cause: error });
     }
-    expect(performance.now() - startedAt).toBeLessThan(1000);
+    expect(countElements(decoded)).toBeLessThanOrEqual(corrupted.length);
   }
   expect(refused).toBeGreaterThan(rounds(3000) / 10);
 });

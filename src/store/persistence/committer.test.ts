@@ -1,6 +1,7 @@
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { setImmediate } from "node:timers/promises";
 import { type KeyValue, withValue } from "../../client/etcd.ts";
+import { type Clock, SimulatedClock } from "../../platform/time/clock.ts";
 import { MapStorage } from "../../testing/map-storage.ts";
 import { seed, seeded } from "../../testing/seed.ts";
 import { storeContract } from "../../testing/store-contract.ts";
@@ -9,10 +10,10 @@ import { MemoryStore } from "../memory.ts";
 import { Committer } from "./committer.ts";
 import { decodeRecords, HEAD_RECORD, keyRecordName } from "./records.ts";
 
-function storeOn(storage: MapStorage): MemoryStore & Disposable {
+function storeOn(storage: MapStorage, clock?: Clock): MemoryStore & Disposable {
   const { state } = decodeRecords(storage.records);
   const committer = new Committer(storage, state, () => null);
-  const store = new MemoryStore(undefined, state, (command, apply) => committer.commit(command, apply));
+  const store = new MemoryStore(clock, state, (command, apply) => committer.commit(command, apply));
   return Object.assign(store, { [Symbol.dispose]: () => store.stop() });
 }
 
@@ -29,8 +30,9 @@ async function contentOf(store: MemoryStore): Promise<{ revision: number; kvs: K
 afterEach(() => setSystemTime());
 
 storeContract("the store on a ClusterStorage", async () => {
-  const store = storeOn(Object.assign(new MapStorage(), { beforeWrite: setImmediate }));
-  return { client: store.client(), close: async () => store.stop() };
+  const clock = new SimulatedClock();
+  const store = storeOn(Object.assign(new MapStorage(), { beforeWrite: setImmediate }), clock);
+  return { client: store.client(), clock, close: async () => store.stop() };
 });
 
 test("the writer, readers and watchers see a write only once the storage has it", async () => {
@@ -92,8 +94,10 @@ test("a lease runs out while the store is stopped", async () => {
   using store = storeOn(storage);
   for (const ttl of [3600, 7200]) await put(store, `ttl-${ttl}`, "", (await store.leaseGrant(ttl)).id);
   setSystemTime(Date.now() + 3_700_000);
-  using restarted = storeOn(storage);
+  const clock = new SimulatedClock(performance.now());
+  using restarted = storeOn(storage, clock);
   setSystemTime();
+  clock.advance(600_000);
   await until("one lease to expire", async () => (await contentOf(restarted)).kvs.length === 1);
   expect(storage.records.has(keyRecordName("ttl-7200"))).toBe(true);
 });

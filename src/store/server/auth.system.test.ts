@@ -195,44 +195,40 @@ describe.skipIf(lacks("etcdctl", "etcd"))("side by side with a real etcd", () =>
       if (!Bun.deepEquals(ours, theirs)) differences.push({ line, ours, theirs });
     }
     expect(differences).toEqual([]);
-  }, 120_000);
+  });
 });
 
-test.skipIf(lacks("etcdctl", "etcd"))(
-  "users move to a real etcd and back, with passwords and permissions",
-  async () => {
-    const [out, etcdDir, back, kubunDir] = ["out.db", "there", "back.db", "here"].map((name) => join(dir, name)) as [
-      string,
-      string,
-      string,
-      string,
-    ];
-    {
-      await using s = await TestServer.start();
-      await s.enableAuthWithUsers();
-      expect(await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"])).toMatchObject({ code: 0 });
-    }
-    expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", etcdDir])).toMatchObject({ code: 0 });
-    {
-      await using etcd = await startEtcd(["--data-dir", etcdDir]);
-      expect(await etcdctl(etcd.endpoint, ["put", "a1", "x", "--user", "alice:apw"])).toMatchObject({ out: "OK\n" });
-      expect(await etcdctl(etcd.endpoint, ["get", "x", "--user", "alice:apw"])).toMatchObject({
-        error: "Error: etcdserver: permission denied",
-      });
-      await etcdctl(etcd.endpoint, ["user", "add", "carol:cpw", "--user", "root:pw"]);
-      await etcdctl(etcd.endpoint, ["user", "grant-role", "carol", "r", "--user", "root:pw"]);
-      expect(await etcdctl(etcd.endpoint, ["snapshot", "save", back, "--user", "root:pw"])).toMatchObject({ code: 0 });
-    }
-    const peer = "http://localhost:2380";
-    await restoreSnapshot(back, {
-      ...{ dataDir: kubunDir, name: "default", skipHashCheck: false },
-      ...{ initialCluster: `default=${peer}`, initialClusterToken: "back", initialAdvertisePeerUrls: [peer] },
+test.skipIf(lacks("etcdctl", "etcd"))("users move to a real etcd and back, with passwords and permissions", async () => {
+  const [out, etcdDir, back, kubunDir] = ["out.db", "there", "back.db", "here"].map((name) => join(dir, name)) as [
+    string,
+    string,
+    string,
+    string,
+  ];
+  {
+    await using s = await TestServer.start();
+    await s.enableAuthWithUsers();
+    expect(await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"])).toMatchObject({ code: 0 });
+  }
+  expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", etcdDir])).toMatchObject({ code: 0 });
+  {
+    await using etcd = await startEtcd(["--data-dir", etcdDir]);
+    expect(await etcdctl(etcd.endpoint, ["put", "a1", "x", "--user", "alice:apw"])).toMatchObject({ out: "OK\n" });
+    expect(await etcdctl(etcd.endpoint, ["get", "x", "--user", "alice:apw"])).toMatchObject({
+      error: "Error: etcdserver: permission denied",
     });
-    await using s = await TestServer.start({ dataDir: kubunDir });
-    const carol = await s.token("carol", "cpw");
-    expect(Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString()).toBe("x");
-    expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(PERMISSION_DENIED);
-    expect(await failure(s.kv.range({ key: bytes("a1") }))).toBe(USER_EMPTY);
-  },
-  60_000,
-);
+    await etcdctl(etcd.endpoint, ["user", "add", "carol:cpw", "--user", "root:pw"]);
+    await etcdctl(etcd.endpoint, ["user", "grant-role", "carol", "r", "--user", "root:pw"]);
+    expect(await etcdctl(etcd.endpoint, ["snapshot", "save", back, "--user", "root:pw"])).toMatchObject({ code: 0 });
+  }
+  const peer = "http://localhost:2380";
+  await restoreSnapshot(back, {
+    ...{ dataDir: kubunDir, name: "default", skipHashCheck: false },
+    ...{ initialCluster: `default=${peer}`, initialClusterToken: "back", initialAdvertisePeerUrls: [peer] },
+  });
+  await using s = await TestServer.start({ dataDir: kubunDir });
+  const carol = await s.token("carol", "cpw");
+  expect(Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString()).toBe("x");
+  expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(PERMISSION_DENIED);
+  expect(await failure(s.kv.range({ key: bytes("a1") }))).toBe(USER_EMPTY);
+});

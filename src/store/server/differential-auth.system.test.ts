@@ -42,6 +42,6 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd for every user and
       }
       // The test is only meaningful if auth was often enabled.
       expect(enabled).toBeGreaterThan(STEPS / 10);
-    }, 60_000);
+    });
   }
 });

@@ -116,7 +116,7 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
         now.revision = Number(range.header!.revision);
       }
       expect(codec.decompressions).toBeGreaterThan(0);
-    }, 60_000);
+    });
   }
 });
 

@@ -201,6 +201,6 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
       expect([...seen[1]!.events.keys()].sort()).toEqual([...seen[0]!.events.keys()].sort());
       expect(codec.decompressions).toBeGreaterThan(0);
       known.revision += 2 * someKeys.length;
-    }, 60_000);
+    });
   }
 });

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { TestServer } from "../testing/served.ts";
 
 const b64 = (s: string) => Buffer.from(s).toString("base64");
@@ -218,11 +219,10 @@ const parsed = (body: string): unknown => {
 
 async function send(endpoint: string, { path, body, text, method = "POST", headers, ignore = [] }: Step) {
   const sent = method === "GET" ? undefined : (text ?? JSON.stringify(body));
-  const signal = AbortSignal.timeout(30_000);
   const failed = (error: unknown) => {
     throw new Error(`${method} ${endpoint}${path} ${sent?.slice(0, 100)}: ${error}`);
   };
-  const response = await fetch(endpoint + path, { method, headers, body: sent, signal }).catch(failed);
+  const response = await fetch(endpoint + path, { method, headers, body: sent }).catch(failed);
   const names = new Set([...instanceFields, ...ignore]);
   const lines = (await response.text()).split("\n").map((line) => without(parsed(line), names));
   return { step: `${method} ${path} ${sent?.slice(0, 100)}`, status: response.status, type: response.headers.get("content-type"), lines };
@@ -237,35 +237,26 @@ async function streamRequest(
 ) {
   const { hostname, port } = new URL(endpoint);
   let seen = "";
-  let more = Promise.withResolvers<void>();
   const socket = await Bun.connect({
     hostname,
     port: Number(port),
     socket: {
       data(_, data) {
         seen += data.toString("latin1");
-        more.resolve();
       },
-      close: () => more.reject(new Error(`closed after ${seen}`)),
     },
   });
   const lines = () => seen.split("\n").filter((line) => line.startsWith("{"));
-  const until = async (count: number) => {
-    while (lines().length < count) {
-      await more.promise;
-      more = Promise.withResolvers();
-    }
-  };
+  const untilLines = (count: number) => until(`${count} lines`, () => lines().length >= count, { details: () => seen });
   socket.write(`POST ${path} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n`);
   for (const [count, text] of pieces) {
-    await until(count);
+    await untilLines(count);
     socket.write(`${text.length.toString(16)}\r\n${text}\r\n`);
   }
   socket.write("0\r\n\r\n");
   const before = lines().length;
   await last();
-  await until(before + 1);
-  more.promise.catch(() => {});
+  await untilLines(before + 1);
   socket.end();
   return lines().map((line) => without(JSON.parse(line), new Set(instanceFields)));
 }
@@ -299,31 +290,27 @@ const watches = [
   [1, '{"create_request":{"key":"Yg==","range_end":"YQ=="}}'],
 ] as const;
 
-test.skipIf(lacks("etcd"))(
-  "the gateway answers each request with the status and the body that Debian's etcd answers",
-  async () => {
-    await using etcd = await startEtcd(["--bcrypt-cost", "4"]);
-    await using served = await TestServer.start();
-    const theirs = `http://${etcd.endpoint}`;
-    const ours = served.store.address!;
-    // The steps depend on each other, so they run in order.
-    const all = async (endpoint: string) => {
-      const answers: unknown[] = [];
-      for (const s of beforeAuth.slice(0, 3)) answers.push(await send(endpoint, s));
-      for (const [count, body] of watches) {
-        const { status, lines } = await firstLines(endpoint, "/v3/watch", body, count);
-        // The order across watches is unspecified.
-        answers.push({ status, lines: lines.map((line) => JSON.stringify(line)).sort() });
-      }
-      for (const s of beforeAuth.slice(3)) answers.push(await send(endpoint, s));
-      for (const s of withAuth(await tokenOf(endpoint))) answers.push(await send(endpoint, s));
-      return answers;
-    };
-    const [expected, got] = await Promise.all([all(theirs), all(ours)]);
-    expect(got).toEqual(expected!);
-  },
-  60_000,
-);
+test.skipIf(lacks("etcd"))("the gateway answers each request with the status and the body that Debian's etcd answers", async () => {
+  await using etcd = await startEtcd(["--bcrypt-cost", "4"]);
+  await using served = await TestServer.start();
+  const theirs = `http://${etcd.endpoint}`;
+  const ours = served.store.address!;
+  // The steps depend on each other, so they run in order.
+  const all = async (endpoint: string) => {
+    const answers: unknown[] = [];
+    for (const s of beforeAuth.slice(0, 3)) answers.push(await send(endpoint, s));
+    for (const [count, body] of watches) {
+      const { status, lines } = await firstLines(endpoint, "/v3/watch", body, count);
+      // The order across watches is unspecified.
+      answers.push({ status, lines: lines.map((line) => JSON.stringify(line)).sort() });
+    }
+    for (const s of beforeAuth.slice(3)) answers.push(await send(endpoint, s));
+    for (const s of withAuth(await tokenOf(endpoint))) answers.push(await send(endpoint, s));
+    return answers;
+  };
+  const [expected, got] = await Promise.all([all(theirs), all(ours)]);
+  expect(got).toEqual(expected!);
+});
 
 test("the gateway answers over HTTP/2, streams snapshots, and has the paths that came after 3.4", async () => {
   await using served = await TestServer.start();
@@ -363,7 +350,7 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
   // Such a body is not even read to its end.
   const farTooLarge = await post("/v3/kv/put", JSON.stringify({ key: foo, value: b64("x".repeat(5_000_000)) }));
   expect(farTooLarge).toMatchObject({ status: 429, body: expect.stringContaining('"code":8') });
-}, 30_000);
+});
 
 test("a watch handles streamed requests, and continues after they end", async () => {
   await using served = await TestServer.start();
@@ -386,7 +373,7 @@ test("a watch handles streamed requests, and continues after they end", async ()
     result({ canceled: true, watch_id: "9" }),
     result({ events: [{ kv: { key: foo, create_revision: "2", mod_revision: "3", version: "2" } }] }),
   ]);
-}, 30_000);
+});
 
 test("--cors allows cross-origin requests to the gateway", async () => {
   await using served = await TestServer.start({ connections: { cors: ["https://a.example"] } });
@@ -398,10 +385,10 @@ test("--cors allows cross-origin requests to the gateway", async () => {
   expect(await request("https://a.example", { method: "OPTIONS" })).toEqual([204, "https://a.example", "authorization"]);
   expect(await request("https://a.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, "https://a.example", null]);
   expect(await request("https://b.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, null, null]);
-}, 30_000);
+});
 
 test("a disabled gateway serves none of its paths", async () => {
   await using served = await TestServer.start({ gateway: false });
   const response = await fetch(`${served.store.address}/v3/kv/range`, { method: "POST", body: `{"key":"${foo}"}` });
   expect(response.status).toBe(404);
-}, 30_000);
+});

@@ -8,6 +8,7 @@ import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { type Family, parseMetrics } from "../../testing/prometheus.ts";
 import { WatchRecorder } from "../../testing/store-contract.ts";
+import { eventually } from "../../testing/until.ts";
 import { Store, type StoreOptions } from "../mod.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-http-"));
@@ -66,95 +67,92 @@ const methods = [
 
 const metrics = async (endpoint: string) => parseMetrics(await (await fetch(`http://${endpoint.replace("http://", "")}/metrics`)).text());
 
-test.skipIf(lacks("etcd"))(
-  "/metrics has the names, types and counts that Debian's etcd has",
-  async () => {
-    await using etcd = await startEtcd(["--metrics", "extensive"]);
-    await using ours = await serve({ timeCalls: true });
-    const clients = [etcd.client(), new EtcdClient({ endpoints: [ours.address!] })];
-    const endpoints = [etcd.endpoint, ours.address!];
-    const before = await Promise.all(endpoints.map(metrics));
-    const collectors = clients.map(() => new WatchRecorder());
-    const watches = clients.map((client, i) => client.watch(bytes("k"), { end: bytes("l") }, collectors[i]!));
-    for (const [i, client] of clients.entries()) {
-      await collectors[i]!.until((c) => c.createdAt !== undefined, 20_000);
-      for (let n = 0; n < 5; n++) await client.txn([], [{ type: "put", key: bytes(`k${n}`), value: bytes("value") }]);
-      await client.txn(
-        [],
-        [
-          { type: "put", key: bytes("k7"), value: bytes("x") },
-          { type: "delete", key: bytes("k1") },
-          { type: "range", key: bytes("k2") },
-        ],
-      );
-      await client.range(bytes("k"), { end: bytes("l") });
-      await client.range(bytes("k"), { revision: 99 }).catch(() => {});
-      const { id } = await client.leaseGrant(60);
-      await client.leaseKeepAlive(id);
-      await client.leaseRevoke(id);
-      await client.compact(4, { physical: true });
-      await collectors[i]!.until((c) => c.seen.length === 7, 20_000);
-    }
-    /** The samples that must be equal in kubun and in etcd. */
-    const same: (readonly [family: string, sample: string])[] = sameMetrics.map((name) => [name, name] as const);
-    same.push(["etcd_debugging_lease_ttl_total", "etcd_debugging_lease_ttl_total_sum"]);
-    same.push(["etcd_debugging_lease_ttl_total", 'etcd_debugging_lease_ttl_total_bucket{le="64"}']);
-    for (const [method, type, service] of methods) {
-      const labels = `grpc_method="${method}",grpc_service="etcdserverpb.${service}",grpc_type="${type}"`;
-      for (const name of ["grpc_server_started_total", "grpc_server_msg_received_total"]) same.push([name, `${name}{${labels}}`]);
-      same.push(["grpc_server_handling_seconds", `grpc_server_handling_seconds_count{${labels}}`]);
-      same.push(["grpc_server_handling_seconds", `grpc_server_handling_seconds_bucket{${labels},le="+Inf"}`]);
-      for (const code of ["OK", "OutOfRange"])
-        same.push(["grpc_server_handled_total", `grpc_server_handled_total{grpc_code="${code}",${labels}}`]);
-    }
-    const scrape = () => Promise.all(endpoints.map(metrics));
-    /** Returns how much each metric has grown. */
-    const grown = (i: number, now: Map<string, Family>) =>
-      same.map(
-        ([family, sample]) =>
-          [sample, (now.get(family)?.samples.get(sample) ?? 0) - (before[i]!.get(family)?.samples.get(sample) ?? 0)] as const,
-      );
-    // A call may be counted shortly after its response.
-    let after = await scrape();
-    const deadline = performance.now() + 10_000;
-    while (!Bun.deepEquals(grown(0, after[0]!), grown(1, after[1]!)) && performance.now() < deadline) after = await scrape();
-    expect(grown(1, after[1]!)).toEqual(grown(0, after[0]!));
-
-    const [theirs, own] = after as [Map<string, Family>, Map<string, Family>];
-    const missing = [...theirs].filter(
-      ([name, { type }]) => own.get(name)?.type !== type && !absentMetrics.some(([absent]) => absent.test(name)),
+test.skipIf(lacks("etcd"))("/metrics has the names, types and counts that Debian's etcd has", async () => {
+  await using etcd = await startEtcd(["--metrics", "extensive"]);
+  await using ours = await serve({ timeCalls: true });
+  const clients = [etcd.client(), new EtcdClient({ endpoints: [ours.address!] })];
+  const endpoints = [etcd.endpoint, ours.address!];
+  const before = await Promise.all(endpoints.map(metrics));
+  const collectors = clients.map(() => new WatchRecorder());
+  const watches = clients.map((client, i) => client.watch(bytes("k"), { end: bytes("l") }, collectors[i]!));
+  for (const [i, client] of clients.entries()) {
+    await collectors[i]!.until((c) => c.createdAt !== undefined);
+    for (let n = 0; n < 5; n++) await client.txn([], [{ type: "put", key: bytes(`k${n}`), value: bytes("value") }]);
+    await client.txn(
+      [],
+      [
+        { type: "put", key: bytes("k7"), value: bytes("x") },
+        { type: "delete", key: bytes("k1") },
+        { type: "range", key: bytes("k2") },
+      ],
     );
-    expect(missing.map(([name, { type }]) => `${name} ${type}`)).toEqual([]);
-    expect([...own.keys()].filter((name) => absentMetrics.some(([absent]) => absent.test(name)))).toEqual([]);
-    const unknown = [...own.keys()].filter((name) => !theirs.has(name) && !laterMetrics.includes(name));
-    expect(unknown).toEqual([]);
+    await client.range(bytes("k"), { end: bytes("l") });
+    await client.range(bytes("k"), { revision: 99 }).catch(() => {});
+    const { id } = await client.leaseGrant(60);
+    await client.leaseKeepAlive(id);
+    await client.leaseRevoke(id);
+    await client.compact(4, { physical: true });
+    await collectors[i]!.until((c) => c.seen.length === 7);
+  }
+  /** The samples that must be equal in kubun and in etcd. */
+  const same: (readonly [family: string, sample: string])[] = sameMetrics.map((name) => [name, name] as const);
+  same.push(["etcd_debugging_lease_ttl_total", "etcd_debugging_lease_ttl_total_sum"]);
+  same.push(["etcd_debugging_lease_ttl_total", 'etcd_debugging_lease_ttl_total_bucket{le="64"}']);
+  for (const [method, type, service] of methods) {
+    const labels = `grpc_method="${method}",grpc_service="etcdserverpb.${service}",grpc_type="${type}"`;
+    for (const name of ["grpc_server_started_total", "grpc_server_msg_received_total"]) same.push([name, `${name}{${labels}}`]);
+    same.push(["grpc_server_handling_seconds", `grpc_server_handling_seconds_count{${labels}}`]);
+    same.push(["grpc_server_handling_seconds", `grpc_server_handling_seconds_bucket{${labels},le="+Inf"}`]);
+    for (const code of ["OK", "OutOfRange"])
+      same.push(["grpc_server_handled_total", `grpc_server_handled_total{grpc_code="${code}",${labels}}`]);
+  }
+  const scrape = () => Promise.all(endpoints.map(metrics));
+  /** Returns how much each metric has grown. */
+  const grown = (i: number, now: Map<string, Family>) =>
+    same.map(
+      ([family, sample]) =>
+        [sample, (now.get(family)?.samples.get(sample) ?? 0) - (before[i]!.get(family)?.samples.get(sample) ?? 0)] as const,
+    );
+  // A call may be counted shortly after its response.
+  const after = await eventually(async () => {
+    const scraped = await scrape();
+    expect(grown(1, scraped[1]!)).toEqual(grown(0, scraped[0]!));
+    return scraped;
+  });
 
-    const now = (name: string) => own.get(name)!.samples;
-    expect([...now("etcd_server_version").keys()]).toEqual(['etcd_server_version{server_version="3.6.0"}']);
-    expect([...now("etcd_cluster_version").keys()]).toEqual(['etcd_cluster_version{cluster_version="3.6"}']);
-    expect([...now("etcd_server_id").keys()]).toEqual([`etcd_server_id{server_id="${ours.member.identity.memberId.toString(16)}"}`]);
-    for (const name of ["etcd_server_has_leader", "etcd_server_is_leader", "etcd_server_leader_changes_seen_total"])
-      expect([name, now(name).get(name)]).toEqual([name, 1]);
-    for (const name of ["etcd_disk_wal_fsync_duration_seconds_count", "etcd_disk_backend_commit_duration_seconds_count"]) {
-      expect(now(name.replace("_count", "")).get(name)).toBeGreaterThan(5);
-    }
-    for (const name of [
-      "process_resident_memory_bytes",
-      "process_open_fds",
-      "process_cpu_seconds_total",
-      "etcd_network_client_grpc_sent_bytes_total",
-      "etcd_disk_wal_write_bytes_total",
-      "etcd_debugging_mvcc_db_compaction_keys_total",
-      "etcd_mvcc_range_total",
-    ]) {
-      expect([name, now(name).get(name)]).toEqual([name, expect.any(Number)]);
-      if (name !== "etcd_debugging_mvcc_db_compaction_keys_total") expect(now(name).get(name)).toBeGreaterThan(0);
-    }
-    for (const watch of watches) watch.cancel();
-    await clients[1]!.close();
-  },
-  60_000,
-);
+  const [theirs, own] = after as [Map<string, Family>, Map<string, Family>];
+  const missing = [...theirs].filter(
+    ([name, { type }]) => own.get(name)?.type !== type && !absentMetrics.some(([absent]) => absent.test(name)),
+  );
+  expect(missing.map(([name, { type }]) => `${name} ${type}`)).toEqual([]);
+  expect([...own.keys()].filter((name) => absentMetrics.some(([absent]) => absent.test(name)))).toEqual([]);
+  const unknown = [...own.keys()].filter((name) => !theirs.has(name) && !laterMetrics.includes(name));
+  expect(unknown).toEqual([]);
+
+  const now = (name: string) => own.get(name)!.samples;
+  expect([...now("etcd_server_version").keys()]).toEqual(['etcd_server_version{server_version="3.6.0"}']);
+  expect([...now("etcd_cluster_version").keys()]).toEqual(['etcd_cluster_version{cluster_version="3.6"}']);
+  expect([...now("etcd_server_id").keys()]).toEqual([`etcd_server_id{server_id="${ours.member.identity.memberId.toString(16)}"}`]);
+  for (const name of ["etcd_server_has_leader", "etcd_server_is_leader", "etcd_server_leader_changes_seen_total"])
+    expect([name, now(name).get(name)]).toEqual([name, 1]);
+  for (const name of ["etcd_disk_wal_fsync_duration_seconds_count", "etcd_disk_backend_commit_duration_seconds_count"]) {
+    expect(now(name.replace("_count", "")).get(name)).toBeGreaterThan(5);
+  }
+  for (const name of [
+    "process_resident_memory_bytes",
+    "process_open_fds",
+    "process_cpu_seconds_total",
+    "etcd_network_client_grpc_sent_bytes_total",
+    "etcd_disk_wal_write_bytes_total",
+    "etcd_debugging_mvcc_db_compaction_keys_total",
+    "etcd_mvcc_range_total",
+  ]) {
+    expect([name, now(name).get(name)]).toEqual([name, expect.any(Number)]);
+    if (name !== "etcd_debugging_mvcc_db_compaction_keys_total") expect(now(name).get(name)).toBeGreaterThan(0);
+  }
+  for (const watch of watches) watch.cancel();
+  await clients[1]!.close();
+});
 
 test("/health, /livez and /readyz match etcd's, and support exclude", async () => {
   await using store = await serve();
@@ -188,28 +186,24 @@ test("/health, /livez and /readyz match etcd's, and support exclude", async () =
   });
   const { samples } = (await metrics(store.address!)).get("etcd_server_health_failures")!;
   expect(samples.get("etcd_server_health_failures")).toBe(2);
-}, 30_000);
+});
 
-test.skipIf(lacks("etcd"))(
-  "wrong methods and unknown paths are rejected as in Debian's etcd",
-  async () => {
-    await using store = await serve();
-    await using etcd = await startEtcd();
-    const cases = ["/health", "/version", "/v2/keys/x", "/nothing", "/"].flatMap((path) =>
-      ["POST", "PUT", "DELETE", "PATCH"].map((method) => ({ path, method, body: "value=1" })),
+test.skipIf(lacks("etcd"))("wrong methods and unknown paths are rejected as in Debian's etcd", async () => {
+  await using store = await serve();
+  await using etcd = await startEtcd();
+  const cases = ["/health", "/version", "/v2/keys/x", "/nothing", "/"].flatMap((path) =>
+    ["POST", "PUT", "DELETE", "PATCH"].map((method) => ({ path, method, body: "value=1" })),
+  );
+  for (const { path, ...request } of cases) {
+    const [theirs, ours] = await Promise.all(
+      [`http://${etcd.endpoint}`, store.address!].map(async (base) => {
+        const response = await fetch(new URL(path, base), request);
+        return [response.status, response.headers.get("allow"), await response.text()];
+      }),
     );
-    for (const { path, ...request } of cases) {
-      const [theirs, ours] = await Promise.all(
-        [`http://${etcd.endpoint}`, store.address!].map(async (base) => {
-          const response = await fetch(new URL(path, base), request);
-          return [response.status, response.headers.get("allow"), await response.text()];
-        }),
-      );
-      expect([request.method, path, ours]).toEqual([request.method, path, theirs]);
-    }
-  },
-  30_000,
-);
+    expect([request.method, path, ours]).toEqual([request.method, path, theirs]);
+  }
+});
 
 test("the test's metrics parser rejects what Prometheus rejects", () => {
   const good = '# HELP a b\n# TYPE a counter\na{x="1",y="\\""} 1\na 2.5e+06\n';
@@ -225,4 +219,4 @@ test("the test's metrics parser rejects what Prometheus rejects", () => {
     "# TYPE a gauge\na 1\n",
   ];
   for (const text of bad) expect(() => parseMetrics(text)).toThrow();
-}, 30_000);
+});

@@ -20,7 +20,8 @@ test("bytes, round trips, disconnects and snapshots are counted per peer", async
   await until("a round trip is measured", async () => (await value(leader, "etcd_network_peer_round_trip_time_seconds_count", to)) ?? 0);
   const seconds = await value(leader, "etcd_network_peer_round_trip_time_seconds_sum", to);
   expect(seconds).toBeGreaterThan(0);
-  expect(seconds).toBeLessThan(60);
+  // In seconds, so no more than this process has run.
+  expect(seconds).toBeLessThan(process.uptime());
   expect(await value(leader, "etcd_network_peer_sent_bytes_total", to)).toBeGreaterThan(0);
   expect(await value(members.get(stopped), "etcd_network_peer_received_bytes_total", `{From="${own}"}`)).toBeGreaterThan(0);
   const labels = `{Local="${own}",Remote="${other}"}`;
@@ -52,7 +53,7 @@ test("bytes, round trips, disconnects and snapshots are counted per peer", async
   await leader.member.snapshot();
   expect(await value(leader, "etcd_snap_fsync_duration_seconds_count")).toBeGreaterThan(0);
   expect(await value(leader, "etcd_debugging_snap_save_marshalling_duration_seconds_count")).toBeGreaterThan(0);
-}, 60_000);
+});
 
 /** The series that etcd-mixin uses for a single member. `up` comes from Prometheus. */
 const mixin = [

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { Election } from "../../rpc/gen/etcd/election_pb.ts";
 import { Lock } from "../../rpc/gen/etcd/lock_pb.ts";
@@ -10,6 +11,7 @@ import { KV, Lease } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { Store } from "../mod.ts";
 
 const bytes = (s: string) => new TextEncoder().encode(s);
@@ -24,7 +26,7 @@ const failure = async (promise: Promise<unknown>) => {
 
 async function startOurs() {
   const dir = mkdtempSync(join(tmpdir(), "kubun-queue-"));
-  const store = new Store({ dataDir: dir, listen: [{ host: "127.0.0.1", port: 0 }] });
+  const store = new Store({ dataDir: dir, clock: new SimulatedClock(), listen: [{ host: "127.0.0.1", port: 0 }] });
   await store.start();
   const stop = async () => {
     await store.stop();
@@ -67,7 +69,7 @@ for (const [who, start, skip] of [
     const keys = async (name: string) =>
       (await createClient(KV, channel).range({ key: bytes(`${name}/`), rangeEnd: bytes(`${name}0`), sortTarget: 2, sortOrder: 1 })).kvs;
     async function waiting(name: string, count: number): Promise<void> {
-      while ((await keys(name)).length !== count) await new Promise((resolve) => setImmediate(resolve));
+      await until(`${count} keys of ${name}`, async () => (await keys(name)).length === count);
     }
 
     test("a lock passes to waiters in order on unlock or revocation, and skips canceled ones", async () => {
@@ -124,16 +126,12 @@ for (const [who, start, skip] of [
       const [a, b] = [await lease(), await lease()];
       const watching = new AbortController();
       const observed: string[] = [];
-      let seen = () => {};
       const observing = (async () => {
         for await (const { kv } of election().observe({ name }, { signal: watching.signal })) {
           observed.push(text(kv!.value));
-          seen();
         }
       })();
-      const waitForValue = async (value: string) => {
-        while (observed.at(-1) !== value) await new Promise<void>((resolve) => (seen = resolve));
-      };
+      const waitForValue = (value: string) => until(`${value} to be observed`, () => observed.at(-1) === value);
       const one = await election().campaign({ name, lease: a, value: bytes("a1") });
       expect(one.leader).toMatchObject({ name, key: bytes(`e/${a.toString(16)}`), lease: a });
       await waitForValue("a1");
@@ -183,52 +181,48 @@ for (const [who, start, skip] of [
       expect((await stays).leader!.lease).toBe(c);
     });
 
-    test.skipIf(lacks("etcdctl"))(
-      "etcdctl locks and elects",
-      async () => {
-        const ctl = (...args: string[]) =>
-          Bun.spawn(["etcdctl", "--endpoints", server.endpoint, ...args], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe" });
-        const children: Bun.Subprocess<"ignore", "pipe", "inherit">[] = [];
-        const started = (...args: string[]) => {
-          const child = ctl(...args);
-          children.push(child);
-          return { child, lines: linesOf(child.stdout) };
-        };
-        try {
-          const holder = started("lock", "ctl");
-          expect((await holder.lines.next()).value).toMatch(/^ctl\/[0-9a-f]+$/);
-          const second = started("lock", "ctl", "echo", "got", "it");
-          await waiting("ctl", 2);
-          holder.child.kill("SIGINT");
-          expect((await second.lines.next()).value).toBe("got it");
-          expect(await second.child.exited).toBe(0);
+    test.skipIf(lacks("etcdctl"))("etcdctl locks and elects", async () => {
+      const ctl = (...args: string[]) =>
+        Bun.spawn(["etcdctl", "--endpoints", server.endpoint, ...args], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe" });
+      const children: Bun.Subprocess<"ignore", "pipe", "inherit">[] = [];
+      const started = (...args: string[]) => {
+        const child = ctl(...args);
+        children.push(child);
+        return { child, lines: linesOf(child.stdout) };
+      };
+      try {
+        const holder = started("lock", "ctl");
+        expect((await holder.lines.next()).value).toMatch(/^ctl\/[0-9a-f]+$/);
+        const second = started("lock", "ctl", "echo", "got", "it");
+        await waiting("ctl", 2);
+        holder.child.kill("SIGINT");
+        expect((await second.lines.next()).value).toBe("got it");
+        expect(await second.child.exited).toBe(0);
 
-          const one = started("elect", "ctl-e", "one");
-          expect((await one.lines.next()).value).toMatch(/^ctl-e\/[0-9a-f]+$/);
-          expect((await one.lines.next()).value).toBe("one");
-          const two = started("elect", "ctl-e", "two");
-          await waiting("ctl-e", 2);
-          const listener = started("elect", "-l", "ctl-e");
-          expect([(await listener.lines.next()).value, (await listener.lines.next()).value]).toEqual([
-            expect.stringMatching(/^ctl-e/),
-            "one",
-          ]);
-          one.child.kill("SIGINT");
-          expect((await two.lines.next()).value).toMatch(/^ctl-e/);
-          expect((await two.lines.next()).value).toBe("two");
-          expect([(await listener.lines.next()).value, (await listener.lines.next()).value]).toEqual([
-            expect.stringMatching(/^ctl-e/),
-            "two",
-          ]);
-          two.child.kill("SIGINT");
-          await waiting("ctl-e", 0);
-        } finally {
-          for (const child of children) child.kill("SIGKILL");
-          await Promise.all(children.map((c) => c.exited));
-        }
-      },
-      30_000,
-    );
+        const one = started("elect", "ctl-e", "one");
+        expect((await one.lines.next()).value).toMatch(/^ctl-e\/[0-9a-f]+$/);
+        expect((await one.lines.next()).value).toBe("one");
+        const two = started("elect", "ctl-e", "two");
+        await waiting("ctl-e", 2);
+        const listener = started("elect", "-l", "ctl-e");
+        expect([(await listener.lines.next()).value, (await listener.lines.next()).value]).toEqual([
+          expect.stringMatching(/^ctl-e/),
+          "one",
+        ]);
+        one.child.kill("SIGINT");
+        expect((await two.lines.next()).value).toMatch(/^ctl-e/);
+        expect((await two.lines.next()).value).toBe("two");
+        expect([(await listener.lines.next()).value, (await listener.lines.next()).value]).toEqual([
+          expect.stringMatching(/^ctl-e/),
+          "two",
+        ]);
+        two.child.kill("SIGINT");
+        await waiting("ctl-e", 0);
+      } finally {
+        for (const child of children) child.kill("SIGKILL");
+        await Promise.all(children.map((c) => c.exited));
+      }
+    });
   });
 }
 

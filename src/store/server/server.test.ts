@@ -389,13 +389,12 @@ test("TLS asks clients for their certificate", async () => {
   const secured = await serve({ tls: { ...server, clientCa: pki.ca, requireClientCert: true } });
   expect(secured.address).toStartWith("https://127.0.0.1:");
   const good = new EtcdClient({ endpoints: [secured.address!], tls: { ca: pki.ca, ...user } });
-  const anonymous = new EtcdClient({ endpoints: [secured.address!], tls: { ca: pki.ca }, requestTimeout: 10_000 });
+  using anonymous = connect({ host: "127.0.0.1", port: Number(new URL(secured.address!).port) }, { tls: { ca: pki.ca } });
   try {
     expect((await good.status()).revision).toBe(1);
-    expect(await failure(anonymous.status())).toMatchObject({ reason: "unavailable" });
+    expect(await failure(createClient(KV, anonymous).range({ key: bytes("a") }))).toMatchObject({ code: Code.Unavailable });
   } finally {
     await good.close();
-    await anonymous.close();
     await secured.stop();
   }
 });

@@ -5,6 +5,7 @@ import { AlarmRequest_AlarmAction, AlarmType, KV, Lease, Maintenance } from "../
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { parseMetrics } from "../../testing/prometheus.ts";
+import { eventually } from "../../testing/until.ts";
 import { bytes, failure, TestServer } from "../testing/served.ts";
 
 const QUOTA = 8 * 1024 * 1024;
@@ -17,14 +18,14 @@ interface Sizes {
 }
 
 /** Polls, because etcd commits every 100 ms and only counts a page as free after the next write. */
-async function until(what: string, channel: Channel, holds: (s: Sizes) => boolean, write = false): Promise<Sizes> {
-  for (const deadline = performance.now() + 20_000; ; await Bun.sleep(20)) {
+async function sizesWhen(what: string, channel: Channel, holds: (s: Sizes) => boolean, write = false): Promise<Sizes> {
+  return eventually(async () => {
     if (write) await createClient(KV, channel).put({ key: bytes("other") });
     const { dbSize, dbSizeInUse } = await createClient(Maintenance, channel).status({});
     const sizes = { dbSize: Number(dbSize), inUse: Number(dbSizeInUse) };
-    if (holds(sizes)) return sizes;
-    if (performance.now() > deadline) throw new Error(`not ${what}: ${JSON.stringify(sizes)}`);
-  }
+    expect(sizes, what).toSatisfy(holds);
+    return sizes;
+  });
 }
 
 async function runLifecycle(channel: Channel, metricsUrl: string) {
@@ -37,18 +38,18 @@ async function runLifecycle(channel: Channel, metricsUrl: string) {
     return revision;
   };
 
-  const empty = await until("a little", channel, (s) => s.inUse > 0 && s.inUse <= s.dbSize && s.dbSize < 100_000);
+  const empty = await sizesWhen("a little", channel, (s) => s.inUse > 0 && s.inUse <= s.dbSize && s.dbSize < 100_000);
   const revision = await fill();
-  const full = await until("grown", channel, (s) => s.dbSize >= history && s.inUse >= history && s.inUse <= s.dbSize);
+  const full = await sizesWhen("grown", channel, (s) => s.dbSize >= history && s.inUse >= history && s.inUse <= s.dbSize);
   await kv.compact({ revision, physical: true });
-  let compacted = await until("freed", channel, (s) => s.inUse < history / 2, true);
+  let compacted = await sizesWhen("freed", channel, (s) => s.inUse < history / 2, true);
   expect(compacted.dbSize).toBeGreaterThanOrEqual(full.dbSize);
   // Wait until the sizes are stable.
   let metrics = new Map() as ReturnType<typeof parseMetrics>;
   for (let before: Sizes | undefined; !Bun.deepEquals(before, compacted); ) {
     before = compacted;
     metrics = parseMetrics(await (await fetch(metricsUrl)).text());
-    compacted = await until("freed", channel, (s) => s.inUse < history / 2);
+    compacted = await sizesWhen("freed", channel, (s) => s.inUse < history / 2);
   }
   const gauge = (name: string) => metrics.get(name)!.samples.get(name);
   expect(gauge("etcd_mvcc_db_total_size_in_bytes")).toBe(compacted.dbSize);
@@ -57,26 +58,26 @@ async function runLifecycle(channel: Channel, metricsUrl: string) {
 
   // Freed space is reused.
   const again = await fill();
-  const reused = await until("used again", channel, (s) => s.inUse >= history);
+  const reused = await sizesWhen("used again", channel, (s) => s.inUse >= history);
   expect(reused.dbSize).toBeLessThan(compacted.dbSize * 1.2);
   await kv.compact({ revision: again, physical: true });
   await maintenance.defragment({});
-  const reclaimed = await until("given back", channel, (s) => s.dbSize < history / 2);
+  const reclaimed = await sizesWhen("given back", channel, (s) => s.dbSize < history / 2);
   expect(reclaimed.dbSize).toBeGreaterThan(empty.dbSize);
 
   // The quota applies to the allocated size, not the size in use.
   let refused: string | undefined;
   for (let i = 0; i < 1000 && !refused; i++) refused = await failure(kv.put({ key: bytes("k"), value: value }));
   expect(refused).toBe("ResourceExhausted: etcdserver: mvcc: database space exceeded");
-  const overfull = await until("full", channel, (s) => s.dbSize > QUOTA - 1024 * 1024);
+  const overfull = await sizesWhen("full", channel, (s) => s.dbSize > QUOTA - 1024 * 1024);
   const { alarms } = await maintenance.alarm({ action: AlarmRequest_AlarmAction.GET });
   expect(alarms.map((a) => a.alarm)).toEqual([AlarmType.NOSPACE]);
   expect(await failure(createClient(Lease, channel).leaseGrant({ TTL: 60n }))).toBe(refused);
   const now = (await kv.range({ key: bytes("k") })).header!.revision;
   await kv.compact({ revision: now, physical: true });
-  await until("as large as before", channel, (s) => s.dbSize >= overfull.dbSize);
+  await sizesWhen("as large as before", channel, (s) => s.dbSize >= overfull.dbSize);
   await maintenance.defragment({});
-  await until("given back", channel, (s) => s.dbSize < history / 2);
+  await sizesWhen("given back", channel, (s) => s.dbSize < history / 2);
   const { memberID, alarm } = alarms[0]!;
   await maintenance.alarm({ action: AlarmRequest_AlarmAction.DEACTIVATE, alarm, memberID });
   await kv.put({ key: bytes("k"), value: value });
@@ -98,16 +99,12 @@ describe("a store's size grows with history, is unchanged by compaction, and shr
       storageVersion: "3.6.0",
       downgradeInfo: { enabled: false, targetVersion: "" },
     });
-  }, 60_000);
+  });
 
-  test.skipIf(lacks("etcd"))(
-    "Debian's etcd",
-    async () => {
-      await using etcd = await startEtcd(["--quota-backend-bytes", String(QUOTA)]);
-      const [host, port] = etcd.endpoint.split(":") as [string, string];
-      using channel = connect({ host, port: Number(port) });
-      await runLifecycle(channel, `http://${etcd.endpoint}/metrics`);
-    },
-    60_000,
-  );
+  test.skipIf(lacks("etcd"))("Debian's etcd", async () => {
+    await using etcd = await startEtcd(["--quota-backend-bytes", String(QUOTA)]);
+    const [host, port] = etcd.endpoint.split(":") as [string, string];
+    using channel = connect({ host, port: Number(port) });
+    await runLifecycle(channel, `http://${etcd.endpoint}/metrics`);
+  });
 });

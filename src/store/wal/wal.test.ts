@@ -3,6 +3,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
+import { nextTurn } from "../../platform/time/timers.ts";
+import { until } from "../../testing/until.ts";
 import { EntryType } from "../raft/entry.ts";
 import { crc32c } from "./crc32c.ts";
 import { CorruptFile, type Entry, FRAME_HEADER_SIZE, SEGMENT_HEADER_SIZE } from "./format.ts";
@@ -234,7 +236,7 @@ test("a new leader's entries overwrite the log from their index on, across segme
     ),
     { numRuns: 30 },
   );
-}, 30_000);
+});
 
 test("the log continues from a snapshot that was installed just before a crash", async () => {
   const dir = await written([1, 2, 1], 4096);
@@ -338,24 +340,26 @@ test("a frame's hard state is visited after its entries", async () => {
 const MIB = 1024 * 1024;
 const spares = (dir: string) => files(dir).filter((name) => name.endsWith(".spare.tmp"));
 
-/** Appends until the log has this many more segments, and returns the last index. */
-async function fill(wal: Wal, dir: string, segments: number): Promise<number> {
+/** Appends until the log has this many more segments. */
+async function fill(wal: Wal, dir: string, segments: number): Promise<void> {
   const before = files(dir).filter((name) => name.endsWith(".wal")).length;
   while (files(dir).filter((name) => name.endsWith(".wal")).length < before + segments) {
     await wal.append([entry(wal.lastIndex + 1, filled(50_000))]);
-    // Let the preallocation run.
-    await Bun.sleep(1);
+    await nextTurn();
   }
-  return wal.lastIndex;
 }
 
 test("preallocated segments are read back after a clean close and after a crash", async () => {
   const dir = tempDirectory();
   const { wal } = open(dir, { segmentBytes: MIB });
-  const last = await fill(wal, dir, 3);
-  const newest = files(dir).findLast((name) => name.endsWith(".wal"))!;
-  // A preallocated segment has its full size.
-  expect(statSync(join(dir, newest)).size).toBe(MIB);
+  await fill(wal, dir, 2);
+  // The log does not wait for the preallocation. Only a preallocated segment starts with its full size.
+  const newest = await until("a preallocated segment", async () => {
+    await fill(wal, dir, 1);
+    const name = files(dir).findLast((file) => file.endsWith(".wal"))!;
+    return statSync(join(dir, name)).size === MIB && name;
+  });
+  const last = wal.lastIndex;
   const killed = tempDirectory();
   for (const name of files(dir)) writeFileSync(join(killed, name), readFileSync(join(dir, name)));
   const wals = [open(killed, { segmentBytes: MIB })];
@@ -376,12 +380,12 @@ test("a preallocated segment is released when the log needs its space, and none 
   const dir = tempDirectory();
   const spare = new SpareSegment(dir, MIB);
   spare.prepare();
-  while (spares(dir).length === 0 || statSync(join(dir, spares(dir)[0]!)).size < MIB) await Bun.sleep(1);
+  await until("the spare segment", () => spares(dir).some((name) => statSync(join(dir, name)).size >= MIB));
   expect(spare.discard()).toBe(true);
   expect(spares(dir)).toEqual([]);
   expect(spare.discard()).toBe(false);
   const huge = new SpareSegment(dir, 2 ** 50);
   huge.prepare();
-  while (huge.discard()) await Bun.sleep(1);
+  await until("the attempt to end", () => !huge.discard());
   expect(spares(dir)).toEqual([]);
 });

@@ -4,9 +4,10 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { executable } from "../../../src/testing/executable.ts";
+import { until } from "../../../src/testing/until.ts";
 import { allServing, serving } from "../support/checks.ts";
 import { type Kind, type Member, StoreCluster } from "../support/cluster.ts";
-import { must, until } from "../support/commands.ts";
+import { must, RETRY_ERRORS } from "../support/commands.ts";
 import { etcdctl, etcdctlOutput } from "../support/program.ts";
 
 const kinds: Kind[] = ["etcd", "kubun"];
@@ -34,6 +35,7 @@ export function tools(): void {
           until(
             `${n} in line`,
             async () => (await output(kind, "get", "l/", "--prefix", "--keys-only")).split("\n").filter(Boolean).length === n,
+            RETRY_ERRORS,
           );
         await waitForContenders(2);
         await using third = start(kind, "lock", "l", "--ttl=2", "--", "sh", "-c", "echo $ETCD_LOCK_KEY; echo $ETCD_LOCK_REV");
@@ -59,6 +61,7 @@ export function tools(): void {
         await until(
           "the second to stand",
           async () => (await output(kind, "get", "e/", "--prefix", "--sort-by=CREATE", "--print-value-only")) === "p1\np2\n",
+          RETRY_ERRORS,
         );
         expect(second.out).toBe("");
         await first.ended("SIGINT");
@@ -84,15 +87,14 @@ export function tools(): void {
               const out = await output(to, "get", "/copy/", "--prefix");
               return out.split("\n").length - 1 === 2 * lines ? out : undefined;
             },
-            20_000,
-            () => mirror.out,
+            { ...RETRY_ERRORS, details: () => mirror.out },
           );
         await copied(20);
         await output(from, "put", `${prefix}3`, "changed");
         await output(from, "del", `${prefix}1`, `${prefix}2`);
         await output(from, "put", `${prefix}new`, "x");
         await output(from, "put", "/other", "y");
-        await until("the last change", async () => (await output(to, "get", "/copy/new")) !== "");
+        await until("the last change", async () => (await output(to, "get", "/copy/new")) !== "", RETRY_ERRORS);
         const source = await output(from, "get", prefix, "--prefix");
         expect(await output(to, "get", "/copy/", "--prefix")).toBe(source.replaceAll(prefix, "/copy/"));
         await output(to, "del", "/copy/", "--prefix");

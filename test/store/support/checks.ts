@@ -4,15 +4,16 @@ import { type Channel, connect, createClient } from "../../../src/rpc/client.ts"
 import { KV, Maintenance, type StatusResponse } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { assertLinearizable } from "../../../src/store/testing/linearizability.ts";
 import { assertNoViolations, checkRevisions, checkWatch } from "../../../src/store/testing/revisions.ts";
+import { DEADLINE, until } from "../../../src/testing/until.ts";
 import type { Member, StoreCluster } from "./cluster.ts";
-import { until } from "./commands.ts";
+import { RETRY_ERRORS } from "./commands.ts";
 import { type Compaction, listing } from "./compaction.ts";
 import { type Load, PREFIX } from "./load.ts";
 import { bytes, Watcher } from "./watcher.ts";
 
 /** Makes one call on a new connection. */
 export async function withChannel<T>(endpoint: string, call: (channel: Channel) => Promise<T>): Promise<T> {
-  const channel = connect(parseEndpoint(endpoint).address, { connectTimeout: 1000, maxReceiveSize: 2 ** 31 - 1 });
+  const channel = connect(parseEndpoint(endpoint).address, { maxReceiveSize: 2 ** 31 - 1 });
   try {
     return await call(channel);
   } finally {
@@ -20,8 +21,8 @@ export async function withChannel<T>(endpoint: string, call: (channel: Channel) 
   }
 }
 
-export const statusOf = (m: Member): Promise<StatusResponse> =>
-  withChannel(m.endpoint, (channel) => createClient(Maintenance, channel).status({}, { timeout: 1000 }));
+export const statusOf = (m: Member, timeout = DEADLINE): Promise<StatusResponse> =>
+  withChannel(m.endpoint, (channel) => createClient(Maintenance, channel).status({}, { timeout }));
 
 /** Returns the number of watches at a member, including lock waiters. */
 export async function watchersAt(endpoint: string): Promise<number> {
@@ -29,17 +30,15 @@ export async function watchersAt(endpoint: string): Promise<number> {
   return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(metrics)?.[1]);
 }
 
+/** Makes one linearizable read. Rejects if the member does not answer within a second. */
+export async function readOnce(m: Member): Promise<unknown> {
+  if (!m.running) throw new Error("it has ended");
+  return withChannel(m.endpoint, (channel) => createClient(KV, channel).range({ key: bytes("x") }, { timeout: 1000 }));
+}
+
 /** Resolves when the member answers linearizable reads: it knows a leader that has a majority. */
-export async function serving(m: Member, milliseconds = 30_000): Promise<void> {
-  await until(
-    `${m.name} to serve`,
-    () => {
-      if (!m.running) throw new Error("it has ended");
-      return withChannel(m.endpoint, (channel) => createClient(KV, channel).range({ key: bytes("x") }, { timeout: 1000 }));
-    },
-    milliseconds,
-    () => m.cluster.logs(),
-  );
+export async function serving(m: Member): Promise<void> {
+  await until(`${m.name} to serve`, () => readOnce(m), { ...RETRY_ERRORS, details: () => m.cluster.logs() });
 }
 
 export const allServing = (cluster: StoreCluster) => Promise.all(cluster.members.map((m) => serving(m)));
@@ -49,7 +48,8 @@ export async function currentLeader(among: readonly Member[]): Promise<Member | 
   const statuses = among
     .filter((m) => m.running)
     .map((m) =>
-      statusOf(m).then(
+      // A frozen member never answers.
+      statusOf(m, 1000).then(
         (status) => ({ m, status }),
         () => undefined,
       ),
@@ -63,12 +63,7 @@ export async function currentLeader(among: readonly Member[]): Promise<Member | 
 
 /** Waits for a leader. */
 export const leaderOf = (cluster: StoreCluster, among: readonly Member[] = cluster.members): Promise<Member> =>
-  until(
-    "a leader",
-    () => currentLeader(among),
-    30_000,
-    () => cluster.logs(),
-  );
+  until("a leader", () => currentLeader(among), { details: () => cluster.logs() });
 
 /**
  * Stops the load. Throws unless all members have the same history, it is linearizable, and every watcher saw it.
@@ -126,10 +121,14 @@ export async function sameHashes(cluster: StoreCluster, revision: number): Promi
   const hashOf = (m: Member) =>
     withChannel(m.endpoint, (channel) => createClient(Maintenance, channel).hashKV({ revision: BigInt(revision) }, { timeout: 5000 }));
   // A compaction that timed out may still be propagating.
-  const hashes = await until("all members to be compacted at one revision", async () => {
-    const hashes = await Promise.all(cluster.members.map(hashOf));
-    return hashes.every((h) => h.compactRevision === hashes[0]!.compactRevision) && hashes;
-  });
+  const hashes = await until(
+    "all members to be compacted at one revision",
+    async () => {
+      const hashes = await Promise.all(cluster.members.map(hashOf));
+      return hashes.every((h) => h.compactRevision === hashes[0]!.compactRevision) && hashes;
+    },
+    RETRY_ERRORS,
+  );
   const observed = hashes.map((h, i) => `${cluster.members[i]!.name} ${h.hash} (compacted ${h.compactRevision})`);
   if (new Set(hashes.map((h) => h.hash)).size > 1) throw new Error(`members differ at revision ${revision}: ${observed.join(", ")}`);
   return Math.max(0, Number(hashes[0]!.compactRevision));

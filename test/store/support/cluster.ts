@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { executable } from "../../../src/testing/executable.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
+import { until } from "../../../src/testing/until.ts";
 import { must, run } from "./commands.ts";
 import { FailingDisk } from "./failing-disk.ts";
 import { Hosts } from "./hosts.ts";
@@ -106,16 +107,11 @@ export class Member {
   }
 
   /** Resolves with the exit code once the process has ended; a signal's is 128 and more. */
-  async ended(milliseconds = 30_000): Promise<number> {
+  async ended(): Promise<number> {
     if (!this.#process) throw new Error(`${this.name} does not run`);
-    let timer: Timer | undefined;
-    const timeout = new Promise<never>((_, reject) => {
-      timer = setTimeout(
-        () => reject(new Error(`${this.name} still runs after ${milliseconds} ms:\n${this.log.slice(-2000)}`)),
-        milliseconds,
-      );
-    });
-    return Promise.race([this.#process.exited, timeout]).finally(() => clearTimeout(timer));
+    const { exited } = this.#process;
+    await until(`${this.name} to exit`, () => !this.running, { details: () => this.log.slice(-2000) });
+    return exited;
   }
 
   async kill(): Promise<void> {

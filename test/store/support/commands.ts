@@ -1,4 +1,5 @@
 // Helpers for running commands and polling.
+import type { WaitOptions } from "../../../src/testing/until.ts";
 
 export interface CommandResult {
   code: number;
@@ -18,29 +19,5 @@ export function must(...command: string[]): string {
   return out;
 }
 
-/**
- * Polls until the result is neither false nor undefined.
- *
- * @param what describes the condition in the timeout error
- * @param details returns extra text for that error
- */
-export async function until<T>(
-  what: string,
-  poll: () => T | undefined | false | Promise<T | undefined | false>,
-  milliseconds = 30_000,
-  details: () => string = () => "",
-): Promise<T> {
-  const deadline = performance.now() + milliseconds;
-  let last: unknown;
-  for (;;) {
-    try {
-      const response = await poll();
-      if (response !== undefined && response !== false) return response;
-      last = response;
-    } catch (error) {
-      last = error;
-    }
-    if (performance.now() > deadline) throw new Error(`waited ${milliseconds} ms for ${what}: ${last}\n${details()}`);
-    await Bun.sleep(20);
-  }
-}
+/** For waits on a member that may be starting, stopping or without a leader, so that any call can fail. */
+export const RETRY_ERRORS: WaitOptions = { isRetriable: () => true };

@@ -1,12 +1,13 @@
 // Clients that compact, and clients that watch and read old revisions. Only revisions that a recorder has seen are
 // compacted, so the whole history stays known.
 import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
+import { pollUntil } from "../../../src/platform/time/wait.ts";
 import { connect, createClient } from "../../../src/rpc/client.ts";
 import { KV, type RangeResponse } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../../src/rpc/model/types.ts";
 import { type Change, checkWatch, type RecordedWatch } from "../../../src/store/testing/revisions.ts";
+import { until } from "../../../src/testing/until.ts";
 import type { StoreCluster } from "./cluster.ts";
-import { until } from "./commands.ts";
 import { indeterminateCodes, type Load, PREFIX } from "./load.ts";
 import { bytes, endOf, text, Watcher } from "./watcher.ts";
 
@@ -78,12 +79,9 @@ export class Compaction implements AsyncDisposable {
   async progress(compactions: number): Promise<void> {
     const goal = this.done + compactions;
     const reached = () => this.done >= goal && this.compactedWatches > 0 && this.refusedReads > 0;
-    await until(
-      `${compactions} compactions, and clients that notice`,
-      () => this.#failure !== undefined || reached(),
-      60_000,
-      () => `${this.done} compactions, ${this.compactedWatches} watches and ${this.refusedReads} reads that noticed`,
-    );
+    await until(`${compactions} compactions, and clients that notice`, () => this.#failure !== undefined || reached(), {
+      details: () => `${this.done} compactions, ${this.compactedWatches} watches and ${this.refusedReads} reads that noticed`,
+    });
     if (this.#failure) throw this.#failure;
   }
 
@@ -181,11 +179,8 @@ export class Compaction implements AsyncDisposable {
     this.#historicalWatches.push(watcher);
     try {
       // The member may be frozen or partitioned, so move on after a timeout.
-      await until(
-        "a watch from the past to come to the present",
-        () => this.#stopped || watcher.failure || watcher.last >= target,
-        2000,
-      ).catch(() => watcher.hop());
+      const isDone = (): boolean => this.#stopped || Boolean(watcher.failure) || watcher.last >= target;
+      if (!(await pollUntil(isDone, { interval: CALL_INTERVAL, timeout: 2000 }))) watcher.hop();
     } finally {
       await watcher.stop();
     }

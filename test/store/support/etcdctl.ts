@@ -1,8 +1,9 @@
 // Runs etcdctl and records a transcript. IDs, addresses, times and sizes are normalized, so that two stores can be
 // compared line by line.
 import { type DescMessage, fromBinary, toJsonString } from "@bufbuild/protobuf";
+import { DEADLINE, until } from "../../../src/testing/until.ts";
 import { watchersAt } from "./checks.ts";
-import { until } from "./commands.ts";
+import { RETRY_ERRORS } from "./commands.ts";
 import { Program } from "./program.ts";
 
 /** An etcdctl command line, optionally with options. */
@@ -154,7 +155,7 @@ export class Terminal {
   async #run({ run, stdin = "", save, decode, exact, sort, quiet, env }: Run): Promise<string> {
     const child = this.#start(run, stdin, env);
     child.closeInput();
-    const timer = setTimeout(() => child.signal("SIGKILL"), 60_000);
+    const timer = setTimeout(() => child.signal("SIGKILL"), DEADLINE);
     const { code, raw, err } = await child.ended();
     clearTimeout(timer);
     const out = decode && code === 0 ? `${toJsonString(decode, fromBinary(decode, raw))}\n` : new TextDecoder().decode(raw);
@@ -166,7 +167,7 @@ export class Terminal {
   async #background({ background, stdin, ready, watching, meanwhile, until: last, save }: Background): Promise<string> {
     const before = watching ? await this.#watchers() : 0;
     await using child = this.#start(background, stdin ?? "");
-    if (watching) await until("the store to have the watcher", async () => (await this.#watchers()) > before);
+    if (watching) await until("the store to have the watcher", async () => (await this.#watchers()) > before, RETRY_ERRORS);
     if (ready) await child.printed(ready);
     this.#saveMatches(save, child.out, background);
     const done = await this.transcript(meanwhile);

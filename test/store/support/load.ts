@@ -12,7 +12,7 @@ import {
 import { Code, RpcError } from "../../../src/rpc/model/types.ts";
 import type { Operation, Value } from "../../../src/store/testing/linearizability.ts";
 import type { Read, Write } from "../../../src/store/testing/revisions.ts";
-import { until } from "./commands.ts";
+import { until } from "../../../src/testing/until.ts";
 import { bytes, endOf, text } from "./watcher.ts";
 
 export const PREFIX = "/load/";
@@ -73,13 +73,12 @@ export class Load {
   }
 
   /** Resolves once this many more writes were acknowledged; with `member`, by that one. */
-  async progress(writes: number, member?: number, milliseconds = 30_000): Promise<void> {
+  async progress(writes: number, member?: number): Promise<void> {
     const count = () => (member === undefined ? this.total : this.acknowledged[member]!);
     const goal = count() + writes;
     await until(
       `${writes} more writes${member === undefined ? "" : ` at member ${member}`}`,
       () => this.#failure !== undefined || count() >= goal,
-      milliseconds,
     );
     if (this.#failure) throw this.#failure;
   }

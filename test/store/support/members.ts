@@ -1,10 +1,9 @@
-// Membership changes for tests.
-import { retry } from "../../../src/platform/time/wait.ts";
 import { createClient } from "../../../src/rpc/client.ts";
 import { Cluster, Maintenance } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
+import { until } from "../../../src/testing/until.ts";
 import { leaderOf, serving, statusOf, withChannel } from "./checks.ts";
 import type { Member, StoreCluster } from "./cluster.ts";
-import { until } from "./commands.ts";
+import { RETRY_ERRORS } from "./commands.ts";
 
 const wait = { timeout: 5000 };
 
@@ -23,15 +22,19 @@ export async function addMember(
 ): Promise<Member> {
   const known = cluster.members.filter((m) => m !== member);
   const added = member ?? (await cluster.extend());
-  await until(`${added.name} to be taken`, async () => {
-    await withChannel(at.endpoint, (c) =>
-      createClient(Cluster, c).memberAdd({ peerURLs: [added.peerUrl], isLearner: learner }, wait),
-    ).catch((error: Error) => {
-      // An earlier attempt succeeded, but its response was lost.
-      if (!/[Pp]eer URLs already exists/.test(error.message)) throw error;
-    });
-    return true;
-  });
+  await until(
+    `${added.name} to be taken`,
+    async () => {
+      await withChannel(at.endpoint, (c) =>
+        createClient(Cluster, c).memberAdd({ peerURLs: [added.peerUrl], isLearner: learner }, wait),
+      ).catch((error: Error) => {
+        // An earlier attempt succeeded, but its response was lost.
+        if (!/[Pp]eer URLs already exists/.test(error.message)) throw error;
+      });
+      return true;
+    },
+    RETRY_ERRORS,
+  );
   added.start({ state: "existing", initial: [...known, added] });
   if (!learner) await serving(added);
   return added;
@@ -39,7 +42,7 @@ export async function addMember(
 
 /** Makes a learner a voter, as soon as it has caught up. */
 export async function promote(at: Member, learner: Member): Promise<void> {
-  const id = await until(`${learner.name} to say its id`, () => idOf(learner));
+  const id = await until(`${learner.name} to say its id`, () => idOf(learner), RETRY_ERRORS);
   await until(
     `${learner.name} to be promoted`,
     () =>
@@ -50,39 +53,41 @@ export async function promote(at: Member, learner: Member): Promise<void> {
           throw error;
         },
       ),
-    30_000,
-    () => learner.log.slice(-1000),
+    { ...RETRY_ERRORS, details: () => learner.log.slice(-1000) },
   );
   await serving(learner);
 }
 
 export async function removeMember(at: Member, id: bigint): Promise<void> {
-  await until("the member to be removed", () =>
-    withChannel(at.endpoint, (c) => createClient(Cluster, c).memberRemove({ ID: id }, wait)).then(
-      () => true,
-      (error: Error) => {
-        if (/member not found/.test(error.message)) return true;
-        throw error;
-      },
-    ),
+  await until(
+    "the member to be removed",
+    () =>
+      withChannel(at.endpoint, (c) => createClient(Cluster, c).memberRemove({ ID: id }, wait)).then(
+        () => true,
+        (error: Error) => {
+          if (/member not found/.test(error.message)) return true;
+          throw error;
+        },
+      ),
+    RETRY_ERRORS,
   );
 }
 
 export async function moveLeader(leader: Member, to: Member): Promise<void> {
   const targetID = await idOf(to);
-  const transfer = async (): Promise<void> => {
-    if ((await statusOf(to)).leader === targetID) return;
-    await withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }, wait));
-  };
+  const transfer = async (): Promise<unknown> =>
+    (await statusOf(to)).leader === targetID || withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }));
   // Raft gives up a transfer after one election timeout, which a busy machine can exceed.
-  await retry(transfer, { interval: 500, timeout: 20_000, isRetriable: (error) => /leader transfer took too long/.test(String(error)) });
+  await until(`${to.name} to lead`, transfer, { isRetriable: (error) => /leader transfer took too long/.test(String(error)) });
 }
 
 /** etcd rejects membership changes until the members have been connected for a while. */
 export async function waitUntilReconfigurable(cluster: StoreCluster): Promise<void> {
   const at = await leaderOf(cluster);
-  const probe = await until("the cluster to take a member", () =>
-    withChannel(at.endpoint, (c) => createClient(Cluster, c).memberAdd({ peerURLs: ["http://127.0.0.1:9"], isLearner: true }, wait)),
+  const probe = await until(
+    "the cluster to take a member",
+    () => withChannel(at.endpoint, (c) => createClient(Cluster, c).memberAdd({ peerURLs: ["http://127.0.0.1:9"], isLearner: true }, wait)),
+    RETRY_ERRORS,
   );
   await removeMember(at, probe.member!.ID);
 }

@@ -1,5 +1,5 @@
 // A child process whose output a test can wait for.
-import { until } from "./commands.ts";
+import { until } from "../../../src/testing/until.ts";
 
 export interface ProgramOptions {
   cwd?: string;
@@ -35,7 +35,7 @@ export class Program implements AsyncDisposable {
   }
 
   /** Waits until stdout matches. */
-  async printed(pattern: RegExp, milliseconds = 20_000): Promise<RegExpExecArray> {
+  async printed(pattern: RegExp): Promise<RegExpExecArray> {
     try {
       return await until(
         `${pattern} from ${this.name}`,
@@ -44,8 +44,7 @@ export class Program implements AsyncDisposable {
           if (!match && this.#ended) throw new Error("it has ended");
           return match ?? undefined;
         },
-        milliseconds,
-        () => this.out,
+        { details: () => this.out },
       );
     } catch (error) {
       this.signal("SIGKILL");

@@ -8,7 +8,7 @@ import type { Event } from "../../../src/rpc/gen/etcd/kv_pb.ts";
 import { Watch, type WatchRequestSchema } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { RpcError } from "../../../src/rpc/model/types.ts";
 import type { Change, Delivery, RecordedWatch } from "../../../src/store/testing/revisions.ts";
-import { until } from "./commands.ts";
+import { until } from "../../../src/testing/until.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -97,12 +97,11 @@ export class Watcher {
   }
 
   /** Waits for this revision, which must change a key under the prefix. */
-  async reached(revision: number, milliseconds = 30_000): Promise<void> {
+  async reached(revision: number): Promise<void> {
     await until(
       `the watch at ${this.#endpoint} to reach revision ${revision}`,
       () => this.failure !== undefined || this.#last >= revision,
-      milliseconds,
-      () => `it is at ${this.#last}`,
+      { details: () => `it is at ${this.#last}` },
     );
     if (this.failure) throw new Error(this.failure);
   }

@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { pods, resource, resourceClaims } from "../../../client/resources.ts";
+import { until } from "../../../testing/until.ts";
 import { DRIVER, testDriver } from "../device-driver.ts";
-import { container, eventually } from "../node.ts";
+import { container } from "../node.ts";
 import type { KubeletFixture } from "./subject.ts";
 
 const CDI_FILE = `/var/run/cdi/${DRIVER}.json`;
@@ -34,7 +35,7 @@ export function claimTests(subject: () => KubeletFixture): void {
       expect(driver.calls).toEqual(["prepare card"]);
       await node.delete("claims");
       await node.waitForDeletion("claims");
-      await eventually("its end", () => driver.calls.includes("unprepare card") || undefined);
+      await until("its end", () => driver.calls.includes("unprepare card"));
     } finally {
       await driver.stop();
       rmSync(CDI_FILE, { force: true });

@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { container, eventually } from "../node.ts";
+import { until } from "../../../testing/until.ts";
+import { container } from "../node.ts";
 import type { KubeletFixture } from "./subject.ts";
 
 export function containerTests(subject: () => KubeletFixture): void {
@@ -140,7 +141,7 @@ export function containerTests(subject: () => KubeletFixture): void {
     );
     const pod = await node.waitForReady("beside");
     expect(container(pod, "side")).toMatchObject({ ready: true, started: true });
-    await eventually("main is up", () => readFileSync(join(runtime.dir, "sidecar/log"), "utf8").includes("main up") || undefined);
+    await until("main is up", () => readFileSync(join(runtime.dir, "sidecar/log"), "utf8").includes("main up"));
     await node.delete("beside");
     await node.waitForDeletion("beside");
     expect(readFileSync(join(runtime.dir, "sidecar/log"), "utf8").split("\n")).toEqual([

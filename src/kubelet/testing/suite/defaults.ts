@@ -5,8 +5,9 @@ import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { pods } from "../../../client/resources.ts";
 import { cgroupDir, cgroups } from "../../../platform/linux/cgroup.ts";
 import { limitFiles } from "../../../platform/linux/cgroup-limits.ts";
+import { DEADLINE, until } from "../../../testing/until.ts";
 import { qosCgroup } from "../../model/cgroup-names.ts";
-import { container, eventually } from "../node.ts";
+import { container } from "../node.ts";
 import type { KubeletFixture } from "./subject.ts";
 
 export function defaultsTests(subject: () => KubeletFixture): void {
@@ -33,16 +34,14 @@ export function defaultsTests(subject: () => KubeletFixture): void {
     );
     await node.waitForCompletion("defaults");
     expect(await node.logs("defaults")).toBe("listens\n0\t2147483647\n1\n1\nsame network\n");
-    await eventually("an event about SELinux", async () =>
-      (await node.events("defaults")).some((e) => e.startsWith("SELinuxOptionsIgnored")),
-    );
+    await until("an event about SELinux", async () => (await node.events("defaults")).some((e) => e.startsWith("SELinuxOptionsIgnored")));
     await node.delete("defaults");
   });
 
   test("weighs QoS classes by their requests, and never reports a resize as done before it is", async () => {
     const { node, runtime } = subject();
     const waitForCpuShares = (qos: coreV1.PodQOSClass, cpuShares: number) =>
-      eventually(`${qos} has ${cpuShares} shares`, () =>
+      until(`${qos} has ${cpuShares} shares`, () =>
         [...limitFiles({ cpuShares }, cgroups().version)].every(
           ([file, value]) => readFileSync(`${cgroupDir("cpu", qosCgroup(runtime, qos))}/${file}`, "utf8").trim() === value,
         ),
@@ -55,7 +54,7 @@ export function defaultsTests(subject: () => KubeletFixture): void {
 
     const ref = { ...pods, namespace: "default" };
     const pod = await node.pod("weighed");
-    const watch = node.api.watch<coreV1.Pod>(ref, { resourceVersion: pod.metadata.resourceVersion! }, AbortSignal.timeout(60_000));
+    const watch = node.api.watch<coreV1.Pod>(ref, { resourceVersion: pod.metadata.resourceVersion! }, AbortSignal.timeout(DEADLINE));
     const spec = { ...pod.spec, containers: [{ ...pod.spec.containers[0]!, resources: resources("500m") }] };
     const { generation } = (await node.api.update<coreV1.Pod>({ ...ref, name: "weighed" }, { ...pod, spec })).metadata;
     let done = pod;

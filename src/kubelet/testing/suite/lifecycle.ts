@@ -4,7 +4,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pods } from "../../../client/resources.ts";
 import { dialPortForward } from "../../../rpc/remotecommand/mod.ts";
-import { container, eventually } from "../node.ts";
+import { eventually, until } from "../../../testing/until.ts";
+import { container } from "../node.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
 
 export function lifecycleTests(subject: () => KubeletFixture): void {
@@ -38,12 +39,12 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
     );
     await node.waitForReady("hooked");
     // Wait for the postStart hook's output first, because deleting the pod would interrupt the hook.
-    await eventually("the hook has written", async () => (await node.logs("hooked")) === "post\n" || undefined);
+    await until("the hook has written", async () => (await node.logs("hooked")) === "post\n");
     const log = (await node.get("/containerLogs/default/hooked/c?follow=true")).text();
     await node.delete("hooked");
     await node.waitForDeletion("hooked");
     expect(await log).toBe("post\npre\nterm\n");
-    expect(await node.events("hooked")).toContain("Killing: Stopping container c");
+    await eventually(async () => expect(await node.events("hooked")).toContain("Killing: Stopping container c"));
     expect(existsSync(join(node.rootDir, "pods", "hooked"))).toBe(false);
   });
 
@@ -93,13 +94,12 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
       "stubborn",
       "trap '' TERM; while true; do sleep 0.05; done",
       { livenessProbe: { exec: { command: ["false"] }, failureThreshold: 1 } },
-      { terminationGracePeriodSeconds: 60 },
+      // Longer than the test may take.
+      { terminationGracePeriodSeconds: 3600 },
     );
-    await eventually("the kill", async () => (await node.events("stubborn")).some((e) => e.startsWith("Killing")) || undefined);
-    const began = Date.now();
+    await until("the kill", async () => (await node.events("stubborn")).some((e) => e.startsWith("Killing")));
     await node.api.delete({ ...pods, namespace: "default", name: "stubborn" }, { gracePeriodSeconds: 1 });
     await node.waitForDeletion("stubborn");
-    expect(Date.now() - began).toBeLessThan(25_000);
   });
 
   test("terminates a pod at its deadline, and reports that only after its containers exit", async () => {

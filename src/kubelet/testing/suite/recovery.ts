@@ -6,11 +6,12 @@ import { join } from "node:path";
 import { pods } from "../../../client/resources.ts";
 import { cgroupDirs, createCgroup } from "../../../platform/linux/cgroup.ts";
 import { mountsUnder } from "../../../platform/linux/mount.ts";
+import { eventually, until } from "../../../testing/until.ts";
 import { dial } from "../../cri/client.ts";
 import { podCgroup, podsCgroup } from "../../model/cgroup-names.ts";
 import { removeAllPods } from "../../remove-all.ts";
 import { terminatePods } from "../../terminate-pods.ts";
-import { container, eventually, IMAGE } from "../node.ts";
+import { container, IMAGE } from "../node.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
 
 export function recoveryTests(subject: () => KubeletFixture): void {
@@ -21,7 +22,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     const unready: string[] = [];
     const writesBefore = node.api.writes.length;
     await node.restart();
-    await eventually("the pod is known again", async () => (await (await node.get("/pods")).json()).items.length > 0 || undefined);
+    await until("the pod is known again", async () => (await (await node.get("/pods")).json()).items.length > 0);
     const after = container(await node.waitForReady("adopted"));
     for (const w of node.api.writes.slice(writesBefore)) {
       const status = (w.object as { status?: { conditions?: { type: string; status: string }[] } }).status;
@@ -34,7 +35,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     }
     expect([after.containerID, after.restartCount]).toEqual([before.containerID, 0]);
     expect(unready).toEqual([]);
-    expect((await node.events("adopted")).filter((e) => e.startsWith("Started")).length).toBe(1);
+    await eventually(async () => expect((await node.events("adopted")).filter((e) => e.startsWith("Started")).length).toBe(1));
     await node.delete("adopted");
     await node.waitForDeletion("adopted");
   });
@@ -54,7 +55,9 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     );
     // There is one more restart if the container's exit was seen before the sandbox's.
     expect(container(after).restartCount).toBeGreaterThanOrEqual(1);
-    expect(await node.events("phoenix")).toContain("SandboxChanged: Pod sandbox changed, it will be killed and re-created.");
+    await eventually(async () =>
+      expect(await node.events("phoenix")).toContain("SandboxChanged: Pod sandbox changed, it will be killed and re-created."),
+    );
     await node.delete("phoenix");
   });
 
@@ -76,7 +79,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     await node.kubelet.stop();
     await node.api.delete({ ...pods, namespace: "default", name: "orphan" }, { gracePeriodSeconds: 0 });
     await node.restart();
-    await eventually("the directory is gone", () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)) || undefined);
+    await until("the directory is gone", () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)));
     expect(readdirSync(saved).sort()).toEqual(["hook", "program"]);
     expect(readdirSync(join(node.rootDir, "logs")).filter((name) => name.includes("_orphan_"))).toEqual([]);
     expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]);
@@ -92,7 +95,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     for (const dir of [savedDir, logs, others]) mkdirSync(dir!, { recursive: true });
     createCgroup(cgroup);
     await node.restart();
-    await eventually("the directory is gone", () => !existsSync(savedDir!) || undefined);
+    await until("the directory is gone", () => !existsSync(savedDir!));
     expect([logs!, others!, ...cgroupDirs(cgroup)].filter(existsSync)).toEqual([others!]);
   });
 
@@ -100,7 +103,8 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     const { node, runtime } = subject();
     const saved = join(runtime.dir, "ended");
     mkdirSync(saved);
-    const volume = { volumes: [{ name: "saved", hostPath: { path: saved } }], terminationGracePeriodSeconds: 60 };
+    // The grace period is longer than the test may take.
+    const volume = { volumes: [{ name: "saved", hostPath: { path: saved } }], terminationGracePeriodSeconds: 3600 };
     const mount = { volumeMounts: [{ name: "saved", mountPath: "/saved" }] };
     const saves = (name: string) => `trap 'sleep 0.2; echo ${name} >> /saved/order; exit 0' TERM; while true; do sleep 0.05; done`;
     const preStop = { exec: { command: ["sh", "-c", "echo hook >> /saved/order"] } };
@@ -109,9 +113,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     await node.run("deaf", "", { command: ["sleep", "1000"] }, volume);
     await Promise.all(["heeds", "deaf"].map((n) => node.waitForReady(n)));
     await node.kubelet.stop();
-    const began = performance.now();
     await terminatePods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });
-    expect(performance.now() - began).toBeLessThan(30_000);
     expect(readFileSync(join(saved, "order"), "utf8")).toBe("hook\nmain\nside\n");
     // The next kubelet restarts the pods.
     await node.restart();
@@ -129,7 +131,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
       containers: [{ name: "c", image: "kubun.test/busybox:1", command: ["sh", "-c", FOREVER] }],
     };
     writeFileSync(join(manifests, "static.yaml"), JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "static" }, spec }));
-    const ready = () => eventually("the mirror is ready", () => node.waitForReady("static-n1", 100).catch(() => undefined));
+    const ready = () => node.waitForReady("static-n1");
     const mirror = await ready();
     expect(mirror.metadata.annotations).toHaveProperty(["kubernetes.io/config.mirror"]);
     await node.api.delete({ ...pods, namespace: "default", name: "static-n1" }, { gracePeriodSeconds: 0 });

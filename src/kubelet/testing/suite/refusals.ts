@@ -3,7 +3,8 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { nodes, pods } from "../../../client/resources.ts";
-import { container, eventually } from "../node.ts";
+import { eventually, until } from "../../../testing/until.ts";
+import { container } from "../node.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
 
 export function rejectionTests(subject: () => KubeletFixture): void {
@@ -12,7 +13,7 @@ export function rejectionTests(subject: () => KubeletFixture): void {
     const dongle = "example.com/dongle";
     await node.api.patch({ ...nodes, name: "n1", subresource: "status" }, "merge", { status: { capacity: { [dongle]: "1" } } });
     await node.restart();
-    await eventually("the resource is allocatable", async () => (await node.node()).status?.allocatable?.[dongle] === "1");
+    await until("the resource is allocatable", async () => (await node.node()).status?.allocatable?.[dongle] === "1");
     await node.run("dongles", "true", { resources: { requests: { [dongle]: "2" }, limits: { [dongle]: "2" } } });
     expect((await node.waitForCompletion("dongles")).status?.reason).toBe(`OutOf${dongle}`);
     await node.delete("dongles");
@@ -53,7 +54,9 @@ export function rejectionTests(subject: () => KubeletFixture): void {
     expect(pod.status).toMatchObject({ phase: "Failed", reason: "OutOfcpu" });
     expect(pod.status?.message).toStartWith("Pod was rejected: Node didn't have enough resource: cpu, requested: 1000000, used: ");
     expect(pod.status?.containerStatuses).toBeUndefined();
-    expect((await node.events("huge")).filter((e) => e.startsWith("OutOfcpu: Node didn't have enough resource: cpu"))).toHaveLength(1);
+    await eventually(async () =>
+      expect((await node.events("huge")).filter((e) => e.startsWith("OutOfcpu: Node didn't have enough resource: cpu"))).toHaveLength(1),
+    );
     await node.delete("huge");
     await node.waitForDeletion("huge");
   });
@@ -112,10 +115,7 @@ export function rejectionTests(subject: () => KubeletFixture): void {
       expect(container(await node.waitForCompletion("mapped")).state?.terminated).toMatchObject({ exitCode: 0, message: "done\n" });
       expect((await node.logs("mapped")).trim().split(/\s+/)).toEqual(["0", "0", "0", "content", "0", expect.any(String), "65536"]);
     } else
-      await eventually(
-        "the refusal",
-        async () => (await node.events("mapped")).some((e) => e.includes("does not support user namespaces")) || undefined,
-      );
+      await until("the refusal", async () => (await node.events("mapped")).some((e) => e.includes("does not support user namespaces")));
     await node.delete("mapped");
   });
 

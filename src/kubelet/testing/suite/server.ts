@@ -1,7 +1,7 @@
 // Tests of the kubelet API.
 import { expect, test } from "bun:test";
 import { dialExec, exitCode, type UpgradeRefused } from "../../../rpc/remotecommand/mod.ts";
-import { eventually } from "../node.ts";
+import { until } from "../../../testing/until.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
 
 export function serverTests(subject: () => KubeletFixture): void {
@@ -93,7 +93,7 @@ export function serverTests(subject: () => KubeletFixture): void {
       return Number(line?.split(" ")[1]);
     };
     const own = (name: string) => value("cadvisor", name, 'container="c"', "busybox");
-    await eventually("it is throttled", async () => (await own("container_cpu_cfs_throttled_periods_total")) > 0 || undefined);
+    await until("it is throttled", async () => (await own("container_cpu_cfs_throttled_periods_total")) > 0);
     expect(await own("container_spec_memory_limit_bytes")).toBe(32 << 20);
     expect(await own("container_spec_cpu_quota")).toBe(5000);
     const used = await own("container_cpu_usage_seconds_total");
@@ -102,7 +102,7 @@ export function serverTests(subject: () => KubeletFixture): void {
       used,
     );
     const failed = () => value("probes", "prober_probe_total", 'probe_type="Readiness"', 'result="failed"');
-    await eventually("its probe fails", async () => (await failed()) > 0 || undefined);
+    await until("its probe fails", async () => (await failed()) > 0);
     expect(await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"')).toBeGreaterThan(0);
     await node.delete("busy");
     await node.waitForDeletion("busy");
@@ -125,7 +125,7 @@ export function serverTests(subject: () => KubeletFixture): void {
     const once = { stdin: true, stdinOnce: true };
     await node.run("once", "echo early; echo err >&2; cat; printf late", once, { restartPolicy: "Never" });
     await node.waitForReady("once");
-    await eventually("the first line", async () => (await node.logs("once")).includes("early") || undefined);
+    await until("the first line", async () => (await node.logs("once")).includes("early"));
     const live = await attach("once");
     live.stdin!.write(Buffer.from("typed\n"));
     live.stdin!.end();

@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { configMaps, persistentVolumeClaims, persistentVolumes } from "../../../client/resources.ts";
 import { lacks } from "../../../testing/needs.ts";
-import { container, eventually } from "../node.ts";
+import { eventually, until } from "../../../testing/until.ts";
+import { container } from "../node.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
 
 export function volumeTests(subject: () => KubeletFixture): void {
@@ -42,11 +43,8 @@ export function volumeTests(subject: () => KubeletFixture): void {
         ],
       },
     );
-    await eventually(
-      "an event",
-      async () =>
-        (await node.events("waits")).includes('FailedMount: MountVolume.SetUp failed for volume "v" : configmap "later" not found') ||
-        undefined,
+    await until("an event", async () =>
+      (await node.events("waits")).includes('FailedMount: MountVolume.SetUp failed for volume "v" : configmap "later" not found'),
     );
     expect(container(await node.pod("waits")).state?.waiting?.reason).toBe("ContainerCreating");
     const { conditions, podIP } = (await node.pod("waits")).status!;
@@ -65,7 +63,7 @@ export function volumeTests(subject: () => KubeletFixture): void {
       { volumeMounts: [{ name: "v", mountPath: "/v" }] },
       { volumes },
     );
-    const stored = await eventually("the volume's use", async () => {
+    const stored = await until("the volume's use", async () => {
       const { pods } = await (await node.get("/stats/summary")).json();
       const found = pods.find((p: { podRef: { name: string } }) => p.podRef.name === "greedy");
       return found?.volume?.find((v: { name: string; usedBytes: number }) => v.name === "v" && v.usedBytes > 1_999_000) && found;
@@ -74,7 +72,7 @@ export function volumeTests(subject: () => KubeletFixture): void {
     expect(stored.network.interfaces.length).toBeGreaterThan(0);
     const message = 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ';
     expect((await node.waitForCompletion("greedy")).status).toMatchObject({ phase: "Failed", reason: "Evicted", message });
-    expect(await node.events("greedy")).toContain(`Evicted: ${message}`);
+    await eventually(async () => expect(await node.events("greedy")).toContain(`Evicted: ${message}`));
     expect(await (await node.get("/metrics")).text()).toContain('kubelet_evictions{eviction_signal="emptydirfs.limit"} 1');
     await node.delete("greedy");
   });
