@@ -113,3 +113,9 @@ test("a moved data directory uses its copy of a missing file, and each replica h
   expect(JSON.stringify(options.tokens)).toContain("second");
   expect(options.audit?.path).toBe(join(after, "log/audit-2.log"));
 });
+
+test("the credential providers of an isolated node are not looked for on the machine", async () => {
+  const kubeletArgs = ["image-credential-provider-config=/on-node/config.yaml", "image-credential-provider-bin-dir=/on-node"];
+  await expect(checkArguments(specOf({ kubeletArgs }), root)).rejects.toThrow("/on-node");
+  expect(await checkArguments(specOf({ kubeletArgs, perNode: [{ kubeletArgs }], isolateNodes: true }), root)).toEqual([]);
+});

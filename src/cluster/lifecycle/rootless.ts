@@ -4,6 +4,7 @@ import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { installPackages, isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
+import { userKubeconfigs } from "../kubeconfig/user-config.ts";
 import { freePort } from "../machine/free-port.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
@@ -17,6 +18,7 @@ import { needsRoot } from "../model/sudo.ts";
 import { isRoot, type Owner, sudoUser } from "../model/user.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { canUseNamespaces, createNamespaces, hasNamespaces, removeNamespaces, runInNamespaces } from "../rootless/namespaces.ts";
+import { pathsOf } from "../spec/files.ts";
 import { reserveCidrsAndPort } from "./allocate.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { upCommand } from "./launch-options.ts";
@@ -63,6 +65,14 @@ async function prepareAsRoot(dir: DataDir): Promise<void> {
   await stopAtShutdown(dir.read()!, dir.path);
 }
 
+/** The machine's files and directories that the control plane reads or writes. */
+async function userPaths(stored: ClusterFile | undefined, spec: ResolvedSpec, options: LaunchOptions): Promise<string[]> {
+  const kubeconfigs = [options.kubeconfig, ...userKubeconfigs(), ...(stored?.kubeconfigs ?? [])];
+  return [...kubeconfigs, spec.backupTo, spec.backupS3Config, ...(await pathsOf(spec, "input", "output"))].filter(
+    (path) => path !== undefined,
+  );
+}
+
 /** Locks the creation of the namespaces. Throws UsageError if another `up` is creating them, or has just done so. */
 function lockCreation(dir: DataDir): Disposable {
   const lock = tryLockDirectory(dir.path);
@@ -93,7 +103,7 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
   if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
-    if (needsNewNamespaces) await createNamespaces(dir).finally(() => locks.dispose());
+    if (needsNewNamespaces) await createNamespaces(dir, await userPaths(stored, spec, options)).finally(() => locks.dispose());
     if (isRoot()) await prepareAsRoot(dir);
     code = await runInNamespaces(dir.read()!, upCommand(dir.path, innerRequest, options));
     return code;

@@ -17,7 +17,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, type NodeHome, nodeHome, nodeName, rootDirOf } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { machinePath } from "../rootless/namespaces.ts";
+import { machinePath } from "../rootless/machine-paths.ts";
 import { type Bind, MountTree, makeDirectory } from "./mount-tree.ts";
 import { kubeletPaths } from "./paths.ts";
 import { embeddedPaths } from "./runtime.ts";
@@ -92,17 +92,20 @@ function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, 
   const paths = pathsOf(home);
   const userBinds = (cluster.nodeMounts ?? [])
     .filter(({ node }) => node === undefined || node === nodeName(cluster, home.index))
-    .map(({ hostPath, nodePath, readOnly }): Bind => ({ source: machinePath(hostPath), path: paths.toPerNodePath(nodePath), readOnly }));
+    .flatMap(({ hostPath, nodePath, readOnly }) =>
+      // A directory of the kubelet has two paths: pods get the one in the data directory, and programs on the node use the usual one.
+      Array.from(new Set([paths.toPerNodePath(nodePath), nodePath]), (path): Bind => ({ source: machinePath(hostPath), path, readOnly })),
+    );
   const nodeDirs = new Set([home.dir, home.runtimeDir, home.runDir]);
   const binds: Bind[] = [
     ...[...programPaths(), ...environmentPaths()].map((path) => ({ source: path, path, readOnly: true })),
+    ...["/var/lib", "/var/log", "/etc"]
+      .flatMap((parent) => paths.mappingsBelow(parent))
+      .map(({ wellKnownPath, perNodePath }): Bind => ({ source: perNodePath, path: wellKnownPath, submounts: "omit" })),
     ...userBinds,
     ...[dir.path, cluster.runDir].filter((path) => !nodeDirs.has(path)).map((path): Bind => ({ source: path, path, submounts: "omit" })),
     // `down` stops the pods from outside of the node, and needs their mounts.
     ...[...nodeDirs].map((path): Bind => ({ source: path, path, submounts: "share" })),
-    ...["/var/lib", "/var/log", "/etc"]
-      .flatMap((parent) => paths.mappingsBelow(parent))
-      .map(({ wellKnownPath, perNodePath }): Bind => ({ source: perNodePath, path: wellKnownPath, submounts: "omit" })),
   ];
   for (const bind of binds.sort((a, b) => tree.resolve(a.path).length - tree.resolve(b.path).length)) {
     try {

@@ -5,7 +5,7 @@
 // biome-ignore lint/style/noRestrictedImports: the process outlives this one
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
 import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
@@ -35,6 +35,7 @@ import {
   type SpawnCommand,
 } from "./delegation.ts";
 import { removeAsMappedRoot, UserNamespaceProcess } from "./id-map.ts";
+import { MACHINE_RUN, machinePath } from "./machine-paths.ts";
 import { forwarderSocket } from "./port-protocol.ts";
 import { findUplinkHelper, hasDefaultRoute, resolvConfOf, uplinkCommand } from "./uplink.ts";
 
@@ -49,10 +50,21 @@ const preservedRunPaths = (clusterDirs: readonly string[]): string[] =>
       path.startsWith("/run/") && existsSync(path) && !all.slice(0, i).some((other) => other !== "" && `${path}/`.startsWith(`${other}/`)),
   );
 
-const MACHINE_RUN = "/run/machine";
-
-/** Translates a host path for use inside the cluster's mount namespace, where the host's /run is at /run/machine. */
-export const machinePath = (path: string): string => realPath(path).replace(/^\/run(?=\/|$)/, MACHINE_RUN);
+/** Links the machine's paths below /run into the cluster's /run, each at its first component that is missing there. */
+function linkCommands(paths: readonly string[]): string[] {
+  const withParents = (path: string): string[] => (path.startsWith("/run/") ? [...withParents(dirname(path)), path] : []);
+  return paths
+    .filter((path) => /^(\/var)?\/run\//.test(path))
+    .flatMap((path) => withParents(realPath(path)))
+    .map((path) => {
+      const link = shellQuote(path);
+      const parent = shellQuote(dirname(path));
+      const target = shellQuote(machinePath(path));
+      // A parent that is the machine's already needs no link, and must not get one.
+      const hasOwnParent = `[ -d ${parent} ] && ! [ ${parent} -ef ${shellQuote(machinePath(dirname(path)))} ]`;
+      return `if ${hasOwnParent} && ! [ -e ${link} ]; then ln -sf ${target} ${link}; fi`;
+    });
+}
 
 const CGROUP_ROOT = "/sys/fs/cgroup";
 
@@ -67,7 +79,7 @@ function cgroupMounts(): string[] {
 }
 
 /** The script of the first process in the new namespaces. It keeps running, to hold them open. */
-function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): string {
+function holderScript(dir: DataDir, { runDir }: ClusterFile, userPaths: readonly string[]): string {
   // The new /run is staged at the cgroup mount point, which is mounted over afterwards anyway.
   const stage = CGROUP_ROOT;
   const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : "/run/resolv.conf";
@@ -80,11 +92,12 @@ function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): stri
     "umask 022",
     `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
     ...preservedRunPaths([runDir, dir.path]).map((path) => bindCommand(path)),
-    ...(isolateNodes ? [bindCommand("/run", MACHINE_RUN)] : []),
+    bindCommand("/run", MACHINE_RUN),
     `mount -n --move ${stage} /run`,
     `mkdir -p "$(dirname ${ownResolvConf})"`,
     `printf %s ${shellQuote(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownResolvConf}`,
     ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownResolvConf} /etc/resolv.conf`]),
+    ...linkCommands(userPaths),
     "mount -t sysfs sysfs /sys",
     ...cgroupMounts(),
     "mount --make-rshared /",
@@ -127,8 +140,11 @@ async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pi
   throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${lastLine}`);
 }
 
-/** Creates the namespaces. They are recorded first, so that `down` finds them after a crash. */
-export async function createNamespaces(dir: DataDir): Promise<void> {
+/**
+ * Creates the namespaces. They are recorded first, so that `down` finds them after a crash.
+ * @param userPaths the machine's files and directories that the cluster reads or writes, such as a kubeconfig
+ */
+export async function createNamespaces(dir: DataDir, userPaths: readonly string[]): Promise<void> {
   const cluster = dir.read()!;
   mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
   // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
@@ -142,7 +158,7 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
     "--propagation=slave",
     "sh",
     "-ec",
-    holderScript(dir, cluster),
+    holderScript(dir, cluster, userPaths),
   ];
   const holder = new UserNamespaceProcess(unshareCommand, (argv) => firstProcessCommand(cluster.id, argv));
   try {
@@ -185,7 +201,8 @@ function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/
 
 /** Runs a command in the namespaces on this terminal, and resolves with its exit code. */
 export function runInNamespaces(cluster: ClusterFile, command: readonly string[]): Promise<number> {
-  const { argv, env } = inNamespaces(cluster, command, process.cwd());
+  const cwd = process.cwd();
+  const { argv, env } = inNamespaces(cluster, command, existsSync(rootOfNamespaces(cluster) + cwd) ? cwd : machinePath(cwd));
   return runForwardingSignals(argv[0]!, argv[0]!, argv.slice(1), { ...process.env, ...env });
 }
 

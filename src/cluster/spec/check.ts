@@ -27,12 +27,14 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
     // The scheduler validates its profiles when it is constructed, and calls the API only once it is started.
     await withFieldInErrors({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
   }
+  // An isolated node's files do not exist yet, so its kubelet checks them when it starts.
+  const withoutNodeFiles = { kubeletArgs: spec.isolateNodes ? ["image-credential-provider-config="] : [] };
   if (hasNodeArguments(spec)) {
     const { configureNode, expandNodeArguments } = await import("../components/node.ts");
-    await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node"))], spec, warnOf("node"));
+    await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node")), withoutNodeFiles], spec, warnOf("node"));
   }
   for (const node of spec.perNode?.filter(hasNodeArguments) ?? [])
-    await (await import("../components/node.ts")).configureNode([node], spec, warnOf("node"));
+    await (await import("../components/node.ts")).configureNode([node, withoutNodeFiles], spec, warnOf("node"));
   return warnings;
 }
 

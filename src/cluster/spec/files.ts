@@ -26,18 +26,19 @@ export async function mapSpecPaths<S extends SpecSettings>(spec: S, replace: (pa
   return Object.fromEntries(await Promise.all(entries)) as S;
 }
 
-async function inputsOf(spec: ClusterSpec): Promise<string[]> {
-  const inputs: string[] = [];
+/** The spec's paths that have one of these uses. */
+export async function pathsOf(spec: ClusterSpec, ...uses: PathUse[]): Promise<string[]> {
+  const paths: string[] = [];
   await mapSpecPaths(spec, (path, use) => {
-    if (use === "input") inputs.push(path);
+    if (uses.includes(use)) paths.push(path);
     return path;
   });
-  return inputs;
+  return paths;
 }
 
 /** Returns a warning for each input file that is missing, and whose saved copy will be used instead. */
 export async function missingInputWarnings(spec: ClusterSpec, dataDir: string): Promise<string[]> {
-  return (await inputsOf(spec))
+  return (await pathsOf(spec, "input"))
     .map((path) => [resolve(dataDir, path), join(dataDir, specFileCopyPath(path))] as const)
     .filter(([original, copy]) => !existsSync(original) && existsSync(copy))
     .map(([original, copy]) => `${original} is missing; using the copy from an earlier start, ${copy}`);
@@ -45,7 +46,7 @@ export async function missingInputWarnings(spec: ClusterSpec, dataDir: string): 
 
 /** Copies the spec's input files into the data directory, and deletes copies of files that the spec no longer references. */
 export async function copyInputs(spec: ClusterSpec, dataDir: string): Promise<void> {
-  const inputs = await inputsOf(spec);
+  const inputs = await pathsOf(spec, "input");
   const dir = join(dataDir, SPEC_FILES_DIR);
   if (inputs.length === 0) return rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true, mode: 0o700 });

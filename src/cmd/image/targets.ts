@@ -12,6 +12,7 @@ import { type NodeHome, nodeHome, nodeHomes, nodeName } from "../../cluster/mode
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
+import { pathForCluster } from "../../cluster/rootless/machine-paths.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
 import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
@@ -23,7 +24,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
   const endpoint = home.index === 0 ? cluster.runtimeEndpoint : runtimeSocket(cluster, home);
   if (endpoint !== undefined && existsSync(endpoint)) {
     try {
-      return await remoteTarget(endpoint);
+      return await remoteTarget(endpoint, (file) => pathForCluster(cluster, file));
     } catch (error) {
       // A killed embedded runtime leaves its socket behind, with no listener.
       if (cluster.runtime !== "embedded" || cluster.pid === undefined) throw error;

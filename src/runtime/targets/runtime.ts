@@ -24,8 +24,11 @@ const OUTDATED = "the cluster was started by an older kubun: stop it and start i
 /** Whether the image is one that each node builds for itself. containerd does not report these as pinned. */
 export const isBuiltIn = (name: string): boolean => /^kubun\.dev\/(bun|pause):/.test(name);
 
-/** A runtime behind a CRI socket: the embedded one, or containerd. */
-export async function remoteTarget(socket: string): Promise<ImageTarget> {
+/**
+ * A runtime behind a CRI socket: the embedded one, or containerd.
+ * @param pathForRuntime returns the path by which the runtime opens a file of this process, without the file's symbolic links
+ */
+export async function remoteTarget(socket: string, pathForRuntime: (file: string) => string = realPath): Promise<ImageTarget> {
   const channel = connect({ unix: socket });
   try {
     const runtime = createClient(RuntimeService, channel);
@@ -79,13 +82,15 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
       return {
         ...common,
         async import(file, names) {
+          // Resolve symlinks here: a node with a separate root directory would resolve an absolute symlink inside that root.
+          const path = pathForRuntime(file);
           try {
-            // Resolve symlinks here: a node with a separate root directory would resolve an absolute symlink inside that root.
-            const done = await images.import({ path: realPath(file), names: [...names] }, { timeout: TIMEOUT });
+            const done = await images.import({ path, names: [...names] }, { timeout: TIMEOUT });
             return done.images.flatMap((i) => i.names);
           } catch (error) {
+            if (!(error instanceof RpcError) || error.code !== Code.InvalidArgument) throw error;
             // Show the server's message without the gRPC status.
-            throw error instanceof RpcError && error.code === Code.InvalidArgument ? new Error(error.message, { cause: error }) : error;
+            throw new Error(error.message.replaceAll(path, file), { cause: error });
           }
         },
         async base(name) {
