@@ -2,19 +2,14 @@
 // the kernel, so that it makes no difference whether kubun still runs, crashed,
 // or had only half started; a second call finds nothing to do.
 
-import { UsageError } from "../api/options/usage-error.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
 import { removeCgroup } from "../platform/linux/cgroup.ts";
-import { detachAllUnder } from "../platform/linux/mount.ts";
-import { removeTree } from "../platform/remove-tree.ts";
-import { isLinux } from "../platform/system.ts";
 import { clearFaults } from "./hosts/hosts.ts";
 import { removeHosts } from "./hosts/namespaces.ts";
 import { removeBridge } from "./machine/bridge.ts";
-import { restoreHostSettings } from "./machine/machine.ts";
+import { finishStop } from "./machine/finish-stop.ts";
 import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
-import { removeShutdownUnit } from "./machine/systemd.ts";
-import { type ClusterFile, namespacesOf } from "./model/cluster-file.ts";
+import { namespacesOf } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, flowTable, machineFirewallTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
@@ -60,16 +55,6 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
     await removeCgroup(cgroupRootOf(cluster.id));
   }
   if (process.getuid?.() === 0) unmountRuntimeFs(dir);
-  await removeShutdownUnit(cluster);
-  if (isLinux) detachAllUnder(cluster.runDir);
-  await removeTree(cluster.runDir);
-  if (process.getuid?.() === 0) restoreHostSettings();
-  const { pid: _, startTime: __, ...rest } = dir.read() ?? cluster;
-  try {
-    dir.write(rest as ClusterFile);
-  } catch (e) {
-    // On a full disk the stale PID stays recorded, which `isRunning` detects.
-    if (!(e instanceof UsageError)) throw e;
-  }
+  await finishStop(dir, cluster);
   return true;
 }

@@ -17,6 +17,7 @@ import { memberDirs } from "../model/members.ts";
 import { isError, type Problem, problem } from "../model/problems.ts";
 import { type ClusterStatus, fetchStatus } from "../processes/status-socket.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
+import { namespaceProblems } from "./namespaces.ts";
 
 /** The timeout in milliseconds for the API server, and for the main process, which waits for unreachable machines. */
 const TIMEOUT = 10_000;
@@ -55,7 +56,11 @@ async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: Cl
 export async function checkRunningCluster(dir: DataDir, cluster: ClusterFile & RunState): Promise<HealthReport | undefined> {
   const status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;
-  const problems = [...(status.problems ?? []), ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster))];
+  const problems = [
+    ...namespaceProblems(cluster),
+    ...(status.problems ?? []),
+    ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster)),
+  ];
   return { ...status, ready: status.ready && !problems.some(isError), problems };
 }
 

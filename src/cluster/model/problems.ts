@@ -33,6 +33,11 @@ export const problemKinds = {
     message: (pid) => `process ${pid} of the cluster has exited, and is being restarted`,
     remedy: () => `wait a moment; ${remedy("logs")} shows why it exited`,
   },
+  NamespacesLost: {
+    severity: "error",
+    message: (pid) => `process ${pid}, which held the cluster's Linux namespaces, has exited`,
+    remedy: () => `run ${startRemedy()}, which restarts all pods`,
+  },
   CrashLoop: {
     severity: "warning",
     message: (what) => `a process is in a crash loop: ${what}`,

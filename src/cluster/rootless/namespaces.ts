@@ -11,11 +11,9 @@ import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.t
 import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { removeTree } from "../../platform/remove-tree.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import { restoreHostSettings } from "../machine/machine.ts";
-import { removeShutdownUnit } from "../machine/systemd.ts";
+import { finishStop } from "../machine/finish-stop.ts";
 import { type ClusterFile, type ClusterNamespaces, namespacesOf, rootOfNamespaces } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { ISOLATED_VARIABLE, isRoot, ROOTLESS_VARIABLE } from "../model/user.ts";
@@ -210,13 +208,8 @@ export function runInNamespaces(cluster: ClusterFile, command: readonly string[]
 export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const { cgroup } = namespacesOf(cluster);
   if (cgroup !== undefined && isClusterCgroup(cluster.id, cgroup)) await removeClusterCgroup(cgroup);
-  if (isRoot()) {
-    await removeShutdownUnit(cluster);
-    await removeTree(cluster.runDir);
-    restoreHostSettings();
-  } else if (cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
-  const { pid: _, startTime: __, ...stopped } = dir.read() ?? cluster;
-  dir.write({ ...stopped, ...namespaceFields({}) });
+  if (!isRoot() && cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
+  await finishStop(dir, cluster, namespaceFields({}));
 }
 
 /** Stops the pods as `down` does, and then the namespaces. */

@@ -1,4 +1,6 @@
 // What the commands of `kubun hosts` share.
+
+import { namespaceProblems } from "../../cluster/health/namespaces.ts";
 import { type ClusterHost, findHost, openHosts } from "../../cluster/hosts/hosts.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
@@ -27,6 +29,8 @@ export async function findHosts(choice: ClusterSelector): Promise<ReturnType<typ
   if (!isRoot() && !cluster.rootless) throw needsRoot("hosts are network namespaces, which only root can enter");
   if ((cluster.isolateNodes || cluster.rootless) && !isInClusterNamespaces()) {
     checkMayChange(cluster);
+    const [lost] = namespaceProblems(cluster);
+    if (lost) throw new UsageError(`${lost.message}: ${lost.remedy}`);
     if (!hasNamespaces(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
     // Ignore Ctrl-C here, so that the child process handles it.
     process.on("SIGINT", () => {});
