@@ -11,6 +11,7 @@ export interface OriginalValues {
   read(): Record<string, string>;
   /** Never overwrites a recorded value, since the first is the original. */
   add(before: Readonly<Record<string, string>>): void;
+  remove(keys: readonly string[]): void;
   clear(): void;
 }
 
@@ -24,6 +25,11 @@ export function originalValues(name: string): OriginalValues {
       if (Object.keys(before).every((key) => key in saved)) return;
       mkdirSync(SHARED_DIR, { recursive: true });
       writeAtomic(file, JSON.stringify({ ...before, ...saved }));
+    },
+    remove(keys) {
+      const remaining = Object.entries(read()).filter(([key]) => !keys.includes(key));
+      if (remaining.length > 0) writeAtomic(file, JSON.stringify(Object.fromEntries(remaining)));
+      else rmSync(file, { force: true });
     },
     clear: () => rmSync(file, { force: true }),
   };

@@ -1,16 +1,35 @@
 // Changes machine-wide settings for nodes, and restores them.
 
+import { dottedSysctl } from "../../platform/sysctl-name.ts";
 import { areHostSettingsInUse, markHostSettingsInUse, removeSharedDir } from "./changes.ts";
 import { removeMountPoints } from "./mount-points.ts";
+import { findNewNetwork, forgetOtherNetworks } from "./other-networks.ts";
 import { restoreMounts } from "./shared-mounts.ts";
-import { ensureSysctl, restoreSysctls, setSysctl } from "./sysctls.ts";
-import { removeTransitTables } from "./transit.ts";
+import { changedSysctls, ensureSysctl, isSharedSysctl, restoreSysctls, setSysctl } from "./sysctls.ts";
+import { describeTransitTables, removeTransitTables } from "./transit.ts";
 
-/** Restores the settings that nodes changed, unless another cluster on this machine needs them. */
+/** What another program may need stays recorded, so that a later `down` restores it. */
+function restoreNetworkSettings(): void {
+  restoreSysctls(changedSysctls().filter((key) => !isSharedSysctl(key)));
+  const shared = changedSysctls();
+  const network = shared.length > 0 ? findNewNetwork() : undefined;
+  if (network) {
+    // The transit tables stay too: Docker restricts forwarding only if it turned forwarding on itself.
+    const kept = [...shared.map(dottedSysctl), ...describeTransitTables()].join(", ");
+    process.stderr.write(
+      `kubun: keeping ${kept}: ${network} appeared after kubun changed the machine's settings, and may depend on them\n`,
+    );
+    return;
+  }
+  restoreSysctls(shared);
+  removeTransitTables();
+  forgetOtherNetworks();
+}
+
+/** Restores the settings that nodes changed, unless another cluster or program on this machine needs them. */
 export function restoreHostSettings(): void {
   if (areHostSettingsInUse()) return;
-  restoreSysctls();
-  removeTransitTables();
+  restoreNetworkSettings();
   restoreMounts();
   removeMountPoints();
   removeSharedDir();

@@ -5,11 +5,15 @@ import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { originalValues } from "./changes.ts";
 import { loadModule } from "./modules.ts";
+import { recordOtherNetworks } from "./other-networks.ts";
 
 export type Sysctls = Readonly<Record<string, string>>;
 
 const originals = originalValues("sysctls.json");
 export const procFile = (key: string) => join("/proc/sys", key);
+
+/** Whether other programs' networks can come to depend on a setting. With IPv6 forwarding, the default route depends on accept_ra. */
+export const isSharedSysctl = (key: string): boolean => /\/(ip_forward|forwarding|accept_ra|bridge-nf-call-\w+)$/.test(key);
 
 /** The forwarding sysctls that every host needs, even one without pods. */
 export const forwardingSysctlsV4: Sysctls = { "net/ipv4/ip_forward": "1" };
@@ -31,6 +35,7 @@ export function ensureSysctl(key: string): boolean {
   if (existsSync(procFile(key)) || !key.startsWith("net/bridge/")) return existsSync(procFile(key));
   loadModule("br_netfilter");
   if (!existsSync(procFile(key))) return false;
+  recordOtherNetworks();
   // The module turns these on. It stays loaded, so `down` turns them off to leave other bridges unfiltered as before.
   originals.add(Object.fromEntries(["arptables", "iptables", "ip6tables"].map((name) => [`net/bridge/bridge-nf-call-${name}`, "0"])));
   return true;
@@ -45,6 +50,7 @@ export function setSysctl(key: string, value: string): boolean {
   }
   const before = readFileSync(file, "utf8").trim();
   if (before === value) return false;
+  if (isSharedSysctl(key)) recordOtherNetworks();
   originals.add({ [key]: before });
   writeFileSync(file, value);
   return true;
@@ -61,7 +67,13 @@ export function repairSysctls(desired: Sysctls, set: (key: string, value: string
 export const valueBeforeKubun = (key: string): string | undefined =>
   originals.read()[key] ?? (existsSync(procFile(key)) ? readFileSync(procFile(key), "utf8").trim() : undefined);
 
-export function restoreSysctls(): void {
-  for (const [key, value] of Object.entries(originals.read())) if (existsSync(procFile(key))) writeFileSync(procFile(key), value);
-  originals.clear();
+export const changedSysctls = (): string[] => Object.keys(originals.read());
+
+export function restoreSysctls(keys: readonly string[]): void {
+  for (const [key, value] of Object.entries(originals.read())) {
+    // kubun sets nothing to 0, so that is another program's choice, as NetworkManager's for accept_ra.
+    const current = readText(procFile(key))?.trim();
+    if (keys.includes(key) && current !== undefined && current !== "0") writeFileSync(procFile(key), value);
+  }
+  originals.remove(keys);
 }

@@ -71,6 +71,9 @@ export function transitTables(hasIPv6: boolean): StaticTables {
   return new StaticTables(new Nft(), nftablesGeneration, tables);
 }
 
+export const describeTransitTables = (): string[] =>
+  Object.keys(guardedLinks.read()).map((family) => `the nftables table ${family} ${TABLE}`);
+
 export function removeTransitTables(): void {
   // Ignore the exit code: nft fails if the table is already gone.
   for (const family of Object.keys(guardedLinks.read())) runSync(["nft", "delete", "table", family, TABLE]);
