@@ -6,6 +6,7 @@ import type { Network } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
+import { urlPort } from "../platform/url-port.ts";
 import { hostPortOf, type PeerAddress, PeerLease } from "./aggregation/peer-lease.ts";
 import { authenticationConfig } from "./aggregation/trust.ts";
 import { ensureSystemObjects, systemNamespaces } from "./bootstrap.ts";
@@ -42,7 +43,7 @@ export class SystemObjects {
 
   constructor({ registry, serviceCidrs, address, peerAddress, trustedCas }: SystemObjectsOptions) {
     const { resources, gates } = registry;
-    const port = Number(new URL(address).port || 443);
+    const port = urlPort(address);
     if (gates.enabled("APIServerIdentity"))
       this.#identity = new IdentityLease(registry, nodeNameOf(), address, peerAddress && hostPortOf(peerAddress));
     if (peerAddress) this.#peerLease = new PeerLease(registry, identityOf(nodeNameOf(), address), peerAddress);

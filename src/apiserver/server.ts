@@ -8,6 +8,7 @@ import { ComponentGroup, type Member } from "../platform/component-group.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { sleep } from "../platform/time/timers.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
+import { urlPort } from "../platform/url-port.ts";
 import { PolicyStatusController } from "./admission/policies/status.ts";
 import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
 import { AutoRegisterController } from "./aggregation/registration.ts";
@@ -123,10 +124,7 @@ export class ApiServer implements Component {
     const systemObjects = groupMember("own objects", this.#systemObjects);
     if (!advertiseAddress || endpointReconciler !== "lease") return [systemObjects];
     const leases = new EndpointLeases({ registry, address: advertiseAddress });
-    return [
-      systemObjects,
-      { name: "endpoint leases", start: () => leases.start(Number(new URL(address).port || 443)), stop: () => leases.stop() },
-    ];
+    return [systemObjects, { name: "endpoint leases", start: () => leases.start(urlPort(address)), stop: () => leases.stop() }];
   }
 
   #etcdMaintenance(): Member[] {
@@ -181,12 +179,12 @@ export class ApiServer implements Component {
   get #peerAddress(): PeerAddress | undefined {
     const { peers, advertiseAddress } = this.#options;
     const ip = peers?.ip ?? advertiseAddress;
-    return this.#hasPeers && ip ? { ip, port: peers?.port || Number(new URL(this.#url).port || 443) } : undefined;
+    return this.#hasPeers && ip ? { ip, port: peers?.port || urlPort(this.#url) } : undefined;
   }
 
   get #externalHostPort(): string {
-    const { host, port } = new URL(this.#url);
-    return this.#options.advertiseAddress ? joinHostPort(this.#options.advertiseAddress, port) : host;
+    const port = urlPort(this.#url);
+    return this.#options.advertiseAddress ? joinHostPort(this.#options.advertiseAddress, port) : `${new URL(this.#url).hostname}:${port}`;
   }
 
   notReady(): string | undefined {

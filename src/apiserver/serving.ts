@@ -6,6 +6,7 @@ import { GENERATION_HEADER } from "../api/rules/generation.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { createRequire, lacksRequire } from "../platform/require.ts";
+import { urlPort } from "../platform/url-port.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { FlowController } from "./fairness/fairness.ts";
@@ -125,7 +126,7 @@ export class SecureServing {
     const hsts = this.#options.strictTransportSecurityDirectives.join("; ");
     const listener = new Listener({
       host,
-      port: port || Number(this.#address ? new URL(this.#address).port : 0),
+      port: port || (this.#address ? urlPort(this.#address) : 0),
       tls: { ...this.#options.tls, ...this.renewedTls, ...tlsLimitsOf(this.#options) },
       headers: [
         ...(hsts ? ["strict-transport-security", hsts] : []),

@@ -1,6 +1,7 @@
 // `import { connectServices } from "kubun/grpc"`: gRPC clients for kubun's own services (proto/kubun/cluster). These
 // exports are public API.
 import { readFileSync } from "node:fs";
+import { urlPort } from "../platform/url-port.ts";
 import { connect, createClient } from "../rpc/client.ts";
 import { Cluster, Objects, Pods } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { FlowLogs } from "../rpc/gen/kubun/cluster/v1/flows_pb.ts";
@@ -52,12 +53,12 @@ export async function connectServices(options: ConnectOptions = {}): Promise<Ser
 
 /** Like connectServices, for a configuration that is already loaded. */
 export function servicesOf(config: RestConfig): Services {
-  const { hostname, port, protocol, pathname, host } = new URL(config.server);
+  const { hostname, protocol, pathname, host } = new URL(config.server);
   if (config.proxyUrl) throw new Error(`${config.server} is behind the proxy ${config.proxyUrl}, which gRPC calls cannot use`);
   if (protocol !== "https:" || pathname !== "/") throw new Error(`gRPC needs a server like https://HOST:PORT, not ${config.server}`);
   const { ca, cert, key, tlsServerName: serverName, insecureSkipTlsVerify: insecureSkipVerify } = config;
   const channel = connect(
-    { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 },
+    { host: hostname.replace(/^\[|\]$/g, ""), port: urlPort(config.server) },
     {
       tls: { ca, cert, key, serverName, insecureSkipVerify },
       authority: host,

@@ -4,10 +4,9 @@ import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
 import { fetchByAddress } from "./runtime/direct-fetch.ts";
 import { certificatesIn, systemCAs, tlsTrustOptions } from "./tls-trust.ts";
+import { urlPort } from "./url-port.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
-
-const defaultPort: Record<string, string> = { "http:": "80", "https:": "443" };
 
 /**
  * The proxy for a URL, or undefined for a direct connection. Loopback is always direct.
@@ -19,7 +18,7 @@ export function proxyFor(url: URL, env: Environment = process.env): string | und
   if (!proxy) return undefined;
   if (isLoopback(url)) return undefined;
   const host = hostOf(url);
-  const port = url.port || defaultPort[url.protocol]!;
+  const port = String(urlPort(url));
   const exceptions = (env.NO_PROXY || env.no_proxy || "").split(",").map((entry) => entry.trim().toLowerCase());
   if (exceptions.some((entry) => matchesNoProxy(entry, host, port))) return undefined;
   if (/^socks/i.test(proxy)) throw new Error(`${name} ${JSON.stringify(proxy)}: SOCKS is not supported; use an HTTP proxy`);
@@ -123,7 +122,8 @@ export async function externalFetch(url: string | URL, request: ExternalRequest 
     if (redirects === MAX_REDIRECTS) throw new Error(`stopped after ${MAX_REDIRECTS} redirects`);
     const next = new URL(location, currentUrl);
     // Allow only HTTP and HTTPS redirects, because Bun's fetch would also read file: and s3: URLs.
-    if (!(next.protocol in defaultPort)) throw new Error(`redirect to unsupported protocol scheme ${JSON.stringify(next.protocol)}`);
+    if (!["http:", "https:"].includes(next.protocol))
+      throw new Error(`redirect to unsupported protocol scheme ${JSON.stringify(next.protocol)}`);
     if (next.origin !== currentUrl.origin) for (const name of ["authorization", "cookie"]) common.delete(name);
     if (method === "POST" && response.status < 307) [method, body] = ["GET", undefined];
     currentUrl = next;

@@ -8,6 +8,7 @@ import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { RelayRequest, RelayResponse } from "../../rpc/proxy/relay.ts";
 import { forwardedHeaders, type HeaderList } from "../aggregation/headers.ts";
@@ -249,7 +250,7 @@ export class ConnectHandler {
   async #kubeletOf(text: string): Promise<Backend | undefined> {
     const { name, port } = proxyTarget(text);
     const origin = kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node);
-    return !port || port === new URL(origin).port ? { origin, node: name } : undefined;
+    return !port || port === String(urlPort(origin)) ? { origin, node: name } : undefined;
   }
 
   /** The origin of a pod, or of a ready pod behind a Service, such as "http://10.0.0.5:8080". */

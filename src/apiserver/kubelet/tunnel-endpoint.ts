@@ -2,6 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { badRequest, notFound } from "../../api/status.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
 import { nodeNameOfAgent } from "../auth/node-identity.ts";
@@ -31,7 +32,9 @@ export async function checkKubelet(resources: Resources, user: UserInfo): Promis
   const name = nodeOf(user);
   const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
   if (!node) throw notFound({ resource: "nodes" }, name);
-  const { host, hostname, port } = new URL(kubeletOrigin(node));
-  const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port: Number(port) }));
-  return jsonReply(200, { kubelet: host, reachable });
+  const url = new URL(kubeletOrigin(node));
+  const { hostname } = url;
+  const port = urlPort(url);
+  const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port }));
+  return jsonReply(200, { kubelet: `${hostname}:${port}`, reachable });
 }

@@ -3,6 +3,7 @@
 import type { AddressInfo, Server, Socket } from "node:net";
 import { logger } from "../../platform/log.ts";
 import { createTcpServer } from "../../platform/node-streams.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import type { ByteChannel } from "../../rpc/model/bytes.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { CONNECTED, TunnelEnd } from "../../rpc/tunnel.ts";
@@ -106,8 +107,8 @@ export class NodeTunnels {
   async route(node: string | undefined, origin: string): Promise<string> {
     const pool = node === undefined ? undefined : this.#pools.get(node);
     if (!pool?.isOpen) return origin;
-    const { protocol, hostname, port } = new URL(origin);
-    const target = `${hostname.replace(/^\[|\]$/g, "")} ${port || (protocol === "https:" ? 443 : 80)}`;
+    const { protocol, hostname } = new URL(origin);
+    const target = `${hostname.replace(/^\[|\]$/g, "")} ${urlPort(origin)}`;
     const key = `${node} ${target}`;
     const forwarder = this.#forwarders.get(key) ?? this.#forward(key, pool, target);
     forwarder.expiry.refresh();

@@ -1,7 +1,7 @@
 // Felix's flags, with upstream's names and defaults.
 import { duration, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-
+import { urlPort } from "../../platform/url-port.ts";
 import type { FailsafePort } from "./rules/hosts.ts";
 
 /** An option in upstream's format: "tcp:22,udp:68". */
@@ -41,8 +41,9 @@ export const felixOptions = {
  * @param localAddresses the node's addresses; the port is open inbound only where the API server runs
  */
 export function failsafePortsFor(server: string, localAddresses: ReadonlySet<string>): Partial<Settings<typeof felixOptions>> {
-  const { hostname, port } = new URL(`https://${server}`);
-  const api: FailsafePort = { protocol: "tcp", port: Number(port || 443) };
+  const url = new URL(`https://${server}`);
+  const { hostname } = url;
+  const api: FailsafePort = { protocol: "tcp", port: urlPort(url) };
   const isLocalServer = hostname === "localhost" || localAddresses.has(hostname.replace(/[[\]]/g, ""));
   return {
     failsafeInboundHostPorts: [...felixOptions.failsafeInboundHostPorts.fallback, ...(isLocalServer ? [api] : [])],

@@ -3,6 +3,7 @@
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { DnsProcess } from "../dns/process.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { DNS_SERVICE_NAME, DNS_SLICE_MANAGER, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY_LABEL } from "../model/dns-slice.ts";
@@ -55,7 +56,7 @@ export async function startDns(context: ControlPlaneContext, host: string): Prom
   addComponent(dns);
   await progress.run(DNS_SERVICE_NAME, async () => {
     await dns.start();
-    const port = Number(new URL(dns.address).port);
+    const port = urlPort(dns.address);
     if (roleOf(cluster) === "first")
       await runSetupTask("dns-service", () => publishDns(api, nthAddressInCidr(cluster.serviceCidr, 10), { host, port }));
     await plane.machine?.publishDnsEndpoint({ host, port });

@@ -5,6 +5,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import type { Clock } from "../../platform/time/clock.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
@@ -128,7 +129,7 @@ export async function startControlPlane(
     const machine = new ControlPlaneMachine({
       ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",
-      port: Number(new URL(api.address!).port),
+      port: urlPort(api.address!),
       endpoint: ips[0] ?? address,
       ca: pki.caBundle,
       apiCertificate: () => pki.readLeaf("apiserver").cert,

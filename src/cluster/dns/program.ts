@@ -6,6 +6,7 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { healthEndpoints } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { type ApiAccess, transportOf } from "../processes/api-access.ts";
 
 export interface DnsProgramSettings {
@@ -36,7 +37,7 @@ class StablePortDnsServer extends DnsServer {
 
   override async start(): Promise<void> {
     await super.start();
-    writeAtomic(this.#portFile, new URL(this.address).port, 0o600);
+    writeAtomic(this.#portFile, String(urlPort(this.address)), 0o600);
     this.#serveMetrics();
   }
 

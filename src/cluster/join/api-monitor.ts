@@ -10,6 +10,7 @@ import { closeConnectionsTo } from "../../platform/linux/lost-connections.ts";
 import { logger } from "../../platform/log.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { pollUntil, waitAtMost } from "../../platform/time/wait.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { hostOf } from "../machine/uplink.ts";
 
 const log = logger("kubun");
@@ -55,7 +56,7 @@ export class ApiMonitor {
     );
     const hasAnswered = await waitAtMost(request, TIMEOUT);
     const server = this.#pool.current;
-    const [host, port] = [hostOf(server), Number(new URL(server).port || 443)];
+    const [host, port] = [hostOf(server), urlPort(server)];
     if (hasAnswered ?? ((await canConnect({ host, port }, TIMEOUT)) && (await waitAtMost(request, STALL_TIMEOUT)))) {
       if (this.isDown) log.info("The API server is reachable again", { server });
       if (this.#successes++ < RECOVERY_CHECKS) retryNow();

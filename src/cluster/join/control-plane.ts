@@ -9,6 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreNotFound, readmitNode } from "../../controllers/nodejoin/removal.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { adminSpec } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { adminApi } from "../control-plane/machines/admin.ts";
@@ -54,7 +55,7 @@ function locateEtcdFiles(dir: DataDir, etcd: EtcdSettings): EtcdSettings {
 async function checkEtcd(dir: DataDir, endpoints: readonly string[], name: string): Promise<void> {
   const etcd = new EtcdMembers(endpoints, etcdClientTls(dir));
   const members = await etcd.list().catch((error: Error) => {
-    const ports = new Set(endpoints.map((url) => new URL(url).port));
+    const ports = new Set(endpoints.map(urlPort));
     throw new Error(
       `${error.message}: a firewall may block TCP port ${[...ports].join(", ")}; also check 'kubun status' on those machines`,
     );

@@ -1,5 +1,6 @@
 // Messages that explain why a machine cannot join a cluster.
 import { minorOf, nearestVersion, releaseOf } from "../../api/version.ts";
+import { urlPort } from "../../platform/url-port.ts";
 
 /** Milliseconds. Signers date certificates back by this much, so a clock that is further behind finds them not yet valid. */
 const MAX_CLOCK_SKEW = 300_000;
@@ -31,7 +32,8 @@ export function versionProblem(server: string, local: string = releaseOf(nearest
 
 /** Turns an error from connecting to an API server into a message with the likely cause. */
 export function connectionProblem(server: string, error: Error): string {
-  const { hostname, port } = new URL(server);
+  const { hostname } = new URL(server);
+  const port = urlPort(server);
   const { code = "" } = error as NodeJS.ErrnoException;
   const cannot = `cannot reach the API server at ${server}`;
   if (/^(ENOTFOUND|EAI_|DNS)/.test(code)) return `${cannot}: the name ${hostname} does not resolve`;

@@ -1,4 +1,6 @@
 // What can be wrong with a cluster. `status`, `doctor` and `up` all report from this table.
+
+import { urlPort } from "../../platform/url-port.ts";
 import { remedy, startRemedy } from "./remedy.ts";
 
 interface ProblemKind {
@@ -189,7 +191,7 @@ export const problemKinds = {
     severity: "error",
     message: (server, why) => `the API server ${server} does not answer: ${why}`,
     remedy: (server) =>
-      `start its machine, or repair the network; if it has a new address, run ${remedy(`join https://ADDRESS:${new URL(server).port || 443} --detach`)}`,
+      `start its machine, or repair the network; if it has a new address, run ${remedy(`join https://ADDRESS:${urlPort(server)} --detach`)}`,
   },
   NodeCannotStartPods: {
     severity: "error",

@@ -3,14 +3,18 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import { withDefaults } from "../../api/options/settings.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { cidrsOf, isIPv6Only, parseCidrPair } from "./dual-stack.ts";
 import type { Setting } from "./setting.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "./spec.ts";
 import { settingRows, specSettings } from "./spec.ts";
 
-/** The API server port that clients connect to. The first release recorded it only in the server's URL. */
-export const apiServerPortOf = (cluster: { port?: number; server?: string } | undefined): number | undefined =>
-  cluster?.port ?? (cluster?.server ? Number(new URL(cluster.server).port) : undefined);
+/** The API server port that clients connect to. */
+export function apiServerPortOf(cluster: { port?: number; server?: string } | undefined): number | undefined {
+  const served = cluster?.server ? urlPort(cluster.server) : undefined;
+  // The first release recorded the port only in the server's URL, and later ones recorded 443 as 0.
+  return cluster?.port === 0 && served === 443 ? served : (cluster?.port ?? served);
+}
 
 const withoutUndefined = <T extends object>(object: T): T =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;

@@ -15,6 +15,7 @@ import { setDefaultUmask } from "../../platform/files.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
 import { realPath } from "../../platform/real-path.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { Proxy as KubeProxy } from "../../proxy/mod.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
@@ -219,7 +220,7 @@ async function startComponents(
   };
   const proxy = new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
   const networkRequirements = host.uplinkTo && podNet.underlayRequirements;
-  const kubeletPort = () => Number(URL.parse(kubelet.address ?? "")?.port ?? 10250);
+  const kubeletPort = () => (kubelet.address ? urlPort(kubelet.address) : 10250);
   const links: MachineLinks | undefined =
     networkRequirements &&
     new MachineLinks({

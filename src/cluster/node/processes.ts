@@ -5,6 +5,7 @@ import { joinHostPort } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
 import { ensureHostNamespaces, enterHostCommand } from "../hosts/namespaces.ts";
 import { nodeLogFile } from "../logs/files.ts";
@@ -146,7 +147,7 @@ export class NodeProcesses implements Component {
     const { address, gateway } = hostNetwork(hostCidr!);
     return {
       ip: address(index),
-      server: `https://${joinHostPort(gateway, new URL(server).port)}`,
+      server: `https://${joinHostPort(gateway, urlPort(server))}`,
       settings,
       token: this.#tokens.get(index),
     };

@@ -1,3 +1,4 @@
+import { urlPort } from "../../platform/url-port.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
@@ -36,7 +37,7 @@ export async function publishPorts(
   context.group.adopt(ports);
   context.statusComponents.push(ports);
   await ports.start();
-  const port = Number(new URL(plane.server).port);
+  const port = urlPort(plane.server);
   if (!(await ports.publishPort("apiserver", port, "127.0.0.1", [ports.address, boundAddress(context.cluster) ?? ports.address])))
     throw new SpecError(`{apiServer.port} ${port} is in use by another process, or needs root: choose another port`);
   if (context.cluster.isolateNodes) await publishMappings(context, ports, (index) => (index === 0 ? nodeIp! : hosts!.address(index)));

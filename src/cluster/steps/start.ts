@@ -2,6 +2,7 @@
 
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
 import { memberAddress } from "../control-plane/machine-address.ts";
@@ -76,7 +77,7 @@ async function currentAddress(dir: DataDir, cluster: ClusterFile): Promise<{ add
 
 /** Saves the spec with the results of the start, such as a dynamically chosen port. */
 export function finishStart({ dir, cluster, kubeconfig }: StartupContext, server: string, state: Partial<ClusterFile>): Promise<void> {
-  const port = Number(new URL(server).port);
+  const port = urlPort(server);
   if (cluster.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, port });
   return saveSpec(dir, cluster, { ...state, server, port, kubeconfig });
 }

@@ -23,6 +23,7 @@ import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { listBlockingChains } from "../../network/firewall/firewall.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
 import { openAdminSession } from "./api.ts";
@@ -49,7 +50,7 @@ function reachableServerUrl(cluster: ClusterFile, { server }: RestConfig, prefer
   const address = preferredAddress ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family);
   if (address === undefined)
     throw new UsageError(`this machine has no ${family} address besides loopback, so no other machine can reach it`);
-  return `https://${joinHostPort(address, new URL(server).port)}`;
+  return `https://${joinHostPort(address, urlPort(server))}`;
 }
 
 const isReachable = (config: RestConfig, server: string): Promise<boolean> =>
@@ -69,7 +70,7 @@ async function warnIfFirewalled(server: string): Promise<void> {
   const input = closed.find((chain) => /input/i.test(chain));
   if (input)
     note(
-      `This machine's firewall (${input}) drops incoming connections by default: allow TCP port ${new URL(server).port} for the new machine.`,
+      `This machine's firewall (${input}) drops incoming connections by default: allow TCP port ${urlPort(server)} for the new machine.`,
     );
 }
 
@@ -126,7 +127,7 @@ export default command({
     if (isControlPlane) await prepareForPeers(dir, cluster, api);
     const token = await createToken(api, { ttl, description, nodeName, groups: isControlPlane ? [CONTROL_PLANE_GROUP] : [] });
     const key = isControlPlane ? newBundleKey() : undefined;
-    if (key) await uploadBundle(api, token.id, bundleOf(dir, cluster, Number(new URL(config.server).port)), key);
+    if (key) await uploadBundle(api, token.id, bundleOf(dir, cluster, urlPort(config.server)), key);
     const text = formatToken({ ...token, caHash: caHashOf(config.ca!), key });
     process.stdout.write(`kubun join ${serverOverride ?? server}${isControlPlane ? " --control-plane" : ""} --token ${text}\n`);
   },

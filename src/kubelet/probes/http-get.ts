@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
+import { urlPort } from "../../platform/url-port.ts";
 
 /** The maximum bytes read from a body. */
 const MAX_BODY = 10_240;
@@ -137,7 +138,7 @@ function follow(location: string, from: Address): Address | undefined {
   }
   if (next.hostname.replace(/^\[|\]$/g, "") !== from.host.toLowerCase()) return undefined;
   const tls = next.protocol === "https:";
-  return { tls, host: from.host, port: Number(next.port) || (tls ? 443 : 80), path: next.pathname + next.search };
+  return { tls, host: from.host, port: urlPort(next), path: next.pathname + next.search };
 }
 
 export interface HttpGet {

@@ -3,6 +3,7 @@
 
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
@@ -88,7 +89,7 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
 
 /** Forwards an upgrade request to the runtime's streaming URL, then pipes the connection in both directions. */
 function passThrough({ request, socket: client, head }: Upgrade<RequestHead>, url: URL): void {
-  const upstream = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port) || 80 });
+  const upstream = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port: urlPort(url) });
   const end = () => {
     upstream.destroy();
     client.destroy();

@@ -1,5 +1,6 @@
 // The reverse proxy with a promise and stream interface, for the API server's handlers. Each request uses a new connection.
 import type { Duplex } from "node:stream";
+import { urlPort } from "../../platform/url-port.ts";
 import type { Exchange } from "../model/exchange.ts";
 import { withoutFields } from "../model/fields.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
@@ -37,9 +38,9 @@ const noRetry: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } }
 const emptyBytes = new Uint8Array(0);
 
 function destinationOf({ origin, tls, authority, method, path, headers }: RelayRequest): Omit<Destination, "fail" | "onComplete"> {
-  const { protocol, hostname, port, host } = new URL(origin);
+  const { protocol, hostname, host } = new URL(origin);
   const secure = protocol === "https:";
-  const server = new Origin(hostname.replace(/^\[|\]$/g, ""), Number(port) || (secure ? 443 : 80), {
+  const server = new Origin(hostname.replace(/^\[|\]$/g, ""), urlPort(origin), {
     tls: secure ? (tls ?? {}) : undefined,
   });
   const request = { method, path, authority: authority ?? host, headers: headers.flat() };

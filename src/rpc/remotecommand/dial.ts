@@ -2,6 +2,7 @@
 import type { Duplex } from "node:stream";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 
@@ -82,7 +83,7 @@ function writeRequest(socket: Duplex, url: URL, target: DialTarget, headers: rea
 async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: DialTarget): Promise<Duplex> {
   signal?.throwIfAborted();
   const secure = url.protocol === "https:";
-  const port = Number(url.port) || (secure ? 443 : 80);
+  const port = urlPort(url);
   const host = url.hostname.replace(/^\[|\]$/g, "");
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let socket: import("node:net").Socket;

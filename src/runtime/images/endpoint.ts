@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { isLoopback, type PerUrlOptions, proxyFor } from "../../platform/outside-fetch.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import type { Clock } from "../../platform/time/clock.ts";
+import { urlPort } from "../../platform/url-port.ts";
 import { Authorizer, type Credentials, type SendTokenRequest } from "./authorizer.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 import { type HttpRequest, type ReadReply, readAll, roundTrip } from "./exchange.ts";
@@ -23,7 +24,7 @@ export interface ApiRequest extends Omit<HttpRequest, "url"> {
 /** Rejects if the host of a URL does not accept a connection in time. */
 async function dial(url: URL, milliseconds: number): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const port = Number(url.port) || (url.protocol === "https:" ? 443 : 80);
+  const port = urlPort(url);
   const socket = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port, lookup, timeout: milliseconds }, resolve);
   socket.once("error", reject);
   socket.once("timeout", () => reject(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })));

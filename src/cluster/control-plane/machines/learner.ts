@@ -2,6 +2,7 @@
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { logger } from "../../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../../platform/time/clock.ts";
+import { urlPort } from "../../../platform/url-port.ts";
 import type { EtcdMember, EtcdMembers } from "./etcd-members.ts";
 
 const log = logger("etcd");
@@ -35,7 +36,7 @@ export async function checkVoters(api: MembersApi, members: readonly EtcdMember[
     const problem = await api.probeError(voter);
     if (problem === undefined) continue;
     throw new UsageError(
-      `the etcd member on ${voter.name} does not respond at ${voter.clientURLs.join()} (${problem}); open TCP ports ${[...voter.clientURLs, ...voter.peerURLs].map((url) => new URL(url).port).join(" and ")} between the control plane machines, start that machine, or remove it with 'kubun machines remove ${voter.name}'`,
+      `the etcd member on ${voter.name} does not respond at ${voter.clientURLs.join()} (${problem}); open TCP ports ${[...voter.clientURLs, ...voter.peerURLs].map(urlPort).join(" and ")} between the control plane machines, start that machine, or remove it with 'kubun machines remove ${voter.name}'`,
     );
   }
 }

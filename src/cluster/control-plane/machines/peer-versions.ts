@@ -3,6 +3,7 @@
 import { logger } from "../../../platform/log.ts";
 import { canConnect } from "../../../platform/runtime/can-connect.ts";
 import { startFetchThread } from "../../../platform/runtime/start-fetch.ts";
+import { urlPort } from "../../../platform/url-port.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import type { PeerVersions } from "../../model/upgrade.ts";
@@ -50,8 +51,8 @@ export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<
       return ((await api.raw("/version")) as { gitVersion: string }).gitVersion;
     },
     isListening(server) {
-      const { hostname, port } = new URL(server);
-      return canConnect({ host: hostname, port: Number(port || 443) }, TIMEOUT);
+      const { hostname } = new URL(server);
+      return canConnect({ host: hostname, port: urlPort(server) }, TIMEOUT);
     },
   });
 }

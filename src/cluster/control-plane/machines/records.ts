@@ -6,6 +6,7 @@ import { Informer, type InformerOptions } from "../../../client/informer.ts";
 import { configMaps } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { canConnect } from "../../../platform/runtime/can-connect.ts";
+import { urlPort } from "../../../platform/url-port.ts";
 
 export const MACHINE_RECORDS_CONFIGMAP = "kubun-control-planes";
 const NAMESPACE = "kube-system";
@@ -64,7 +65,7 @@ export const readMachineRecords = async (api: ApiTransport): Promise<MachineReco
 export async function isControlPlaneUp(api: ApiTransport, name: string): Promise<boolean> {
   const records = await readMachineRecords(api).catch(() => undefined);
   const url = URL.parse(records?.get(name)?.server ?? "");
-  return url ? canConnect({ host: url.hostname, port: Number(url.port || 443) }) : records?.size === 0;
+  return url ? canConnect({ host: url.hostname, port: urlPort(url) }) : records?.size === 0;
 }
 
 export const recordsInformer = (api: ApiTransport, options: InformerOptions = {}): Informer<core.ConfigMap> =>

@@ -7,6 +7,7 @@ import type { StoreClient } from "../../../client/etcd.ts";
 import { pingStore } from "../../../client/ping-store.ts";
 import type { Component } from "../../../platform/component.ts";
 import { logger } from "../../../platform/log.ts";
+import { urlPort } from "../../../platform/url-port.ts";
 import type { TlsClientOptions } from "../../../rpc/model/types.ts";
 import { Store, type StoreNetwork, type StoreOptions } from "../../../store/mod.ts";
 import { MEMBER_REMOVED_MESSAGE } from "../../../store/peer/identity.ts";
@@ -210,7 +211,7 @@ export class StoreMember implements Component {
       if (isNew && member.consensus.leader === 0n && performance.now() > deadline) {
         const url = this.#network.peerUrls[0]!;
         throw new UsageError(
-          `the etcd leader has not connected to ${url}: open TCP port ${new URL(url).port} between the control plane machines`,
+          `the etcd leader has not connected to ${url}: open TCP port ${urlPort(url)} between the control plane machines`,
         );
       }
       await pingStore(this.client());
