@@ -1,5 +1,6 @@
 // Keeps dist/kubun in step with the sources beside it. dist/kubun.stamp holds the hash of what was
 // compiled, and its mtime is when that hash was last confirmed, which bin/kubun checks without starting Bun.
+// checksum.ts ties the stamp to the executable, which another release or a failed copy may have replaced.
 import { createHash } from "node:crypto";
 import {
   accessSync,
@@ -29,6 +30,7 @@ import { mustRun, runSync } from "../../platform/process.ts";
 import { BUN_LINK, bunRevision } from "../../platform/program.ts";
 import { sourcesIn } from "../../platform/program-files.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { ExecutableChecksum } from "./checksum.ts";
 import { compile } from "./compile.ts";
 
 const sourceDirectories: readonly string[] = ["src", "wasm"];
@@ -51,6 +53,7 @@ export class ExecutableCache {
   readonly #root: string;
   readonly #dist: string;
   readonly #stamp: string;
+  readonly #checksum: ExecutableChecksum;
   /** Holds the hash of sources that failed to compile. */
   readonly #failure: string;
   readonly #owner: Pick<Stats, "uid" | "gid">;
@@ -61,6 +64,7 @@ export class ExecutableCache {
     this.#dist = join(root, "dist");
     this.file = join(this.#dist, "kubun");
     this.#stamp = `${this.file}.stamp`;
+    this.#checksum = new ExecutableChecksum(this.file, root);
     this.#failure = `${this.file}.failed`;
     this.#owner = statSync(root);
   }
@@ -70,8 +74,10 @@ export class ExecutableCache {
    * user cannot write it. Returns whether it is current. Throws if the compiler fails.
    */
   async refresh(): Promise<boolean> {
-    if (!this.#canWrite()) return this.#isTrusted() && readText(this.#stamp) === this.#hashInputs();
-    return this.#update((hash) => !this.#hasJustFailed(hash) && !this.#hasUncommittedChanges());
+    if (this.#canWrite()) return this.#update((hash) => !this.#hasJustFailed(hash) && !this.#hasUncommittedChanges());
+    if (!this.#isTrusted() || readText(this.#stamp) !== this.#hashInputs()) return false;
+    // This user cannot record the result, and would read the executable at every command.
+    return this.#checksum.matchesMetadata() || this.#checksum.matchesContent();
   }
 
   /** Compiles the executable if it is out of date, with any uncommitted changes. */
@@ -83,11 +89,12 @@ export class ExecutableCache {
     using _ = await this.#lock();
     const checkedAt = new Date(Date.now() - CLOCK_TICK);
     const hash = this.#hashInputs();
-    if (!this.#isTrusted() || readText(this.#stamp) !== hash) {
+    if (!this.#isTrusted() || readText(this.#stamp) !== hash || !(await this.#checksum.matchesContent())) {
       if (!shouldCompile(hash)) return false;
       await this.#compile(hash);
       if (this.#hashInputs() !== hash) return false;
     }
+    if (!this.#checksum.matchesMetadata()) await this.#checksum.record();
     this.#linkBun();
     writeAtomic(this.#stamp, hash, 0o644, (fd) => futimesSync(fd, checkedAt, checkedAt));
     return true;
@@ -99,7 +106,7 @@ export class ExecutableCache {
     const next = `${this.file}.next`;
     // If root has just created dist/, give it to the package's owner.
     if (mkdirSync(this.#dist, { recursive: true }) && process.getuid!() === 0) chownSync(this.#dist, this.#owner.uid, this.#owner.gid);
-    for (const file of [this.#stamp, this.#failure]) rmSync(file, { force: true });
+    for (const file of [this.#stamp, this.#checksum.file, this.#failure]) rmSync(file, { force: true });
     chmodSync(this.#dist, 0o755);
     this.#removeLeftovers();
     try {
@@ -158,7 +165,9 @@ export class ExecutableCache {
   #isTrusted(): boolean {
     const isProtected = (stats?: Stats): boolean =>
       stats !== undefined && !stats.isSymbolicLink() && (stats.mode & 0o022) === 0 && [0, this.#owner.uid].includes(stats.uid);
-    return [this.#dist, this.file, this.#stamp].map(statsOf).every(isProtected) && (statSync(this.file).mode & 0o100) !== 0;
+    return (
+      [this.#dist, this.file, this.#stamp, this.#checksum.file].map(statsOf).every(isProtected) && (statSync(this.file).mode & 0o100) !== 0
+    );
   }
 
   /** Only the package's owner compiles, because bin/kubun does not trust an executable that another user wrote. */

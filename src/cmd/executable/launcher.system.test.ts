@@ -19,6 +19,7 @@ if (process.argv[2] === "stay") {
 }`;
 const COMMIT = "git add src && git -c user.name=test -c user.email=test@example.com commit -qm change";
 const EDIT = "sed -i s/v1/v2/ src/main.ts src/late.ts";
+const OVERWRITE = "printf '#!/bin/sh\\nexec echo other\\n' 1<>dist/kubun";
 
 let root: string;
 
@@ -76,6 +77,8 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
     expect(await kubun(OWNER, script)).toBe("compiled executable v1");
     await sh(EDIT);
     expect(await kubun(OWNER, script)).toBe("compiled executable v2");
+    await sh("rm node_modules/bun/bin/bun.exe");
+    expect(await kubun(OWNER, script)).toBe("executable v2");
   });
 
   test("first runs at once compile once, and root leaves no file of its own", async () => {
@@ -103,6 +106,35 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
     await kubun();
     await sh(`printf '#!/bin/sh\\necho planted\\n' >dist/kubun; ${change}`, 0);
     expect(await kubun(0)).toBe(expected);
+  });
+
+  test.each([
+    ["empty", ": >dist/kubun"],
+    ["truncated", "truncate -s 1M dist/kubun; touch -r dist/kubun.sum dist/kubun"],
+    ["another program of the same size", OVERWRITE],
+    ["an older program of the same size", `${OVERWRITE}; touch -d 1985-10-26 dist/kubun`],
+  ])("does not run an executable that is %s", async (_, change) => {
+    await kubun();
+    await sh(change);
+    expect(await kubun(OTHER_USER)).toBe("sources v1");
+    expect(await kubun()).toBe("compiled executable v1");
+  });
+
+  test("keeps a copy of its own dist/, but not that of another checkout", async () => {
+    await kubun();
+    await sh("mv dist old; cp -R old dist; mkdir other; cp -R bin src wasm package.json other");
+    expect(await kubun()).toBe("executable v1");
+    await sh(`(cd other; ${EDIT}; bin/kubun); rm -r dist; mv other/dist dist`);
+    expect(await kubun()).toBe("compiled executable v1");
+  });
+
+  test("a build repairs an executable whose size and mtime are unchanged", async () => {
+    await kubun();
+    await sh(`${OVERWRITE}; touch -r dist/kubun.sum dist/kubun`);
+    await sh(
+      `bin/bun -e 'import { ExecutableCache } from "./src/cmd/executable/cache.ts"; await new ExecutableCache(process.cwd()).build()'`,
+    );
+    expect(await kubun()).toBe("executable v1");
   });
 
   test("falls back to the sources if they do not compile, and does not try at every command", async () => {
