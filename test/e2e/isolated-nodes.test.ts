@@ -1,6 +1,7 @@
 // Two clusters with isolated nodes on one machine: one of root, and one of an ordinary user. The tests are steps of one story.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { addUser, userCommand } from "./support/ordinary-user.ts";
@@ -20,6 +21,22 @@ const FILES_AND_NETWORK = `
 const LEFTOVERS =
   "ps -eo stat=,comm= | awk '$1 !~ /Z/ && $2 !~ /^(ps|awk)$/ { print $2 }'; ss -Hltun; find /sys/fs/cgroup /run /var/lib -name 'kubun*'";
 
+const MOUNT_IN_TMP = "/tmp/kubun-isolated-mount";
+
+/** A PV whose PVC has been deleted. */
+const releasedVolume = (name: string, path: string): object => ({
+  apiVersion: "v1",
+  kind: "PersistentVolume",
+  metadata: { name },
+  spec: {
+    accessModes: ["ReadWriteOnce"],
+    capacity: { storage: "1Gi" },
+    claimRef: { namespace: "default", name, uid: "gone" },
+    hostPath: { path },
+    persistentVolumeReclaimPolicy: "Delete",
+  },
+});
+
 /** @param port the first of the machine's ports that the cluster takes */
 const clusterSpec = (port: number) => ({
   apiVersion: "kubun.dev/v1alpha1",
@@ -35,6 +52,7 @@ const clusterSpec = (port: number) => ({
     ],
     mounts: [
       { hostPath: "shared", nodePath: "/var/run/shared" },
+      { node: "first", hostPath: "shared", nodePath: MOUNT_IN_TMP },
       { node: "third", hostPath: "shared", nodePath: "/var/lib/kubelet/seccomp" },
       { node: "second", hostPath: "shared/mine", nodePath: "/etc/mine", readOnly: true },
     ],
@@ -137,6 +155,34 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
   test.each(clusters)("the nodes of %s get images from the machine's files", async (_, sh) => {
     await sh("mkdir scratch; ln -s $PWD/scratch link");
     expect(await sh("TMPDIR=$PWD/link kubun image build shared -t box:built")).toContain("box:built");
+  });
+
+  test.each(clusters)("the nodes of %s get images from the machine's /run", async (_, sh, port) => {
+    const dir = `/run/archives-${port}`;
+    await host.sh(`mkdir -m 777 ${dir}`);
+    await sh(
+      `mkdir box; printf 'FROM scratch\\nCOPY Dockerfile /' >box/Dockerfile; kubun image build box -t box:run --output ${dir}/box.tar`,
+    );
+    expect(await sh(`kubun image import ${dir}/box.tar`)).toContain("box:run");
+    expect(await sh(`data=$PWD/.kubun; cd ${dir}; kubun hosts exec --data-dir $data first -- hostname`)).toBe("first\n");
+  });
+
+  test.each(clusters)("a node of %s has a mount below /var/lib/kubelet at that path", async (_, sh) => {
+    expect(await sh("kubun hosts exec third -- cat /var/lib/kubelet/seccomp/mine")).toBe("mine\n");
+  });
+
+  test.each(clusters)("a released hostPath PV of %s deletes the node's directory, and none of the machine", async (_, sh) => {
+    const path = (await sh("mktemp -d /tmp/kubun-volume-XXXXXX")).trim();
+    await using _directory = { [Symbol.asyncDispose]: async () => void (await sh(`rm -rf ${path}`)) };
+    await sh(`kubun hosts exec first -- mkdir -p ${path}/data`);
+    const items = [releasedVolume("own", path), releasedVolume("mount", MOUNT_IN_TMP), releasedVolume("in-mount", `${MOUNT_IN_TMP}/mine`)];
+    await sh("kubectl create -f -", JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    await eventually(async () =>
+      expect(await sh("kubectl get pv -o jsonpath='{.items[*].metadata.name}: {..message}'")).toStartWith(
+        `mount: can't delete ${MOUNT_IN_TMP}: it contains a mount point`,
+      ),
+    );
+    await sh(`test -d ${path}; kubun hosts exec first -- test ! -e ${path} -a -e ${MOUNT_IN_TMP}/mine`);
   });
 
   test("each node has its own settings", async () => {
