@@ -18,6 +18,14 @@ for host in lan:1 vpn:2; do
   ip -n $name route add default via $net.1
 done`;
 
+/** A bridge with a container, as Docker creates them. */
+const DOCKER = `
+ip link add docker0 up type bridge && ip addr add 192.168.3.1/24 dev docker0
+ip netns add container
+ip link add container up master docker0 type veth peer name eth0 netns container
+ip -n container addr add 192.168.3.2/24 dev eth0 && ip -n container link set eth0 up
+ip -n container route add default via 192.168.3.1`;
+
 /** A pod that answers with its name and its MTU. */
 function pod(name: string, nodeName: string, hostPort?: number): object {
   const mtu = `require("fs").readFileSync("/sys/class/net/eth0/mtu", "utf8").trim()`;
@@ -98,5 +106,13 @@ describe.skipIf(lacks("root", "curl", "ping"))("two clusters on a machine whose 
     await machine.ok(["ip", "link", "set", "eth0", "mtu", "1360"]);
     await first.start();
     await answers(NODE_PORT, "first 1360");
+  });
+
+  test("after the last `down`, a Docker that started later still has its network, and a neighbor still has no route", async () => {
+    await machine.ok(["sh", "-ec", DOCKER]);
+    for (const cluster of [first, second])
+      expect(await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`])).toMatchObject({ code: 0 });
+    await machine.ok(["ip", "netns", "exec", "container", "ping", "-c1", "192.168.2.2"]);
+    expect(await machine.run(["ip", "netns", "exec", "lan", "ping", "-c1", "-W1", "192.168.2.2"])).toMatchObject({ code: 1 });
   });
 });
