@@ -29,14 +29,13 @@ test.skipIf(lacks("root", "mount"))(
       const a = members.get("a");
       if (leader !== a) await leader.member.consensus.transferLeadership(members.id("a"));
       await until("a leads", () => a.member.consensus.isLeader);
+      const full = until("the disk is full", () => a.member.failure);
       let written = 0;
       // Other members may have the entries that this member cannot write, so their outcome is unknown.
-      await until("the disk is full", async () => {
+      while (!a.member.failure) {
         const done = put(members.get("b").client(), `k${written++}`, new Uint8Array(30_000));
-        await Promise.race([done.catch(() => {}), until("it says so", () => a.member.failure)]);
-        done.catch(() => {});
-        return a.member.failure;
-      });
+        await Promise.race([done.catch(() => {}), full]);
+      }
       await until(
         "another leads",
         () => members.get("b").member.consensus.leader !== members.id("a") && members.get("b").member.consensus.leader !== 0n,
