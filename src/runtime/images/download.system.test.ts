@@ -1,6 +1,6 @@
 // A registry whose connections break off.
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
 import { lacks } from "../../testing/needs.ts";
 import { seeded } from "../../testing/seed.ts";
+import { eventually } from "../../testing/until.ts";
 import { ociParts } from "../testing/archives.ts";
 import { rawTar } from "../testing/random-layers.ts";
 import { Puller } from "./registry.ts";
@@ -37,15 +38,18 @@ async function registry(answer: Answer): Promise<{ name: string; host: string } 
 }
 
 /** Sends part of the layer starting at `from`, then drops the connection. */
-function some(response: ServerResponse, from: number, count: number): void {
+async function some(store: ImageStore, response: ServerResponse, from: number, count: number): Promise<void> {
   response.writeHead(from === 0 ? 200 : 206, {
     "content-length": layer.length - from,
     ...(from === 0 ? {} : { "content-range": `bytes ${from}-${layer.length - 1}/${layer.length}` }),
   });
   const part = layer.subarray(from, from + count);
-  if (from + count >= layer.length) response.end(part);
-  // Unlike destroy(), end() sends the buffered data first.
-  else response.write(part, () => response.socket?.end());
+  if (from + count >= layer.length) return void response.end(part);
+  response.write(part);
+  // fetch discards unread data when its connection fails.
+  const files = () => readdirSync(store.root, { recursive: true, encoding: "utf8" }).map((name) => statSync(join(store.root, name)));
+  await eventually(() => expect(files().map(({ size }) => size)).toContain(from + count));
+  response.destroy();
 }
 
 const first = (request: IncomingMessage): number => Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? "")?.[1] ?? 0);
@@ -54,7 +58,7 @@ test.skipIf(lacks("root"))("an interrupted download resumes", async () => {
   const asked: number[] = [];
   using server = await registry((request, response) => {
     asked.push(first(request));
-    some(response, first(request), 100_000);
+    some(store, response, first(request), 100_000);
   });
   const store = new ImageStore(join(dir, "resumed"));
   const image = await new Puller(store).pull(server.name);
@@ -66,7 +70,7 @@ test.skipIf(lacks("root"))("an interrupted download resumes", async () => {
 
 test.skipIf(lacks("root"))("bytes already received are skipped if the registry ignores ranges", async () => {
   let asked = 0;
-  using server = await registry((_, response) => some(response, 0, asked++ === 0 ? 100_000 : layer.length));
+  using server = await registry((_, response) => some(store, response, 0, asked++ === 0 ? 100_000 : layer.length));
   const store = new ImageStore(join(dir, "whole"));
   const image = await new Puller(store).pull(server.name);
   expect(readFileSync(join(store.lowerDirs(image)[0]!, "big")).equals(content)).toBe(true);
@@ -77,7 +81,7 @@ test.skipIf(lacks("root"))("a failed download reports its progress, and the next
   const asked: number[] = [];
   using server = await registry((request, response) => {
     asked.push(first(request));
-    if (isUp || first(request) === 0) some(response, first(request), isUp ? layer.length : 100_000);
+    if (isUp || first(request) === 0) some(store, response, first(request), isUp ? layer.length : 100_000);
     else response.destroy();
   });
   const store = new ImageStore(join(dir, "again"));
