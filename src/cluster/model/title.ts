@@ -14,4 +14,5 @@ export const clusterTitle = (subject: TargetCluster): string => `the cluster ${n
 export const otherClusterTitle = (path: string): string => `the kubun cluster ${nameOrDirectory({ path })}`;
 
 /** "Kubernetes v1.37.3" */
-export const kubernetesVersionLabel = (cluster: ClusterFile | undefined): string => `Kubernetes ${releaseOf(versionOf(cluster))}`;
+export const kubernetesVersionLabel = (cluster: ClusterFile | undefined): string =>
+  `Kubernetes ${releaseOf(versionOf(cluster?.worker?.settings ?? cluster))}`;
