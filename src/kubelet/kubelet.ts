@@ -222,6 +222,7 @@ export class Kubelet implements Component {
       findIP: o.nodeIP === undefined ? defaultIP : undefined,
       labels: o.nodeLabels,
       taints: o.registerWithTaints,
+      providerID: o.providerID,
       unschedulable: !o.registerSchedulable,
       podCIDR: o.podCIDR,
       isPodCidrFree: o.isPodCidrFree,

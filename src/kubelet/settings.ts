@@ -166,6 +166,7 @@ export const kubeletOptions = {
   nodeLabels: labels,
   registerNode: bool(true, "register the node with the API server"),
   registerWithTaints: taints,
+  providerID: text("ID", "", "the node's spec.providerID, by which a cloud provider finds its machine"),
   registerSchedulable: lenient(bool(true, "register the node as schedulable; false registers it cordoned")),
   ...serverOptions,
   containerRuntimeEndpoint: text("ENDPOINT", "unix:///run/containerd/containerd.sock", "Unix socket of the CRI runtime"),

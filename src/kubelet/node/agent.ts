@@ -40,6 +40,7 @@ export interface NodeAgentOptions {
   findIP?: ((before: string) => string) | undefined;
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];
+  providerID?: string;
   unschedulable?: boolean;
   podCIDR?: string;
   isPodCidrFree?: (() => Promise<boolean>) | undefined;
@@ -190,6 +191,7 @@ export class NodeAgent {
       machine,
       labels,
       taints,
+      providerID: this.#o.providerID,
       unschedulable: this.#o.unschedulable,
       podCIDR,
       maxPods,
@@ -245,8 +247,13 @@ export class NodeAgent {
     }
     const labels = { ...existing.metadata.labels, ...nodeLabels(this.#input()) };
     const changed = Object.entries(labels).some(([k, v]) => existing.metadata.labels?.[k] !== v);
-    if (!changed) return existing;
-    return this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name }, "strategic", { metadata: { labels } });
+    // `kubun join` creates the Node before its kubelet starts.
+    const providerID = existing.spec?.providerID ? undefined : this.#o.providerID;
+    if (!changed && !providerID) return existing;
+    return this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name }, "strategic", {
+      metadata: { labels },
+      ...(providerID && { spec: { providerID } }),
+    });
   }
 
   /** Collects the node's status, and reports it if it changed. */

@@ -13,6 +13,7 @@ export interface NodeInput {
   machine: Machine;
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];
+  providerID?: string;
   unschedulable?: boolean;
   podCIDR?: string;
   maxPods: number;
@@ -151,6 +152,7 @@ export function nodeObject(input: NodeInput): coreV1.Node {
       annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" },
     },
     spec: {
+      ...(input.providerID ? { providerID: input.providerID } : {}),
       ...(input.taints.length > 0 ? { taints: [...input.taints] } : {}),
       ...(input.unschedulable ? { unschedulable: true } : {}),
       ...(input.podCIDR ? { podCIDR: input.podCIDR.split(",")[0]!, podCIDRs: input.podCIDR.split(",") } : {}),

@@ -23,7 +23,6 @@ export const unusedKubeletFlags: UnusedFlags = {
   "authentication-token-webhook-cache-ttl": unusedDelegatedAuthFlags["authentication-token-webhook-cache-ttl"]!,
   "cgroups-per-qos": ignoredBoolean("pods always have cgroups per QoS class", "true"),
   ...forFlags("cloud-config cloud-provider", rejectedFlag(NO_CLOUD, "external")),
-  "provider-id": ignoredFlag("the Node is registered without spec.providerID; patch it instead"),
   "topology-manager-policy-options": ignoredFlag("the first of the smallest sets of NUMA nodes is used, with at most eight nodes"),
   "cpu-cfs-quota": ignoredBoolean("CPU limits are always enforced", "true"),
   "enable-controller-attach-detach": ignoredBoolean("the kubelet does not attach volumes itself", "true"),
