@@ -8,7 +8,7 @@ import { runDetached } from "../cluster/lifecycle/launch.ts";
 import { expandArguments } from "../cluster/lifecycle/node-arguments.ts";
 import { roleOf } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
-import { nodeFlags } from "../cluster/model/node-spec.ts";
+import { nodeFlags, topologySettings } from "../cluster/model/node-spec.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { setTargetCluster } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
@@ -51,7 +51,7 @@ export default command({
     ["kubun join --detach", "Start the node again after 'kubun down' or a reboot"],
   ],
   flags,
-  settings: nodeFlags,
+  settings: { ...nodeFlags, containerRuntimeEndpoint: topologySettings.containerRuntimeEndpoint },
   adjustServiceFlags: async (texts) => (await import("./up/service.ts")).withAbsoluteArguments(texts),
   async run(values, [url = values.server], given) {
     setVerbosity(values.v);

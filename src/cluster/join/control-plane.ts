@@ -37,7 +37,7 @@ import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import type { JoinToken } from "../tokens/text.ts";
 import type { DiscoveryResult } from "./discovery.ts";
-import { type JoinNodeOptions, networkProblem, resolveNodeAddress } from "./enroll.ts";
+import { type JoinNodeOptions, networkProblem, resolveNodeAddress, storedOptions } from "./enroll.ts";
 
 function unpack(dir: DataDir, { files }: Bundle): void {
   for (const [path, content] of Object.entries(files)) {
@@ -95,7 +95,7 @@ async function prepare(dir: DataDir, { server, token, discovery }: VerifiedJoinT
   // The generation is not taken from the bundle, because a token can outlive a recovery.
   const generation = (await fetchGeneration(server, discovery.ca)) || undefined;
   const etcd = spec.etcd && locateEtcdFiles(dir, spec.etcd);
-  return { bundle, settings: { ...spec, ...options, etcd, nodeName: name, joinedControlPlane, port, generation } };
+  return { bundle, settings: { ...spec, ...storedOptions(options), etcd, nodeName: name, joinedControlPlane, port, generation } };
 }
 
 /** Builds the membership record without changing anything. Throws a UsageError if the node's name is taken. */

@@ -43,8 +43,8 @@ export function parseServer(text: string): string {
   return `https://${url.hostname}:${url.port || (/:443\/?$/.test(text) ? 443 : 6443)}`;
 }
 
-/** Returns the CA certificate, and the server's time. */
-async function fetchCa(server: string, token: JoinToken): Promise<{ ca: string; now: number }> {
+/** Returns the CA certificate that a server claims to have, and the server's time. */
+export async function fetchUnverifiedCa(server: string): Promise<{ ca: string; now: number }> {
   const url = `${server}/api/v1/namespaces/${clusterInfo.namespace}/configmaps/${clusterInfo.name}`;
   const init = { tls: { rejectUnauthorized: false }, redirect: "manual", signal: AbortSignal.timeout(TIMEOUT) } as const;
   const response = await directFetch(url, init).catch((error: Error) => {
@@ -59,12 +59,17 @@ async function fetchCa(server: string, token: JoinToken): Promise<{ ca: string; 
     throw new UsageError(
       `${server} is not the cluster of this token: it publishes no CA for joining (HTTP ${response.status}); check the URL, or ${NEW_TOKEN}`,
     );
-  const hash = caHashOf(info.ca);
+  return { ca: info.ca, now: Date.parse(response.headers.get("date") ?? "") || Date.now() };
+}
+
+async function fetchCa(server: string, token: JoinToken): Promise<{ ca: string; now: number }> {
+  const fetched = await fetchUnverifiedCa(server);
+  const hash = caHashOf(fetched.ca);
   if (hash !== token.caHash)
     throw new UsageError(
       `the CA of ${server} (sha256:${hash}) is not the one that the token pins (sha256:${token.caHash}): this is another cluster, or the connection is intercepted; the token was not sent`,
     );
-  return { ca: info.ca, now: Date.parse(response.headers.get("date") ?? "") || Date.now() };
+  return fetched;
 }
 
 async function groupsOf(

@@ -24,7 +24,12 @@ import { type DiscoveryResult, discover } from "./discovery.ts";
 import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 /** What the user chose for this machine. */
-export type JoinNodeOptions = NodeFlags & Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd" };
+export type JoinNodeOptions = NodeFlags &
+  Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd"; containerRuntimeEndpoint?: string };
+
+/** The options as cluster.json stores them. */
+export const storedOptions = ({ containerRuntimeEndpoint, ...options }: JoinNodeOptions): Partial<ClusterFile> =>
+  containerRuntimeEndpoint ? { ...options, runtime: "external", runtimeEndpoint: containerRuntimeEndpoint } : options;
 
 /** Explains why the cluster's CIDRs conflict with this machine's. A wider route, such as a VPN's to 10.0.0.0/8, is no conflict. */
 export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, usedCidrs: readonly UsedCidr[]): string | undefined {
@@ -63,7 +68,7 @@ export async function enroll(
   const worker = { ca, settings, address: await resolveNodeAddress(server, options.nodeIp, familyOf(settings.podCidr)) };
   const name = options.nodeName ?? discovery.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
-  const created = dir.create({ podCidr, serviceCidr, clusterDomain, ...options, nodeName: name, nodes: 1, server, worker });
+  const created = dir.create({ podCidr, serviceCidr, clusterDomain, ...storedOptions(options), nodeName: name, nodes: 1, server, worker });
   const cluster = withSettings({ ...created, server, worker }, settings);
   try {
     dir.write(cluster);

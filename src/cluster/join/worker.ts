@@ -186,7 +186,12 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     const current = await withOfflineFallback(fetchNodeSettings(identity.agent), null);
     if (current) cluster = withSettings(cluster, current);
     const started = run(reporter);
-    const check = () => started.then(() => checkNode(node!, identity, reporter)).then(() => true);
+    const check = async (): Promise<boolean> => {
+      await started;
+      // Without a pod network, the node is Ready only once the user has installed one.
+      if (cluster.network?.name !== "none") await checkNode(node!, identity, reporter);
+      return true;
+    };
     if (!current || !(await progress.interruptible(Promise.race([check(), monitor.firstOutage])))) {
       reporter.observer = undefined;
       const note = `${cluster.server} does not answer; running pods are not affected, and the node connects when it is back`;

@@ -6,7 +6,7 @@ import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { resetServers, SERVERS_FILE, storedGeneration } from "../control-plane/machines/server-list.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { JoinNodeOptions } from "../join/enroll.ts";
-import { checkSameCluster, enroll, reenroll, resolveNodeAddress } from "../join/enroll.ts";
+import { checkSameCluster, enroll, reenroll, resolveNodeAddress, storedOptions } from "../join/enroll.ts";
 import { tryDeregister } from "../join/leave.ts";
 import type { WorkerFile } from "../join/worker-dir.ts";
 import { isWorker } from "../join/worker-dir.ts";
@@ -55,7 +55,7 @@ async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): P
     throw new UsageError("a first join needs a URL and --token: 'kubun token create' on the control plane prints the line");
   const discovery = await discover(server, token);
   await checkNodeArguments(nodeOptions, discovery.settings);
-  const needsRuntimeFs = await checkNode(dir, { ...discovery.settings, ...nodeOptions });
+  const needsRuntimeFs = await checkNode(dir, { ...discovery.settings, ...storedOptions(nodeOptions) });
   const checklist = new Checklist();
   const { isNewNode } = await checklist
     .run("TLS bootstrap", () => enroll(dir, server, token, discovery, { runtime: "embedded", owner: sudoUser(), ...nodeOptions }))
