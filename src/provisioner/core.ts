@@ -3,17 +3,17 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
-import { isWaitingForVolume, localPathOf, provisionedVolume } from "../api/rules/local-volumes.ts";
+import { isWaitingForVolume, provisionedVolume } from "../api/rules/local-volumes.ts";
 import { volumeAnnotations } from "../api/rules/volumes.ts";
-import { PROVISIONER } from "./settings.ts";
+import { localVolumes, type VolumeType } from "./volume-types.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
 
 const hostnameOf = ({ metadata }: core.Node): string => metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
 /** Whether the PVC is waiting to be provisioned, and the scheduler selected this node for it. */
-export const shouldProvision = (claim: core.PersistentVolumeClaim, node: string): boolean =>
-  isWaitingForVolume(claim) && claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
+export const shouldProvision = (claim: core.PersistentVolumeClaim, node: string, type: VolumeType): boolean =>
+  isWaitingForVolume(claim, type.provisioner) && claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
 
 /** Returns why a local directory cannot satisfy the PVC, or undefined. */
 export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parameters = {} }: storage.StorageClass): string | undefined {
@@ -37,13 +37,14 @@ export function volumeFor(
   storageClass: storage.StorageClass,
   node: core.Node,
   path: string,
+  type: VolumeType = localVolumes,
 ): core.PersistentVolume {
-  const { metadata, spec } = provisionedVolume(claim, storageClass);
+  const { metadata, spec } = provisionedVolume(claim, storageClass, type.provisioner);
   return {
     metadata,
     spec: {
       ...spec,
-      local: { path },
+      ...type.source(path),
       nodeAffinity: {
         required: { nodeSelectorTerms: [{ matchExpressions: [{ key: HOSTNAME_LABEL, operator: "In", values: [hostnameOf(node)] }] }] },
       },
@@ -55,12 +56,14 @@ export function volumeFor(
  * Whether the PV's path is `root`/NAME. Only such directories are deleted, so that permission to write PVs does not
  * allow deleting other directories.
  */
-export function isProvisionedUnder(volume: core.PersistentVolume, root: string): boolean {
+export function isProvisionedUnder(volume: core.PersistentVolume, root: string, type: VolumeType): boolean {
   const { name = "", annotations } = volume.metadata;
+  const directory = type.directoryName(name, volume.spec.claimRef);
   return (
-    annotations?.[volumeAnnotations.provisionedBy] === PROVISIONER &&
+    annotations?.[volumeAnnotations.provisionedBy] === type.provisioner &&
     /^pvc-[\w-]+$/.test(name) &&
-    localPathOf(volume, root) === join(root, name)
+    !directory.includes("/") &&
+    type.pathOf(volume, root) === join(root, directory)
   );
 }
 

@@ -22,14 +22,18 @@ import { checkMountResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { isOnNode, isProvisionedUnder, quotaProjectId, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
+import { localVolumes, type VolumeType } from "./volume-types.ts";
 
 export { PROVISIONER } from "./settings.ts";
+export { LOCAL_PATH_ROOT, localPathVolumes } from "./volume-types.ts";
 
 export interface ProvisionerOptions {
   transport: ApiTransport;
   nodeName: string;
   /** The parent directory of the volumes. */
   root: string;
+  /** Default: local volumes. */
+  type?: VolumeType;
   log?: Logger;
 }
 
@@ -40,6 +44,7 @@ const VOLUME_KEY_PREFIX = "volume ";
 export class Provisioner implements Component {
   readonly name = "kubun-provisioner";
   readonly #options: ProvisionerOptions;
+  readonly #type: VolumeType;
   readonly #log: Logger;
   readonly #informers: InformerFactory;
   readonly #events: EventRecorder;
@@ -50,6 +55,7 @@ export class Provisioner implements Component {
 
   constructor(options: ProvisionerOptions) {
     this.#options = options;
+    this.#type = options.type ?? localVolumes;
     this.#log = options.log ?? logger("kubun-provisioner");
     this.#informers = new InformerFactory(options.transport, { log: this.#log });
     this.#events = new EventRecorder(options.transport, { component: this.name, host: options.nodeName });
@@ -58,7 +64,7 @@ export class Provisioner implements Component {
 
   async start(): Promise<void> {
     // Volumes are world-writable, and earlier versions left their parent accessible.
-    if (existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
+    if (this.#type.ownsRoot && existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);
     const volumes = this.#informers.for(persistentVolumes);
     const enqueueClaim = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
@@ -83,7 +89,8 @@ export class Provisioner implements Component {
     await this.#events.stop();
   }
 
-  readonly #pathOf = (name: string): string => join(this.#options.root, name);
+  readonly #pathOf = (name: string, claim?: core.ObjectReference): string =>
+    join(this.#options.root, this.#type.directoryName(name, claim));
 
   async #reconcile(key: string): Promise<void> {
     if (key.startsWith(VOLUME_KEY_PREFIX)) {
@@ -94,21 +101,21 @@ export class Provisioner implements Component {
     }
     const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM_KEY_PREFIX.length));
     if (!claim) return;
-    if (shouldProvision(claim, this.#options.nodeName)) await this.#provision(claim);
+    if (shouldProvision(claim, this.#options.nodeName, this.#type)) await this.#provision(claim);
     else await this.#expand(claim);
   }
 
   async #isOwn(volume: core.PersistentVolume): Promise<boolean> {
     const { transport, nodeName, root } = this.#options;
-    if (!isProvisionedUnder(volume, root)) return false;
+    if (!isProvisionedUnder(volume, root, this.#type)) return false;
     this.#node ??= await transport.get<core.Node>({ ...nodes, name: nodeName });
     return isOnNode(volume, this.#node);
   }
 
   /** Annotates the PV with its real path after the data directory has moved. */
   async #annotatePath({ metadata, spec }: core.PersistentVolume): Promise<void> {
-    const path = this.#pathOf(metadata.name!);
-    if ((metadata.annotations?.[PATH_ANNOTATION] ?? spec.local?.path) === path) return;
+    const path = this.#pathOf(metadata.name!, spec.claimRef);
+    if ((metadata.annotations?.[PATH_ANNOTATION] ?? (spec.local ?? spec.hostPath)?.path) === path) return;
     const patch = { metadata: { annotations: { [PATH_ANNOTATION]: path } } };
     await this.#options.transport.patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch).catch(ignoreMissing);
   }
@@ -129,14 +136,14 @@ export class Provisioner implements Component {
       return;
     }
     const node = await transport.get<core.Node>({ ...nodes, name: nodeName });
-    const path = this.#pathOf(volumeName(claim));
-    makePrivateDirectory(this.#options.root);
+    const path = this.#pathOf(volumeName(claim), ref);
+    if (this.#type.ownsRoot) makePrivateDirectory(this.#options.root);
     await mkdir(path, { recursive: true, mode: 0o755 });
     // The pod may run as any user.
     await chmod(path, 0o777);
     const noQuotaReason = this.#setQuota(volumeName(claim), claim.spec.resources?.requests?.storage ?? "0");
     try {
-      await transport.create(persistentVolumes, volumeFor(claim, storageClass, node, path));
+      await transport.create(persistentVolumes, volumeFor(claim, storageClass, node, path, this.#type));
     } catch (error) {
       if (isAlreadyExists(error)) return;
       throw error;
@@ -148,6 +155,7 @@ export class Provisioner implements Component {
 
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
   #setQuota(volume: string, size: string): string | undefined {
+    if (!this.#type.ownsRoot) return undefined;
     try {
       return setDirectoryQuota(this.#pathOf(volume), quotaProjectId(volume), toBytes(size));
     } catch (error) {
@@ -163,9 +171,10 @@ export class Provisioner implements Component {
     // Check the live PV, because deleting data on a stale cache cannot be undone.
     const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
-    await checkMountResponsive(this.#pathOf(name));
-    if (existsSync(this.#pathOf(name))) this.#setQuota(name, "0");
-    await removeTree(this.#pathOf(name));
+    const path = this.#pathOf(name, volume.spec.claimRef);
+    await checkMountResponsive(path);
+    if (existsSync(path)) this.#setQuota(name, "0");
+    await removeTree(path);
     await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
     this.#log.info("Deleted volume", { volume: name });
   }

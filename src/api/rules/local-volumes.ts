@@ -19,17 +19,21 @@ export function localPathOf({ metadata, spec }: core.PersistentVolume, root: str
   return isProvisioned && root !== undefined && /\/node\d*\/volumes$/.test(root) ? `${root}/${name}` : path;
 }
 
-export const isWaitingForVolume = ({ metadata, spec }: core.PersistentVolumeClaim): boolean =>
-  !spec.volumeName && !metadata.deletionTimestamp && metadata.annotations?.[volumeAnnotations.provisioner] === LOCAL_PROVISIONER;
+export const isWaitingForVolume = ({ metadata, spec }: core.PersistentVolumeClaim, provisioner: string = LOCAL_PROVISIONER): boolean =>
+  !spec.volumeName && !metadata.deletionTimestamp && metadata.annotations?.[volumeAnnotations.provisioner] === provisioner;
 
 /** The name is deterministic, so that a retry after a crash creates no second volume. */
 export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
 
 /** The PersistentVolume for a PVC, without its source and its node affinity. */
-export function provisionedVolume(claim: core.PersistentVolumeClaim, storageClass: storage.StorageClass): core.PersistentVolume {
+export function provisionedVolume(
+  claim: core.PersistentVolumeClaim,
+  storageClass: storage.StorageClass,
+  provisioner: string = LOCAL_PROVISIONER,
+): core.PersistentVolume {
   const { namespace, name, uid, resourceVersion } = claim.metadata;
   return {
-    metadata: { name: volumeName(claim), annotations: { [volumeAnnotations.provisionedBy]: LOCAL_PROVISIONER } },
+    metadata: { name: volumeName(claim), annotations: { [volumeAnnotations.provisionedBy]: provisioner } },
     spec: {
       capacity: { storage: claim.spec.resources?.requests?.storage ?? "0" },
       accessModes: claim.spec.accessModes,

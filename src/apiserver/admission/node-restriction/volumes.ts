@@ -6,7 +6,7 @@ import { forbiddenError, mustGet, type NodeRequest } from "./rule.ts";
 
 function checkLocal(nodeRequest: NodeRequest, { spec }: core.PersistentVolume): void {
   const ownNodeTerms = [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [nodeRequest.node] }] }];
-  if (!spec.local || !deepEqual(spec.nodeAffinity?.required?.nodeSelectorTerms, ownNodeTerms))
+  if (!(spec.local ?? spec.hostPath) || !deepEqual(spec.nodeAffinity?.required?.nodeSelectorTerms, ownNodeTerms))
     throw forbiddenError(nodeRequest, `node ${JSON.stringify(nodeRequest.node)} can only access its own local volumes`);
 }
 

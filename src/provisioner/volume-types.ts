@@ -1,0 +1,33 @@
+// The two kinds of directory that the provisioner can hand out.
+import type * as core from "../api/gen/core/v1.ts";
+import { LOCAL_PROVISIONER, localPathOf } from "../api/rules/local-volumes.ts";
+
+export interface VolumeType {
+  /** The `provisioner` of its StorageClasses. */
+  readonly provisioner: string;
+  /** Whether the volumes' parent directory is kubun's, which then closes it to other users, and sets disk quotas. */
+  readonly ownsRoot: boolean;
+  directoryName(volume: string, claim: { namespace?: string; name?: string } | undefined): string;
+  source(path: string): core.PersistentVolumeSpec;
+  pathOf(volume: core.PersistentVolume, root: string): string | undefined;
+}
+
+export const localVolumes: VolumeType = {
+  provisioner: LOCAL_PROVISIONER,
+  ownsRoot: true,
+  directoryName: (volume) => volume,
+  source: (path) => ({ local: { path } }),
+  pathOf: localPathOf,
+};
+
+/** Users of kind mount a directory of their machine here, to keep their volumes. */
+export const LOCAL_PATH_ROOT = "/var/local-path-provisioner";
+
+/** Those of kind's local-path-provisioner. `fsGroup` does not apply to a hostPath, and PostgreSQL's charts rely on that. */
+export const localPathVolumes: VolumeType = {
+  provisioner: "rancher.io/local-path",
+  ownsRoot: false,
+  directoryName: (volume, claim) => `${volume}_${claim?.namespace}_${claim?.name}`,
+  source: (path) => ({ hostPath: { path, type: "DirectoryOrCreate" } }),
+  pathOf: ({ spec }) => spec.hostPath?.path,
+};
