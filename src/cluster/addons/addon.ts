@@ -1,7 +1,9 @@
 // An add-on: a part of a cluster that `--disable` can leave out.
+
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/single.ts";
+import type { ClusterSpec } from "../model/spec.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
 
 export interface ControlPlaneContext extends ControlPlaneStartOptions {
@@ -40,7 +42,7 @@ export interface Addon {
   /** Runs in the control plane's process, once this machine's nodes are Ready. */
   onNodesReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** A component that every node runs. */
-  createNodeComponent?(context: NodeContext): Promise<Component>;
+  createNodeComponent?(context: NodeContext, spec: Pick<ClusterSpec, "kindAddons">): Promise<Component>;
   /** Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay. */
   uninstall?(api: ApiTransport): Promise<unknown>;
 }

@@ -29,10 +29,13 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await loadStandardObjects()).removeCorefile(api)]),
   },
   provisioner: {
-    onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
-      nodeIp && runSetupTask("storage-class", async () => (await loadClasses()).createClassOnce(api, "StorageClass")),
-    async createNodeComponent({ transport, nodeName, dir }) {
-      const { Provisioner } = await import("../../provisioner/mod.ts");
+    onApiServerReady: async ({ api, cluster, nodeIp, runSetupTask }) =>
+      nodeIp &&
+      !cluster.kindAddons &&
+      runSetupTask("storage-class", async () => (await loadClasses()).createClassOnce(api, "StorageClass")),
+    async createNodeComponent({ transport, nodeName, dir }, { kindAddons }) {
+      const { Provisioner, LOCAL_PATH_ROOT, localPathVolumes } = await import("../../provisioner/mod.ts");
+      if (kindAddons) return new Provisioner({ transport, nodeName, root: LOCAL_PATH_ROOT, type: localPathVolumes });
       return new Provisioner({ transport, nodeName, root: join(dir, "volumes") });
     },
     uninstall: async (api) => (await loadClasses()).removeClass(api, "StorageClass"),
@@ -109,10 +112,10 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
 };
 
 /** The components of a node's add-ons, not yet started. */
-export function nodeAddons(spec: Pick<ClusterSpec, "disable">, context: NodeContext): Promise<Component[]> {
+export function nodeAddons(spec: Pick<ClusterSpec, "disable" | "kindAddons">, context: NodeContext): Promise<Component[]> {
   return Promise.all(
     Object.entries(addons).flatMap(([name, { createNodeComponent }]) =>
-      createNodeComponent && isAddonEnabled(spec, name) ? [createNodeComponent(context)] : [],
+      createNodeComponent && isAddonEnabled(spec, name) ? [createNodeComponent(context, spec)] : [],
     ),
   );
 }

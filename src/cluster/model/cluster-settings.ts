@@ -15,6 +15,7 @@ export interface ClusterSettings
     | "featureGates"
     | "disable"
     | "systemPods"
+    | "kindAddons"
     | "kubeletArgs"
     | "proxyArgs"
     | "serviceLoadBalancing"

@@ -7,6 +7,7 @@ import {
   constants,
   existsSync,
   fchownSync,
+  lstatSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -129,7 +130,9 @@ export class DataDir {
     try {
       makeDirectories(dirname(this.path));
       mkdirSync(this.path, { recursive: true, mode: 0o700 });
-      const others = this.contents().filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
+      const others = this.contents()
+        .filter((name) => !this.#onlyLinksKubeletDir(name))
+        .filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
       if (others.length > 0)
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
@@ -203,6 +206,11 @@ export class DataDir {
 
   #isDisposable(name: string): boolean {
     return name.startsWith(PROBE_PREFIX) || (name === ".gitignore" && readText(this.file(name)) === GITIGNORE);
+  }
+
+  /** The node image moves the kubelet's directory to /var/lib/kubelet by such a link. */
+  #onlyLinksKubeletDir(name: string): boolean {
+    return isNodeDir(name) && tryReadDir(this.file(name)).join() === "kubelet" && lstatSync(this.file(name, "kubelet")).isSymbolicLink();
   }
 
   #hasOnlyVolumes(name: string): boolean {

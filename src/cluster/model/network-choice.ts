@@ -31,3 +31,7 @@ export async function checkNetwork({ network = bridge, wireguard }: Pick<Cluster
       `{networking.network} ${network.name}${network.name === "flannel" ? ` {networking.flannelBackend} ${network.backend}` : ""}: ${kernelProblem}, or choose another`,
     );
 }
+
+/** Whether the nodes wait for kind to install its pod network, which it leaves out with disableDefaultCNI. */
+export const offersKindnet = ({ network, kindAddons }: Pick<ClusterSpec, "network" | "kindAddons">): boolean =>
+  kindAddons === true && network?.name === "none";

@@ -36,6 +36,7 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     featureGates,
     disable,
     systemPods: cluster.systemPods,
+    kindAddons: cluster.kindAddons,
     kubeletArgs,
     proxyArgs,
     serviceLoadBalancing: cluster.serviceLoadBalancing,

@@ -121,6 +121,10 @@ export const specSettings = {
     "restart",
     bool(false, "show the components as mirror pods in kube-system, with their health and logs"),
   ),
+  kindAddons: clusterSetting("addons.kind", "never", {
+    ...bool(false, "run kind's local-path provisioner, and its pod network if there is no other; the node image sets this"),
+    hidden: true,
+  }),
   registry: clusterSetting("registry.enabled", "restart", registryOptions.registry),
   registryPort: clusterSetting("registry.port", "restart", { ...registryOptions.registryPort, isExclusive: true }),
   gatewayApi: clusterSetting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),

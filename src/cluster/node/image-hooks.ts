@@ -1,4 +1,5 @@
 // The kubelet's hooks for pulling the cluster's images.
+
 import { parseReference } from "../../api/rules/image-reference.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import type { NodeCredentials } from "./credentials.ts";
@@ -10,7 +11,9 @@ import {
   routeToClusterRegistry,
   routeToMachine,
 } from "./localhost-registries.ts";
+import type { NodeRuntime } from "./runtime.ts";
 
+const BUILTIN_DOMAIN = "kubun.dev";
 const LOCALHOST = /^(?:localhost|127\.0\.0\.1):(\d+)$/;
 
 function routeOf(credentials: NodeCredentials, { forwarderSocket, machineNetns }: Host, firstNode: string): RegistryRoute {
@@ -22,12 +25,16 @@ export function imageHooks(
   credentials: NodeCredentials,
   host: Host,
   firstNode: string,
-  runtimeSocket: string,
+  { kind, endpoint: runtimeSocket }: NodeRuntime,
 ): Pick<KubeletOptions, "aroundPull" | "handleImageRequest"> {
   let registries: LocalhostRegistries | undefined;
   return {
     async aroundPull(image, pull) {
-      const [, port] = LOCALHOST.exec(parseReference(image).domain) ?? [];
+      const { domain } = parseReference(image);
+      // Only the embedded runtime knows that these images are in no registry.
+      if (domain === BUILTIN_DOMAIN && kind !== "embedded")
+        return { ref: await (await import("../../runtime/containerd/builtin-images.ts")).provideBuiltinImage(runtimeSocket, image) };
+      const [, port] = LOCALHOST.exec(domain) ?? [];
       if (port === undefined || (credentials.nodeName === firstNode && !host.forwarderSocket)) return pull();
       registries ??= new LocalhostRegistries(routeOf(credentials, host, firstNode));
       return registries.withForwardedPort(Number(port), pull);

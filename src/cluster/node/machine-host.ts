@@ -6,6 +6,7 @@ import { setSysctl } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { offersKindnet } from "../model/network-choice.ts";
 import { type Host, hostBase } from "./host.ts";
 
 /**
@@ -25,7 +26,7 @@ export async function machineHost(dir: DataDir, cluster: ClusterFile, address: s
     async prepare({ podCidrs, network }) {
       shareMounts();
       // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on another node.
-      const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs };
+      const node = { address, podCidrs: network.hasOwnIpam || offersKindnet(cluster.worker?.settings ?? cluster) ? [] : podCidrs };
       await ensurePodBridge(cluster, node);
       return [await firewallReconciler(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
     },

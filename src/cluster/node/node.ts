@@ -21,10 +21,12 @@ import { Proxy as KubeProxy } from "../../proxy/mod.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
+import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
 import { forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
+import { nodeUplink } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
-import { podNetwork } from "../model/network-choice.ts";
+import { offersKindnet, podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, flowTable, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, grantAccess } from "../model/owner.ts";
@@ -143,11 +145,15 @@ async function startComponents(
       (containerId) => kubelet.expectExit(containerId),
     ),
   ]);
-  const podLinks = network.podLinks ?? bridgeName(host.id);
+  const kindUplink = offersKindnet(cluster) ? await nodeUplink(host.address) : undefined;
+  const routedLinks = kindUplink ? KINDNET_LINKS : network.podLinks;
+  const podLinks = routedLinks ?? bridgeName(host.id);
   const ipv4Only = !hasIPv6(cluster);
   const flows = new FlowsOnDemand({ transport: agent, nodeName, tableName: flowTable(host.id), links: podLinks, ipv4Only });
   group.adopt(flows);
-  const admit: InstanceType<typeof Felix>["admit"] = (pod, addresses) => {
+  let enforcesPolicies = isBuiltInNetwork;
+  const admit: InstanceType<typeof Felix>["admit"] = async (pod, addresses) => {
+    if (!enforcesPolicies) return;
     flows.admit(pod, addresses);
     return felix.admit(pod, addresses);
   };
@@ -155,7 +161,7 @@ async function startComponents(
     transport: agent,
     nodeName,
     tableName: policyTable(host.id),
-    podNetworks: network.podLinks ? [] : podCidrs,
+    podNetworks: routedLinks ? [] : podCidrs,
     bridge: podLinks,
     ipv4Only,
     setSysctl: kernel.setSysctl,
@@ -167,17 +173,18 @@ async function startComponents(
       ? (await import("../addons/system-pods.ts")).nodeSystemPods(credentials, host, cluster, members)
       : undefined;
   const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
+  // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
+  const addressV6 = podCidrV6 && (isBuiltInNetwork && !network.daemon ? nthAddressInCidr(podCidrV6, 1) : kindUplink?.addressV6);
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
-    // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
-    nodeIP: podCidrV6 && isBuiltInNetwork && !network.daemon ? `${host.address},${nthAddressInCidr(podCidrV6, 1)}` : host.address,
+    nodeIP: addressV6 ? `${host.address},${addressV6}` : host.address,
     podCIDR: podCidrs.join(),
     isPodCidrFree: mayChangePodCidr ? () => isPodCidrFree(agent, podCidrs) : undefined,
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
     ...kubeletPaths(host, runtime.netnsDir),
-    ...imageHooks(credentials, host, cluster.firstNode, runtime.endpoint),
+    ...imageHooks(credentials, host, cluster.firstNode, runtime),
     serving: {
       host: host.address,
       port: overrides?.kubelet.port ?? 10250,
@@ -192,7 +199,7 @@ async function startComponents(
     // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor deletes images.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
-    onSandboxNetworkReady: isBuiltInNetwork ? admit : undefined,
+    onSandboxNetworkReady: isBuiltInNetwork || kindUplink ? admit : undefined,
     componentLogs: systemPods?.logs,
     listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,
     ...overrides?.kubelet.options,
@@ -252,6 +259,21 @@ async function startComponents(
     grantAccess(realPath(host.runDir), host.owner, Access.search);
     grantAccess(realPath(runtime.endpoint), host.owner, Access.connect);
   };
+  if (kindUplink) {
+    const { Kindnet, whenKindnetIsInstalled } = await import("../kindnet/kindnet.ts");
+    const kindnet = new Kindnet({
+      transport: agent,
+      nodeName,
+      podCidrs,
+      clusterPodCidrs: cidrsOf(cluster, "podCidr"),
+      mtu: kindUplink.mtu,
+    });
+    const start = async (): Promise<void> => {
+      enforcesPolicies = true;
+      await group.startTogether([kindnet, felix]);
+    };
+    background.adopt(whenKindnetIsInstalled(agent, start));
+  }
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
     ...[...reconcilers, ...(isAddonEnabled(cluster, "kube-proxy") ? [proxy] : []), ...(isBuiltInNetwork ? [felix] : []), ...addons].map(

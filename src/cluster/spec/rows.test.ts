@@ -83,6 +83,7 @@ const samples: Record<SettingKey, string> = {
   disable: "dns",
   registry: "true",
   registryPort: "5555",
+  kindAddons: "true",
   systemPods: "true",
   gatewayApi: String(!specSettings.gatewayApi.fallback),
   ingressClass: "nginx",

@@ -13,7 +13,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { hostCidrV6 } from "../model/dual-stack.ts";
-import { podNetwork } from "../model/network-choice.ts";
+import { offersKindnet, podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
@@ -32,7 +32,11 @@ export interface PreparedMachine {
   firewallOpened: Promise<void> | undefined;
 }
 
-const firstNode = (cluster: ClusterFile): BridgedNode => ({ address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) });
+/** In kind, the pod CIDR belongs to the CNI plugin alone, and pods reach the control plane at the node's own address. */
+const firstNode = (cluster: ClusterFile): BridgedNode =>
+  offersKindnet(cluster) && cluster.nodeIp
+    ? { address: cluster.nodeIp, podCidrs: [] }
+    : { address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) };
 
 export async function prepareMachine(context: StartupContext): Promise<PreparedMachine> {
   const { cluster } = context;
@@ -41,9 +45,9 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
   if (network) await prepareForPods(context.dir, cluster, network, context.progress);
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
   if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewallOpened: undefined };
-  const nodeIp = network && firstNodeIp(cluster.podCidr);
+  const nodeIp = network && firstNode(cluster).address;
   // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even with one node.
-  const needsNodeNetwork = network !== undefined && cluster.network !== undefined;
+  const needsNodeNetwork = network !== undefined && cluster.network !== undefined && !offersKindnet(cluster);
   const hosts =
     needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
       ? hostNetwork(hostCidrOf(cluster), hostCidrV6(cluster.ipv6))

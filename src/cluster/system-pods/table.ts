@@ -1,4 +1,5 @@
 // The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm and kind.
+import { offersKindnet } from "../model/network-choice.ts";
 import { type ClusterSpec, isAddonEnabled, type NetworkChoice } from "../model/spec.ts";
 
 export const NAMESPACE = "kube-system";
@@ -35,7 +36,7 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
     prefix: "kindnet",
     container: "kindnet-cni",
     labels: { app: "kindnet", "k8s-app": "kindnet", tier: "node" },
-    components: ["felix", "machine-network"],
+    components: ["felix", "machine-network", "kindnet"],
   },
   flannel: {
     prefix: "kube-flannel-ds",
@@ -46,5 +47,7 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
   calico: { prefix: "calico-node", container: "calico-node", labels: { "k8s-app": "calico-node" }, components: ["calico-node", "felix"] },
 };
 
-export const nodePods = (cluster: Pick<ClusterSpec, "network" | "disable">): SystemPod[] =>
-  (isAddonEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(networkPods[cluster.network?.name ?? "bridge"] ?? []);
+export const nodePods = (cluster: Pick<ClusterSpec, "network" | "disable" | "kindAddons">): SystemPod[] =>
+  (isAddonEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(
+    networkPods[offersKindnet(cluster) ? "bridge" : (cluster.network?.name ?? "bridge")] ?? [],
+  );

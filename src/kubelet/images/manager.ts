@@ -75,8 +75,8 @@ export interface NodeCredentialSource {
   credentialsFor(image: string): Promise<Credential[]>;
 }
 
-/** Wraps an image pull, so that the node can set up what the pull needs. */
-export type PullWrapper = <T>(image: string, pull: () => Promise<T>) => Promise<T>;
+/** Wraps an image pull, so that the node can set up what the pull needs, or supply the image itself. */
+export type PullWrapper = (image: string, pull: () => Promise<Pulled>) => Promise<Pulled>;
 
 export class ImageManager {
   readonly #clock: Clock;

@@ -29,14 +29,13 @@ import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { retry } from "../../platform/time/wait.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
-import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
+import { RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
 import { InstalledPlugins } from "../cni/installed-plugins.ts";
-import { BUN_REPOSITORY } from "../images/bun.ts";
 import { errorMessage } from "../model/errors.ts";
-import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
+import { builtinImages, ensureBuiltinImage } from "./builtin-images.ts";
+import { type ContainerdOptions, containerdConfig, rootFor } from "./config.ts";
 import { exitedContainers } from "./events.ts";
-import { isBunCurrent, putBun, putPause, type StoredImage } from "./images.ts";
 import { serveCniShims } from "./programs.ts";
 
 export type { ContainerdOptions } from "./config.ts";
@@ -54,12 +53,12 @@ const logFile = (o: ContainerdOptions) => join(o.root, "containerd.log");
 
 const withRealPaths = (o: ContainerdOptions): ContainerdOptions => ({ ...o, root: realPath(o.root), state: realPath(o.state) });
 
-type Clients = { runtime: Client<typeof RuntimeService>; images: Client<typeof ImageService>; channel: Channel };
+type Clients = { runtime: Client<typeof RuntimeService>; channel: Channel };
 
 async function withClients<T>(o: ContainerdOptions, use: (clients: Clients) => Promise<T>): Promise<T> {
   const channel = connect({ unix: o.socket });
   try {
-    return await use({ runtime: createClient(RuntimeService, channel), images: createClient(ImageService, channel), channel });
+    return await use({ runtime: createClient(RuntimeService, channel), channel });
   } finally {
     await channel.close();
   }
@@ -172,21 +171,11 @@ export class Containerd implements Component {
       for (let dir = o.state; dir.startsWith("/run/"); dir = dirname(dir)) chmodSync(dir, statSync(dir).mode | 0o011);
       await stopIfOutdated(o);
       await launch(o);
-      await withClients(o, async ({ images, channel }) => {
-        const idOf = async (name: string) => (await images.imageStatus({ image: { image: name } })).image?.id;
-        const put = async (image: Promise<StoredImage>) => {
-          const { name, id, durable } = await image;
-          this.#pendingSyncs.push(
-            durable.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
-          );
-          // The CRI plugin learns of new images asynchronously.
-          while ((await idOf(name)) !== id) await delay(2);
-        };
-        await Promise.all([
-          idOf(PAUSE_IMAGE).then((id) => (id === undefined ? put(putPause(o, channel)) : undefined)),
-          idOf(`${BUN_REPOSITORY}:latest`).then((id) => (id === undefined || !isBunCurrent(o) ? put(putBun(o, channel)) : undefined)),
-        ]);
-      });
+      const images = await withClients(o, ({ channel }) => Promise.all(builtinImages.map((name) => ensureBuiltinImage(o, channel, name))));
+      for (const { durable } of images)
+        this.#pendingSyncs.push(
+          durable.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
+        );
       this.#notReadyReason = undefined;
       void this.#supervise();
     } catch (error) {

@@ -126,7 +126,8 @@ export class ContainerdStore {
   /** Creates or replaces a named image. */
   async putImage(name: string, mediaType: string, digest: string, size: number): Promise<void> {
     const client = createClient(Images, this.#channel);
-    const image = { name, target: { mediaType, digest, size: BigInt(size) } };
+    // Pinned, so that no garbage collection removes it: containerd would look for the pause image in a registry.
+    const image = { name, labels: { "io.cri-containerd.pinned": "pinned" }, target: { mediaType, digest, size: BigInt(size) } };
     try {
       await client.create({ image }, this.#options);
     } catch (error) {

@@ -47,7 +47,7 @@ export const namespacedRoles: readonly NamespacedRole[] = [
   {
     namespace: settingsConfigMap.namespace,
     name: "system:kubun-settings-reader",
-    rules: [rule(READ, "core", "configmaps", `${settingsConfigMap.name} kubun-control-planes`)],
+    rules: [rule(READ, "core", "configmaps", `${settingsConfigMap.name} kubun-control-planes kindnet`)],
     groups: [AGENT_GROUP, JOIN_GROUP],
   },
   {

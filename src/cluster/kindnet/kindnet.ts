@@ -1,0 +1,96 @@
+// The counterpart of kind's kindnetd. kind does not tell a node about disableDefaultCNI: it only leaves out a manifest, after the
+// first node has started. So this network starts when that manifest's object appears.
+import { deepEqual } from "../../api/equal.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { Informer } from "../../client/informer.ts";
+import { configMaps, nodes } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { CNI_VERSION } from "../../network/cni.ts";
+import { IpRoute } from "../../network/iproute.ts";
+import { Nft } from "../../network/nft.ts";
+import { Resync } from "../../network/resync.ts";
+import { backgroundComponent, type Component } from "../../platform/component.ts";
+import { writeAtomic } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import { realClock } from "../../platform/time/clock.ts";
+import { requestRestart } from "../processes/restart.ts";
+import { kindnetConfigMap, kindnetPlugins, masqueradeScript, ROUTE_PROTOCOL, type Route, routeChanges, routesTo } from "./core.ts";
+
+const log = logger("kindnet");
+
+/** Plugins that chain themselves to kind's, such as Istio's and Multus, look for this file. */
+const CONFIG_FILE = "/etc/cni/net.d/10-kindnet.conflist";
+/** Milliseconds, as in kindnetd. */
+const PERIOD = 10_000;
+
+export interface KindnetOptions {
+  transport: ApiTransport;
+  nodeName: string;
+  podCidrs: readonly string[];
+  clusterPodCidrs: readonly string[];
+  mtu: number;
+}
+
+export class Kindnet implements Component {
+  readonly name = "kindnet";
+  readonly #options: KindnetOptions;
+  readonly #nodes: Informer<core.Node>;
+  readonly #stop = new AbortController();
+  #resync: Resync | undefined;
+  #problem: string | undefined = "waiting for the Node cache to sync";
+
+  constructor(options: KindnetOptions) {
+    this.#options = options;
+    this.#nodes = new Informer<core.Node>(options.transport, nodes);
+  }
+
+  async start(): Promise<void> {
+    const { podCidrs, clusterPodCidrs, mtu } = this.#options;
+    await new Nft().apply(clusterPodCidrs.map(masqueradeScript).join(""));
+    writeAtomic(CONFIG_FILE, JSON.stringify({ cniVersion: CNI_VERSION, name: this.name, plugins: kindnetPlugins(podCidrs, mtu) }, null, 2));
+    const sync = (): void => this.#resync?.requestSync();
+    this.#nodes.on({ add: sync, update: (old, node) => deepEqual(routesTo(old), routesTo(node)) || sync(), delete: sync });
+    this.#nodes.start();
+    void this.#nodes.synced.then(() => {
+      const options = { clock: realClock, changed: () => false, failed: () => this.#problem !== undefined, period: PERIOD };
+      this.#resync = new Resync(options, () => this.#syncRoutes(), this.#stop.signal);
+    });
+  }
+
+  notReady(): string | undefined {
+    return this.#problem;
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await Promise.all([this.#nodes.stop(), this.#resync?.stopped]);
+  }
+
+  async #syncRoutes(): Promise<void> {
+    const others = this.#nodes.lister.list().filter(({ metadata }) => metadata.name !== this.#options.nodeName);
+    try {
+      const ip = new IpRoute();
+      const [found] = await ip.list<Route>("ip", [`route show table all proto ${ROUTE_PROTOCOL}`]);
+      await ip.applyOrThrow("ip", routeChanges(others.flatMap(routesTo), found!.rows));
+      this.#problem = undefined;
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#problem) log.warn("Failed to add the routes to other nodes; will retry", { err: message });
+      this.#problem = message;
+    }
+  }
+}
+
+/** Calls `start` once, when kind has installed its pod network. */
+export function whenKindnetIsInstalled(transport: ApiTransport, start: () => Promise<void>): Component {
+  const { namespace, name } = kindnetConfigMap;
+  const informer = new Informer<core.ConfigMap>(transport, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+  let started: Promise<void> | undefined;
+  informer.on({
+    add() {
+      started ??= start().catch((error: Error) => requestRestart(`the pod network failed to start: ${error.message}`));
+    },
+  });
+  informer.start();
+  return backgroundComponent("kindnet installation", () => informer.stop().then(() => started));
+}
