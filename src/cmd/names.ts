@@ -14,7 +14,14 @@ export const aliases: Record<string, string> = {
 };
 
 /** The commands for symlink names. "calico" is not an alias, because `kubun calico` is the prefix of several commands. */
-const links: Record<string, string> = { ...aliases, kind: "kind", calico: "calico cni", "calico-ipam": "calico cni ipam" };
+const links: Record<string, string> = {
+  ...aliases,
+  kind: "kind",
+  kubeadm: "kubeadm",
+  crictl: "crictl",
+  calico: "calico cni",
+  "calico-ipam": "calico cni ipam",
+};
 
 /** The names under which projects keep their own copy of kind: kind-v0.32.0, kind_0.32.0, kind-linux-amd64. */
 const KIND_DOWNLOAD = /^kind[-_@](v?\d|linux).*/;

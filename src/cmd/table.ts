@@ -430,6 +430,18 @@ export const commandGroups: readonly Group[] = [
         load: async () => (await import("./forward-ports.ts")).default,
       },
       {
+        name: "kubeadm",
+        needsBun: true,
+        summary: "Stands in for kubeadm in the node image (used by kind)",
+        load: async () => (await import("./kubeadm.ts")).default,
+      },
+      {
+        name: "crictl",
+        needsBun: true,
+        summary: "Stands in for crictl in the node image (used by kind)",
+        load: async () => (await import("./crictl.ts")).default,
+      },
+      {
         name: "balancer",
         summary: "Runs the control plane's load balancer (used by up --control-planes)",
         load: async () => (await import("./balancer.ts")).default,

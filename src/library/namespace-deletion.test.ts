@@ -43,7 +43,7 @@ test.skipIf(lacks("kubectl"))("kubectl delete -f finds the objects after their N
       stdin,
       stderr: "pipe",
     });
-    expect(await kubectl.stderr.text()).toBe("");
+    expect(await new Response(kubectl.stderr).text()).toBe("");
     expect(await kubectl.exited).toBe(0);
   }
 });

@@ -29,6 +29,9 @@ export interface TokenOptions {
   /** Extra groups, besides the one that lets a node join. */
   groups?: readonly string[];
   isLocal?: boolean;
+  /** Both are random by default. */
+  id?: string;
+  secret?: string;
 }
 
 const systemSecrets = (api: ApiTransport) => resource(api, secrets, "kube-system");
@@ -49,15 +52,14 @@ function tokenFromSecret(secret: core.Secret): StoredToken {
 
 export async function createToken(
   api: ApiTransport,
-  { ttl, description, nodeName, groups = [], isLocal }: TokenOptions,
+  { ttl, description, nodeName, groups = [], isLocal, id = randomText(6), secret = randomText(16) }: TokenOptions,
 ): Promise<StoredToken> {
-  const id = randomText(6);
   const created = await systemSecrets(api).create({
     metadata: { name: BOOTSTRAP_PREFIX + id, ...(isLocal ? { labels: { [LOCAL_LABEL]: "true" } } : {}) },
     type: BOOTSTRAP_TOKEN,
     stringData: {
       "token-id": id,
-      "token-secret": randomText(16),
+      "token-secret": secret,
       "usage-bootstrap-authentication": "true",
       "auth-extra-groups": [JOIN_GROUP, ...(nodeName ? [nodeBoundTokenGroup(nodeName)] : []), ...groups].join(),
       ...(ttl > 0 ? { expiration: new Date(Date.now() + ttl).toISOString().replace(/\.\d+/, "") } : {}),

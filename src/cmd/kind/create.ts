@@ -34,7 +34,7 @@ async function readConfig(file: string): Promise<KindConfig> {
 }
 
 /** Rewrites a message from `up` to use kind's field names, such as networking.podSubnet instead of --pod-cidr. */
-function withKindFieldNames(message: string, places: Translation["fieldPaths"]): string {
+export function withKindFieldNames(message: string, places: Translation["fieldPaths"]): string {
   const byName = new Map(
     places.entries().flatMap(([key, kindField]) => [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, kindField])),
   );

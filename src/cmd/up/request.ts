@@ -36,7 +36,7 @@ export function withEnvironmentVersion(request: SpecValues): SpecValues {
 /** Runs `work` with the settings from --config, overridden by flags. An error about a field of the file is given its line number. */
 export async function withSpecValues<T>(flagSource: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
   const { config, request } = flagSource.values as { config?: string; request?: string };
-  const flags = request ? decodeValues(request) : await specValuesFromFlags(flagSource, cwd);
+  const flags = { ...(request && decodeValues(request)), ...(await specValuesFromFlags(flagSource, cwd)) };
   if (!config) return work(flags);
   const { values, sourceLocations } = await (await import("./spec-file.ts")).readSpecFile(
     cwd === "." ? config : resolve(cwd, config),

@@ -12,6 +12,7 @@ import type { FieldChange } from "./patched-document.ts";
 /** Arguments that are dropped silently, because kubun already behaves that way. Matched against "COMPONENT FLAG=VALUE". */
 const implied: readonly RegExp[] = [
   /^(apiserver|controller-manager|scheduler) bind-address=(0\.0\.0\.0|::)$/,
+  /^scheduler bind-address=::1$/,
   /^apiserver service-account-(signing-)?key-file=\/etc\/kubernetes\/pki\/sa\.(key|pub)$/,
   /^\S+ (client-ca|root-ca|cluster-signing-(cert|key))-file=\/etc\/kubernetes\/pki\/ca\.(crt|key)$/,
 ];

@@ -19,7 +19,7 @@ import type { FieldChange, Json, PatchedDocument } from "./patched-document.ts";
 import type { KindConfig, NamedNode } from "./types.ts";
 
 /** Translates the fields whose dotted path matches. The first match counts. */
-type Rule = readonly [field: RegExp, translate: (change: FieldChange) => unknown];
+export type Rule = readonly [field: RegExp, translate: (change: FieldChange) => unknown];
 
 const controlPlane = {
   apiServer: [apiServerFlags, "apiServerArgs"],
@@ -47,7 +47,7 @@ const ignore =
   ({ fieldPath }: FieldChange) =>
     draft.warn(fieldPath, `ignored: ${why}`);
 
-function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, "volumes">, draft: SpecDraft): Rule[] {
+export function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, "volumes">, draft: SpecDraft): Rule[] {
   async function addArguments(change: FieldChange): Promise<void> {
     const section = change.path[0] as keyof typeof controlPlane;
     const [flags, key] = controlPlane[section];
@@ -75,7 +75,7 @@ function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, 
   ];
 }
 
-function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
+export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
   async function addArguments(change: FieldChange): Promise<void> {
     for (const rawArgument of argumentsOf(change)) {
       const argument = await translateArgument(kubeletFlags, rawArgument, change.fieldPath, draft);
@@ -111,7 +111,7 @@ function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
   ];
 }
 
-function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraft): Rule[] {
+export function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraft): Rule[] {
   const flags = key === "kubeletArgs" ? kubeletFlags : proxyFlags;
   async function addArguments(change: FieldChange): Promise<void> {
     for (const rawArgument of await argumentsOfField(flags, change)) {
@@ -122,7 +122,7 @@ function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraft): Rul
   return [[/^/, addArguments]];
 }
 
-async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
+export async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
   for (const change of changes.filter(({ value }) => value !== undefined))
     await withFieldPath(change.fieldPath, () => {
       const [, translate] = rules.find(([field]) => field.test(change.path.join("."))) ?? [];

@@ -29,10 +29,8 @@ export interface Translation {
 }
 
 /** Defaults that match kind. The built-in Ingress controller and metrics API are disabled, because users of kind install their own. */
-const kindDefaults: SpecValues = {
-  isolateNodes: true,
+export const kindDefaults: SpecValues = {
   systemPods: true,
-  port: 0,
   disable: ["gateway"],
   apiServerArgs: ["runtime-config=metrics.k8s.io/v1beta1=false,metrics.k8s.io/v1=false"],
 };
@@ -54,7 +52,7 @@ function translateNodes(config: KindConfig, nodes: ReadonlyMap<NamedNode, NodeRe
 
 /** @throws FieldError for a setting that is invalid or has no equivalent */
 export async function translate(config: KindConfig, { name, image, fallbackVersion, cwd, logDir }: TranslateOptions): Promise<Translation> {
-  const draft = new SpecDraft(kindDefaults);
+  const draft = new SpecDraft({ ...kindDefaults, isolateNodes: true, port: 0 });
   const named = namedNodes(config, name);
   const ownImages = named.flatMap((node) => (node.image ? { image: node.image, fieldPath: `${node.fieldPath}.image` } : []));
   const { version, imageVersion } = versionOfImages(image ? [{ image, fieldPath: "--image" }] : ownImages, fallbackVersion, draft.warn);
@@ -69,6 +67,10 @@ export async function translate(config: KindConfig, { name, image, fallbackVersi
   if (config.containerdConfigPatches || config.containerdConfigPatchesJSON6902)
     (await import("./containerd.ts")).translateContainerd(config, draft);
   translateNodes(config, nodes, cwd, draft);
+  return translationOf(draft);
+}
+
+export function translationOf(draft: SpecDraft): Translation {
   const fieldPaths = new Map(draft.sources.entries().map(([key, sources]) => [key, [...new Set(sources)].join(" or ")]));
   return { values: draft.values, fieldPaths, warnings: [...draft.warnings] };
 }

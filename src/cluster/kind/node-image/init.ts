@@ -1,0 +1,77 @@
+// `kubeadm init` in the node image.
+import { existsSync, readFileSync } from "node:fs";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { familyOf } from "../../../api/rules/ip.ts";
+import { HttpTransport } from "../../../client/http.ts";
+import { loadKubeconfig } from "../../../client/kubeconfig.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import { shellQuote } from "../../../platform/shell-word.ts";
+import { retry } from "../../../platform/time/wait.ts";
+import { CONTROL_PLANE_GROUP, uploadBundle } from "../../control-plane/machines/bundle.ts";
+import { bundleOf, checkCanAddControlPlane, prepareForPeers } from "../../join/control-plane-token.ts";
+import { fetchUnverifiedCa, parseServer } from "../../join/discovery.ts";
+import { upCommand } from "../../lifecycle/launch-options.ts";
+import { hostOf } from "../../machine/uplink.ts";
+import type { SpecValues } from "../../model/spec.ts";
+import { CONTAINERD_SOCKET } from "../../node/runtime.ts";
+import { publishClusterInfo } from "../../tokens/published.ts";
+import { createToken } from "../../tokens/secrets.ts";
+import type { KubeadmConf } from "../config/kubeadm-conf.ts";
+import { createKubeadmObjects } from "../objects.ts";
+import { controlPlaneToken } from "./control-plane-token.ts";
+import { copyPki, pkiFile, writeAdminConf } from "./files.ts";
+import { dataDir, startService } from "./service.ts";
+
+/** Milliseconds, as for kubeadm's uploaded certificates. */
+const CONTROL_PLANE_TOKEN_TTL = 7_200_000;
+const ENDPOINT_TIMEOUT = 60_000;
+
+const specOf = ({ values, node }: KubeadmConf, host: string): SpecValues => ({
+  ...values,
+  containerRuntimeEndpoint: CONTAINERD_SOCKET,
+  network: "none",
+  kindAddons: true,
+  // Users of kind install MetalLB or cloud-provider-kind, and `kind load` chooses the nodes of an image.
+  disable: [...(values.disable ?? []), "load-balancers", "image-sync"],
+  tlsSans: [...(values.tlsSans ?? []), host],
+  kubeletArgs: ["pod-manifest-path=/etc/kubernetes/manifests", "pod-logs-dir=/var/log/pods", ...(values.kubeletArgs ?? [])],
+  perNode: [node],
+});
+
+/** The shell looks the address up at each start, because a container may get another one. */
+function nodeIpFlag(podCidr: string): string {
+  const database = familyOf(podCidr.split(",")[0]!) === "IPv4" ? "ahostsv4" : "ahostsv6";
+  return `--node-ip="$(getent ${database} "$(hostname)" | awk 'NR == 1 { print $1 }')"`;
+}
+
+async function admitControlPlanes(api: ApiTransport): Promise<void> {
+  const cluster = dataDir.read()!;
+  checkCanAddControlPlane(cluster);
+  await prepareForPeers(dataDir, cluster, api);
+  const { id, secret, key } = controlPlaneToken(readFileSync(dataDir.file("pki/ca.key"), "utf8"));
+  await createToken(api, { id, secret, ttl: CONTROL_PLANE_TOKEN_TTL, groups: [CONTROL_PLANE_GROUP] });
+  await uploadBundle(api, id, bundleOf(dataDir, cluster, cluster.port!), key);
+}
+
+export async function init(conf: KubeadmConf): Promise<void> {
+  const mounted = ["ca.crt", "sa.key", "front-proxy-ca.crt", "apiserver.crt"].map(pkiFile).find((file) => existsSync(file));
+  if (mounted) throw new UsageError(`extraMounts: ${mounted} is not supported: the cluster creates its own keys and certificates`);
+  const server = parseServer(conf.endpoint);
+  const spec = specOf(conf, hostOf(server));
+  const command = upCommand(dataDir.path, spec, { detach: false, verbosity: 1 });
+  await startService(`${command.map(shellQuote).join(" ")} ${nodeIpFlag(String(spec.podCidr))}`);
+
+  const config = await loadKubeconfig(dataDir.file("admin.kubeconfig"));
+  const api = new HttpTransport(config);
+  await Promise.all([
+    publishClusterInfo(api, server, config.ca!),
+    createKubeadmObjects(api, conf.documents),
+    ...conf.tokens.map((token) => createToken(api, token)),
+  ]);
+  // Nothing else tells the first node that there are other control planes.
+  if (hostOf(server).endsWith("-external-load-balancer")) await admitControlPlanes(api);
+  copyPki();
+  writeAdminConf(conf.clusterName, server);
+  // A load balancer forwards requests only after its health checks, and kind does not repeat its next ones.
+  await retry(() => fetchUnverifiedCa(server), { interval: 100, timeout: ENDPOINT_TIMEOUT });
+}

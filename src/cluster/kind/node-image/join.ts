@@ -1,0 +1,59 @@
+// `kubeadm join` in the node image.
+import { readFileSync } from "node:fs";
+import { isReservedNodeLabel } from "../../../api/rules/node-labels.ts";
+import { HttpTransport } from "../../../client/http.ts";
+import { loadKubeconfig } from "../../../client/kubeconfig.ts";
+import { nodes } from "../../../client/resources.ts";
+import { selfCommand } from "../../../platform/program.ts";
+import { shellQuote } from "../../../platform/shell-word.ts";
+import { fetchUnverifiedCa, parseServer } from "../../join/discovery.ts";
+import { CONTAINERD_SOCKET } from "../../node/runtime.ts";
+import { fetchSettings } from "../../tokens/published.ts";
+import { caHashOf, formatToken, type JoinToken } from "../../tokens/text.ts";
+import { FieldError } from "../config/field-error.ts";
+import type { KubeadmConf } from "../config/kubeadm-conf.ts";
+import { controlPlaneToken } from "./control-plane-token.ts";
+import { ADMIN_CONF, copyPki, pkiFile, writePkiFile } from "./files.ts";
+import { dataDir, startService } from "./service.ts";
+
+function startJoin(server: string, token: JoinToken, node: KubeadmConf["node"], ...flags: string[]): Promise<void> {
+  const { name, labels = {}, taints = [], kubeletArgs = [] } = node;
+  const command = selfCommand(
+    "join",
+    server,
+    `--data-dir=${dataDir.path}`,
+    `--container-runtime-endpoint=${CONTAINERD_SOCKET}`,
+    `--node-name=${name}`,
+    ...Object.entries(labels).map(([key, value]) => `--node-label=${key}=${value}`),
+    ...taints.map((taint) => `--node-taint=${taint}`),
+    ...kubeletArgs.map((argument) => `--kubelet-arg=${argument}`),
+    "--v=1",
+    ...flags,
+  );
+  // Every user of the host can read a command line.
+  return startService(`env KUBUN_TOKEN=${formatToken(token)} ${command.map(shellQuote).join(" ")}`);
+}
+
+async function joinWorker(server: string, { tokens: [token], node }: KubeadmConf): Promise<void> {
+  if (!token) throw new FieldError("JoinConfiguration: discovery.bootstrapToken.token", "is required");
+  // kind sets unsafeSkipCAVerification.
+  const { ca } = await fetchUnverifiedCa(server);
+  writePkiFile("ca.crt", ca);
+  await startJoin(server, { ...token, caHash: caHashOf(ca) }, node);
+}
+
+/** kind has copied admin.conf and the CA from the first node. */
+async function joinControlPlane(server: string, { node }: KubeadmConf): Promise<void> {
+  const config = await loadKubeconfig(ADMIN_CONF);
+  const api = new HttpTransport(config);
+  const token = { ...controlPlaneToken(readFileSync(pkiFile("ca.key"), "utf8")), caHash: caHashOf(config.ca!) };
+  // On a control plane machine, --kubelet-arg replaces the cluster's arguments.
+  const kubeletArgs = [...((await fetchSettings(api)).kubeletArgs ?? []), ...(node.kubeletArgs ?? [])];
+  const labels = Object.fromEntries(Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key)));
+  await startJoin(server, token, { ...node, labels, kubeletArgs }, "--control-plane");
+  await api.patch({ ...nodes, name: node.name }, "merge", { metadata: { labels: node.labels } });
+  copyPki();
+}
+
+export const join = (conf: KubeadmConf): Promise<void> =>
+  (conf.isControlPlane ? joinControlPlane : joinWorker)(parseServer(conf.endpoint), conf);

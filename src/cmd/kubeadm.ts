@@ -1,0 +1,62 @@
+// Stands in for kubeadm in the node image, with the commands that kind calls.
+import { hostname } from "node:os";
+import { parseArgs } from "node:util";
+import { LATEST_VERSION, releaseOf } from "../api/version.ts";
+import { environmentVersion } from "../cluster/model/default-version.ts";
+import { readTextFile } from "../platform/text-file.ts";
+import { VERSION } from "../platform/version.ts";
+import { command, UsageError } from "./model/flags.ts";
+
+const ABOUT = `kubun ${VERSION} stands in for kubeadm, and has only 'init --config', 'join --config' and 'version [-o short]'`;
+
+const options = {
+  config: { type: "string" },
+  output: { type: "string", short: "o" },
+  "skip-token-print": { type: "boolean" },
+  v: { type: "string", short: "v" },
+} as const;
+
+function parse(args: readonly string[]): { words: string; config?: string; output?: string } {
+  try {
+    const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true });
+    return { ...values, words: positionals.join(" ") };
+  } catch (cause) {
+    throw new UsageError(`kubeadm ${args.join(" ")}: ${ABOUT}`, { cause });
+  }
+}
+
+async function startNode(name: "init" | "join", file: string): Promise<void> {
+  const { checkNewNode } = await import("../cluster/kind/node-image/service.ts");
+  checkNewNode();
+  const { translateKubeadmConf } = await import("../cluster/kind/config/kubeadm-conf.ts");
+  const conf = await translateKubeadmConf(readTextFile(file), name, hostname());
+  for (const warning of conf.warnings) process.stderr.write(`warning: ${warning}\n`);
+  try {
+    if (name === "init") await (await import("../cluster/kind/node-image/init.ts")).init(conf);
+    else await (await import("../cluster/kind/node-image/join.ts")).join(conf);
+  } catch (cause) {
+    const { withKindFieldNames } = await import("./kind/create.ts");
+    throw new Error(withKindFieldNames((cause as Error).message, conf.fieldPaths), { cause });
+  }
+  process.stdout.write(`kubun has started the node ${conf.node.name}\n`);
+}
+
+export default command({
+  name: "kubeadm",
+  summary: "Stands in for kubeadm in the node image (used by kind)",
+  description: `${ABOUT}.`,
+  usage: "init|join|version",
+  examples: [["kubun kubeadm version -o short", "Print the image's Kubernetes version"]],
+  maxArguments: Number.POSITIVE_INFINITY,
+  forwardsArguments: "flags too",
+  forwardsConfig: true,
+  flags: {},
+  async run(_, args) {
+    const { words, config, output } = parse(args);
+    const release = releaseOf(environmentVersion() ?? LATEST_VERSION);
+    if ((words === "init" || words === "join") && config) await startNode(words, config);
+    else if (words === "version" && output === "short") process.stdout.write(`${release}\n`);
+    else if (words === "version" && !output) process.stdout.write(`Kubernetes ${release}: ${ABOUT}\n`);
+    else throw new UsageError(`kubeadm ${args.join(" ")}: ${ABOUT}`);
+  },
+});
