@@ -46,6 +46,8 @@ export const testPackages: readonly SystemPackage[] = [
   { name: "uidmap", why: "maps the users of a rootless node", files: ["newuidmap"] },
   { name: "slirp4netns", why: "the network of a rootless node", files: ["slirp4netns"] },
   { name: "sudo", why: "how users become root", files: ["sudo"] },
+  { name: "mmdebstrap", why: "builds Debian 13, for images and virtual machines", files: ["mmdebstrap"] },
+  { name: "debian-archive-keyring", why: "verifies Debian's packages", files: ["/usr/share/keyrings/debian-archive-keyring.gpg"] },
   { name: "unzip", why: "unpacks kubectl 1.35 and Helm", files: ["unzip"] },
 ];
 
@@ -54,8 +56,6 @@ export const machinePackages: readonly SystemPackage[] = [
   { name: "qemu-system-x86", why: "runs the virtual machines", files: ["qemu-system-x86_64"] },
   { name: "qemu-utils", why: "creates their disks", files: ["qemu-img"] },
   { name: "qemu-user", why: "emulates a CPU without AVX", files: ["qemu-x86_64"] },
-  { name: "mmdebstrap", why: "builds their Debian image", files: ["mmdebstrap"] },
   { name: "apt-utils", why: "indexes their apt repository", files: ["apt-ftparchive"] },
-  { name: "debian-archive-keyring", why: "verifies Debian's packages", files: ["/usr/share/keyrings/debian-archive-keyring.gpg"] },
   { name: "openssh-client", why: "logs in to them", files: ["ssh"] },
 ];

@@ -18,7 +18,7 @@ const usage = `Usage: scripts/release [flags]
                    (${platforms.join(", ")})
   --url URL        where you will publish the files; becomes the default of install.sh
   --image          also build an OCI archive for this machine's architecture, with buildah
-  --base IMAGE     the Debian image that it is built on (default: that of release/Dockerfile)
+  --base IMAGE     the Debian image that it is built on (default: that of the Dockerfile)
 `;
 
 function fail(message: string): never {
@@ -99,8 +99,11 @@ function add(name: string): string {
 }
 
 for (const platform of wanted) await buildExecutable(add(`kubun-${platform}`), platform);
-for (const source of ["LICENSE", "release/Dockerfile", "release/entrypoint"])
-  copyFileSync(join(root, source), add(source.split("/").at(-1)!));
+for (const source of ["LICENSE", "release/entrypoint"]) copyFileSync(join(root, source), add(source.split("/").at(-1)!));
+const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8")
+  .replace("ARG EXECUTABLE=compiled", "ARG EXECUTABLE=released")
+  .replace("ARG IMAGE=node", "ARG IMAGE=standalone");
+writeFileSync(add("Dockerfile"), dockerfile);
 const installer = readFileSync(join(root, "release/install.sh"), "utf8");
 writeFileSync(add("install.sh"), installer.replace(/^url=$/m, `url=${flags.url ?? ""}`), { mode: 0o755 });
 if (flags.image) {

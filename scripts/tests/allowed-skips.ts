@@ -41,6 +41,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/dual-stack.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/components.test.ts", name: "over Debian's etcd", reason: SLOW },
   { file: "test/e2e/isolated-nodes.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/node-image.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/rootless.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/system-pods.test.ts", name: "each control plane replica", reason: SLOW },
   { file: "test/e2e/disturbances.test.ts", name: "in test:all", reason: SLOW },

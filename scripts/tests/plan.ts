@@ -76,6 +76,7 @@ const runtimeIndependent: readonly string[] = [
   "machine-changes",
   "machines",
   "networks",
+  "node-image",
   "outside-store",
   "release",
   "rootless",
@@ -112,6 +113,7 @@ const needingCpu: readonly string[] = [
 
 /** Started first, so that no long job is left to run alone at the end. */
 const longestFirst: readonly string[] = [
+  "node-image",
   "control-planes",
   "control-plane-machines",
   "console",
@@ -158,7 +160,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       tier: "e2e",
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: ["first-run", "install", "release"].includes(name),
+      isOnline: ["first-run", "install", "node-image", "release"].includes(name),
       cpu: name === "soak" ? "all" : needingCpu.includes(name) ? "first" : "shared",
     }));
 }

@@ -14,6 +14,7 @@ import {
   grpcWeb,
   helm,
   kubectl135,
+  nodeJsDirectory,
   onDeno,
   openRcFiles,
   pythonClient,
@@ -77,6 +78,7 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
     grpcWeb();
     await fetchProgram("grpcurl", "grpcurl");
   }
+  if (e2e.includes("test/e2e/node-image.test.ts") && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");

@@ -132,3 +132,21 @@ export type EngineName = keyof typeof enginePackages;
 export const engineNames = Object.keys(enginePackages) as EngineName[];
 export const engineDirectory = (name: EngineName): string => join(cache, name);
 export const fetchEngine = (name: EngineName): string => fromDebian(name, enginePackages[name]);
+
+/** The real kind: the program that KUBUN_KIND names, or else Debian 13's. */
+export const realKind = (): string => process.env.KUBUN_KIND || join(fromDebian("kind", downloadFrom("trixie", "kind")), "usr/bin/kind");
+
+/** An archive of Debian 13's root file system, which stands in for the image debian:13-slim. */
+export function debianRoot(): string {
+  const archive = join(cache, "debian-13.tar");
+  if (existsSync(archive)) return archive;
+  const partial = join(cache, `debian-13-${process.pid}.tar`);
+  const options = ["force-unsafe-io", ...["doc", "info", "locale", "man"].map((name) => `path-exclude=/usr/share/${name}/*`)];
+  const flags = ["--variant=minbase", ...options.map((option) => `--dpkgopt=${option}`)];
+  must(["mmdebstrap", ...flags, "trixie", partial, "http://deb.debian.org/debian"], root);
+  renameSync(partial, archive);
+  return archive;
+}
+
+/** Where the test runner puts conda-forge's Node.js, which stands in for the image `node`. */
+export const nodeJsDirectory: string = join(cache, "nodejs");

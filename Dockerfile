@@ -1,0 +1,88 @@
+# kubun's two images: `node` is a node image for kind, and `standalone` runs a whole cluster in one container.
+#
+#   docker build -t kubun-node .
+#   docker build -t kubun --target standalone .
+
+# Debian 13.
+ARG BASE=docker.io/library/debian:13-slim
+# Any image with glibc, Node.js and npm.
+ARG BUILD_BASE=docker.io/library/node:24-trixie-slim
+# scripts/release sets these two to "released" and "standalone" in its copy of this file.
+ARG EXECUTABLE=compiled
+ARG IMAGE=node
+
+# Bun compiles for the other architecture too, so this stage needs no emulation.
+FROM --platform=$BUILDPLATFORM $BUILD_BASE AS compiled
+WORKDIR /source
+COPY package.json package-lock.json .npmrc ./
+RUN npm install --omit=dev --ignore-scripts --no-audit --no-fund
+COPY . .
+ARG TARGETARCH
+RUN bin/bun scripts/release.ts --out /release --platform "linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)"
+
+FROM scratch AS released
+COPY entrypoint kubun-linux-*64 /release/
+
+FROM $EXECUTABLE AS executable
+
+FROM $BASE AS common
+ARG DEBIAN_FRONTEND=noninteractive
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends ca-certificates conntrack iproute2 kubectl nftables runc \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb /var/cache/ldconfig /var/log/apt /var/log/*.log
+LABEL org.opencontainers.image.licenses=Apache-2.0
+
+FROM common AS standalone
+ARG DEBIAN_FRONTEND=noninteractive
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends conmon slirp4netns tini \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb /var/cache/ldconfig /var/log/apt /var/log/*.log \
+ && install -d -m 1777 /data
+
+# The release calls amd64 "x64". A file that was downloaded has lost its mode.
+RUN --mount=type=bind,from=executable,source=/release,target=/release \
+    install /release/entrypoint /usr/local/bin/entrypoint \
+ && install "/release/kubun-linux-$(dpkg --print-architecture | sed s/amd64/x64/)" /usr/local/bin/kubun
+
+LABEL org.opencontainers.image.title=kubun
+ENV KUBUN_CLUSTER=/data/cluster KUBECONFIG=/data/cluster/admin.kubeconfig
+# The layers of pods' images cannot be on the container's own overlay.
+VOLUME /data
+EXPOSE 6443
+# SIGINT stops the pods first. SIGTERM would leave them running, as for an upgrade.
+STOPSIGNAL SIGINT
+# Orphaned processes need a parent that reaps them.
+ENTRYPOINT ["tini", "--", "entrypoint"]
+
+FROM common AS node
+ARG DEBIAN_FRONTEND=noninteractive
+# Of the CNI plugins, it keeps those that kind's image has, and `bridge` for Flannel.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends containerd containernetworking-plugins curl ethtool iptables jq kmod procps systemd \
+ && mkdir -p /opt/cni/bin /etc/cni/net.d /etc/kubernetes/manifests \
+ && for plugin in bridge host-local loopback portmap ptp; do mv "/usr/lib/cni/$plugin" /opt/cni/bin; done \
+ && rm -rf /usr/lib/cni /usr/bin/containerd-shim /usr/bin/containerd-shim-runc-v1 /etc/machine-id /var/log/README /var/log/journal \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb /var/cache/ldconfig /var/log/apt /var/log/*.log
+
+# A node is privileged, so the units of an ordinary boot would change the host's sysctls, binary formats and consoles.
+RUN rm -rf /etc/systemd/system/*.wants /usr/lib/systemd/system/*.target.wants /usr/lib/systemd/system-generators \
+ && systemctl add-wants multi-user.target systemd-journald.service containerd.service
+
+# A minor version such as 1.36, or "latest".
+ARG KUBERNETES_VERSION=latest
+RUN --mount=type=bind,from=executable,source=/release,target=/release \
+    install "/release/kubun-linux-$(dpkg --print-architecture | sed s/amd64/x64/)" /usr/local/bin/kubun \
+ && ln -s kubun /usr/local/bin/kubeadm \
+ && ln -s kubun /usr/local/bin/crictl \
+ && mkdir /kind \
+ && KUBUN_KUBERNETES_VERSION=$KUBERNETES_VERSION kubeadm version -o short >/kind/version
+COPY release/node/ /
+RUN chmod 755 /usr/local/bin/entrypoint && systemctl enable kubelet.service
+
+LABEL org.opencontainers.image.title=kubun-node
+ENV container=docker KUBUN_CLUSTER=/var/lib/kubun/kind KUBUN_KUBERNETES_VERSION=$KUBERNETES_VERSION
+# On this signal, systemd shuts down.
+STOPSIGNAL SIGRTMIN+3
+ENTRYPOINT ["/usr/local/bin/entrypoint", "/usr/lib/systemd/systemd"]
+
+FROM $IMAGE
