@@ -76,10 +76,10 @@ export async function makeRuntime(
   onContainerExit: (containerId: string) => void,
 ): Promise<NodeRuntime> {
   const { dir, cniBinDirs } = containerdPlugins(spec);
-  const cni = (netnsDir: string) => ({
+  const cni = (netnsDir: string, builtInNames: readonly string[] = []) => ({
     cniConfDir: spec.cniConfDir,
     cniBinDirs,
-    installedPlugins: installedPlugins(spec, cniShimDir(dir), netnsDir),
+    installedPlugins: { ...installedPlugins(spec, cniShimDir(dir), netnsDir), builtInNames },
   });
   if (spec.runtime === "external") return { kind: "external", endpoint: spec.externalEndpoint || CONTAINERD_SOCKET };
   if (spec.runtime === "containerd") {
@@ -90,11 +90,12 @@ export async function makeRuntime(
     const { AttachmentFile, hostPortPlugin, hostPortProgram } = await import("../../runtime/cni/hostport-plugin.ts");
     const attachments = new AttachmentFile(join(spec.runDir, "attachments.json"));
     const programs = new Map([...(cniPrograms ?? []), [hostPortPlugin.type, hostPortProgram(spec.clusterId, attachments)]]);
+    const inProcessPlugins = { dir, executable: join(spec.runtimeDir, "cni-shim"), programs, command };
     return {
       kind: "containerd",
       endpoint: paths.socket,
       netnsDir,
-      component: new Containerd({ ...paths, ...cni(netnsDir), inProcessPlugins: { dir, programs, command } }, onContainerExit),
+      component: new Containerd({ ...paths, ...cni(netnsDir, [...programs.keys()]), inProcessPlugins }, onContainerExit),
       attachments: { attachments: () => attachments.all, markDisconnected: (id) => stopSandbox(paths.socket, id) },
     };
   }

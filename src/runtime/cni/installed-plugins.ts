@@ -14,6 +14,8 @@ export interface InstalledPluginsOptions {
   searchDir: string;
   /** Where the runtime pins network namespaces. Plugins see it at /var/run/netns. */
   netnsDir: string;
+  /** The plugins of the cluster's own pod network in `searchDir`, which take precedence. */
+  builtInNames?: readonly string[];
   /** The directories to mount for a plugin. */
   mounts(): readonly { wellKnownPath: string; perNodePath: string }[];
 }
@@ -97,8 +99,7 @@ export class InstalledPlugins {
 
   #add(name: string): void {
     const path = join(this.#options.searchDir, name);
-    // The plugins of the cluster's own pod network take precedence.
-    if (lstatSync(path, { throwIfNoEntry: false })?.isFile()) return;
+    if (this.#options.builtInNames?.includes(name)) return;
     this.#previousTargets.set(name, this.#target(name));
     replaceLink(this.#launcher, path);
   }

@@ -101,7 +101,9 @@ test.skipIf(lacks(...containers, "containerd"))(
       ...{ root: join(host.dir, "root"), state: join("/run/kubun", host.id, "containerd"), socket: host.options.socketPath },
       ...{ cniConfDir: host.options.cniConfDir, cniBinDirs: [cniShimDir(dir), "/usr/lib/cni"] },
       inProcessPlugins: {
-        ...{ dir, programs: new Map([["own", own]]) },
+        dir,
+        executable: join(host.dir, "cni-shim"),
+        programs: new Map([["own", own]]),
         command: (socket: string) => [executable, "calico", "cni", `--socket=${socket}`],
       },
     };

@@ -20,7 +20,10 @@ test("an in-process plugin is callable as an executable, beside the other plugin
     return call.command === "ADD" ? { ips: [{ address: "10.0.0.1/32" }] } : undefined;
   };
   const command = (socket: string) => [process.execPath, main, "calico", "cni", `--socket=${socket}`];
-  const server = serveCniShims({ dir: join(dir, "cni"), programs: new Map([["calico", calico]]), command }, [others, "/nowhere"]);
+  const server = serveCniShims(
+    { dir: join(dir, "cni"), executable: join(dir, "data/shim"), programs: new Map([["calico", calico]]), command },
+    [others, "/nowhere"],
+  );
   const call = async (verb: string) => {
     const env = {
       PATH: process.env.PATH,

@@ -1,7 +1,7 @@
 // Exposes in-process CNI plugins to containerd through small executables that forward each call over a socket.
 
-import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
+import { accessSync, constants, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { CniCall, InProcessCniPlugins } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
@@ -10,6 +10,8 @@ import { shellQuote } from "../../platform/shell-word.ts";
 export interface CniShimOptions {
   /** A private directory whose path is short enough for a Unix socket. */
   dir: string;
+  /** Where to write the executable. `dir` is only the last resort, because /run is often mounted noexec. */
+  executable: string;
   programs: InProcessCniPlugins;
   /** Returns the command that forwards a call to the socket. */
   command(socket: string): readonly string[];
@@ -20,16 +22,33 @@ const socketIn = (dir: string) => join(dir, "socket");
 /** containerd's CNI plugin directory. */
 export const cniShimDir = (dir: string): string => join(dir, "bin");
 
-/** Writes the forwarding executables and links to the plugins in `binDirs`, and serves the calls until the server is stopped. */
-export function serveCniShims({ dir, programs, command }: CniShimOptions, binDirs: readonly string[]): HttpServer {
+function mayExecute(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Writes the script to the first of the paths where it may run, and returns that path. */
+function writeExecutable(paths: readonly string[], script: string): string {
+  for (const path of paths) {
+    mkdirSync(dirname(path), { recursive: true });
+    writeAtomic(path, script, 0o700);
+    if (mayExecute(path)) return path;
+  }
+  throw new Error(`containerd cannot run the CNI plugin ${paths[0]}, whose file system is mounted noexec: choose another --data-dir`);
+}
+
+/** Writes the forwarding executable and links to the plugins in `binDirs`, and serves the calls until the server is stopped. */
+export function serveCniShims({ dir, executable, programs, command }: CniShimOptions, binDirs: readonly string[]): HttpServer {
   const [bin, unix] = [cniShimDir(dir), socketIn(dir)];
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(bin, { recursive: true, mode: 0o700 });
-  for (const name of programs.keys()) {
-    const file = join(bin, name);
-    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(shellQuote).join(" ")}\n`);
-    chmodSync(file, 0o700);
-  }
+  const script = `#!/bin/sh\nexec ${command(unix).map(shellQuote).join(" ")}\n`;
+  const shim = writeExecutable([executable, join(dir, "shim")], script);
+  for (const name of programs.keys()) symlinkSync(shim, join(bin, name));
   for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))
     for (const name of readdirSync(from)) if (!existsSync(join(bin, name))) symlinkSync(join(from, name), join(bin, name));
   return serveHttp({ unix }, async (request) => {
