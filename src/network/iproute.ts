@@ -1,5 +1,7 @@
 // Runs iproute2's programs in batch mode, with one process for any number of commands.
+
 import { run } from "../platform/process.ts";
+import type { ListedRoute } from "./kernel/routes.ts";
 
 export type Program = "ip" | "bridge" | "tc";
 
@@ -69,6 +71,13 @@ export class IpRoute {
       const reason = failed.get(i);
       return reason === undefined ? { command, rows: JSON.parse(lines.shift() ?? "[]") as Row[] } : { command, rows: [], failed: reason };
     });
+  }
+
+  /** Lists the routes of all tables and both IP families. */
+  async routes(): Promise<ListedRoute[]> {
+    const [listing] = await this.list<ListedRoute>("ip", ["route show table all"]);
+    if (listing!.failed !== undefined) throw new Error(`failed to list routes: ${listing!.failed}`);
+    return listing!.rows;
   }
 
   async #batch(program: Program, options: readonly string[], commands: readonly string[], force = true) {

@@ -105,6 +105,14 @@ export class Nft {
     return run([...this.#prefix, "nft", "--version"]);
   }
 
+  /** Whether nft and the kernel would accept the commands. Nothing is applied. */
+  accepts(script: string): Promise<boolean> {
+    return run([...this.#prefix, "nft", "--check", "-f", "-"], script).then(
+      () => true,
+      () => false,
+    );
+  }
+
   /** Applies the commands as one transaction. */
   async apply(script: string): Promise<void> {
     await run([...this.#prefix, "nft", "-f", "-"], script);

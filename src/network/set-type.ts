@@ -70,7 +70,7 @@ const link: Field = {
   },
 };
 
-/** numgen values are in host byte order. */
+/** The values of numgen and jhash are in host byte order. */
 const count: Field = {
   length: 4,
   encode: (text) => {
@@ -92,6 +92,7 @@ const fieldTypes: Readonly<Record<string, Field>> = {
   inet_service: port,
   "th sport": port,
   "th dport": port,
+  "meta cpu": count,
   ifname: link,
 };
 

@@ -91,3 +91,20 @@ export class FakeNft {
     return { chains: sorted(this.chains), sets: sorted(this.sets), elements: sorted(this.elements) };
   }
 }
+
+/** A script that stands in for nft on a kernel without these expressions. `nft` is the path of the real program. */
+export const nftWithout = (expressions: readonly string[], nft: string): string => `#!/bin/sh
+case "$*" in *"-f -") input=$(cat) ;; *) input= ;; esac
+if printf '%s\\n' "$* $input" | grep -Ewq '${expressions.join("|")}'; then
+  echo "Error: Could not process rule: No such file or directory" >&2
+  exit 1
+fi
+printf '%s\\n' "$input" | ${nft} "$@"
+`;
+
+/** A command prefix that replaces nft with `nftWithout`. */
+export const prefixWithout = (expressions: readonly string[]): string[] => [
+  "sh",
+  "-c",
+  `[ "$0" = nft ] || exec "$0" "$@"\n${nftWithout(expressions, "nft")}`,
+];

@@ -1,16 +1,27 @@
 // The Services of one IP family, and their nftables table.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { Family } from "../api/rules/ip.ts";
+import type { ListedRoute } from "../network/kernel/routes.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
 import type { Nft } from "../network/nft.ts";
+import { localNetworks } from "../network/route-sets.ts";
 import { NftTable } from "../network/table.ts";
 import { familySyntax, networksOf } from "./family.ts";
 import { serviceFragment } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { LoadBalancing } from "./settings.ts";
 import type { SharedPorts } from "./shared-ports.ts";
-import { networksFragment, nodePortsFragment, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
+import {
+  localNetworksFragment,
+  type NftLimits,
+  networksFragment,
+  nodePortsFragment,
+  proxyBase,
+  type ServiceNetworks,
+  type TableOptions,
+} from "./table.ts";
 import type { LocalNode } from "./topology.ts";
 
 /** Above this many Services, the drift check skips set elements, because nft takes seconds to list 100,000. */
@@ -20,6 +31,7 @@ const MAX_LISTED_ELEMENTS = 30_000;
 
 /** The keys of the table's fragments that belong to no Service. The leading colon avoids collisions with Service keys. */
 const NETWORKS = ":networks";
+const LOCAL_NETWORKS = ":local";
 const NODE_PORTS = ":nodeports";
 
 export interface FamilyTableOptions extends Omit<TableOptions, "family"> {
@@ -42,6 +54,7 @@ export class FamilyTable {
   #udpChanged = new Set<string>();
   /** The table as nft listed it after the last sync: the baseline for detecting drift. */
   #baseline: string | undefined;
+  #localNetworks: readonly string[] = [];
 
   constructor(family: Family, options: FamilyTableOptions) {
     const inFamily = (networks: readonly string[]) => networksOf(family, networks);
@@ -73,9 +86,9 @@ export class FamilyTable {
     return changed.filter((ports) => ports.length > 0);
   }
 
-  /** Adapts the table to an old nft. Call it before the first Service is set. */
-  useChainPerService(): void {
-    this.#options = { ...this.#options, chainPerService: true };
+  /** Adapts the table to an old nft or a small kernel. Call it before the first Service is set. */
+  setLimits(limits: NftLimits): void {
+    this.#options = { ...this.#options, ...limits };
     this.#table.setBase(proxyBase({ ...this.#options, family: this.family }));
   }
 
@@ -91,6 +104,15 @@ export class FamilyTable {
     this.#table.set(NODE_PORTS, nodePortsFragment(this.family, networks));
   }
 
+  /** Sets the node's own addresses from its routes, on a kernel without fib. Returns whether they changed. */
+  setLocalNetworks(routes: readonly ListedRoute[]): boolean {
+    const networks = localNetworks(this.family, routes);
+    if (networks.join() === this.#localNetworks.join()) return false;
+    this.#localNetworks = networks;
+    this.#table.set(LOCAL_NETWORKS, localNetworksFragment(networks));
+    return true;
+  }
+
   /** The ports of all Services. */
   get ports(): ServicePort[] {
     return [...this.#ports.values()].flat();
@@ -98,7 +120,7 @@ export class FamilyTable {
 
   /** Updates a Service's rules, or removes them if `service` is undefined. */
   set(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[], localNode: LocalNode): void {
-    const { podCidrs, hostCidrs, chainPerService, maglev, loadBalancing, sharedPorts } = this.#options;
+    const { podCidrs, hostCidrs, chainPerService, missingExpressions, maglev, loadBalancing, sharedPorts } = this.#options;
     const ports = service
       ? servicePorts(service, slices, localNode, this.family, loadBalancing).map((p) => sharedPorts?.withoutConflicts(key, p) ?? p)
       : [];
@@ -109,7 +131,7 @@ export class FamilyTable {
       this.#ports.set(key, ports);
       this.#needed = true;
     } else this.#ports.delete(key);
-    const context = { family: this.family, hasPodCidrs: podCidrs.length > 0, hostCidrs, chainPerService, maglev };
+    const context = { family: this.family, hasPodCidrs: podCidrs.length > 0, hostCidrs, chainPerService, missingExpressions, maglev };
     const fragment = ports.length > 0 ? serviceFragment(ports, context) : undefined;
     if (fragment) this.#elements.set(key, fragment.elements!.size);
     else this.#elements.delete(key);

@@ -1,6 +1,8 @@
 // Selects how a Service's new connections are balanced: at random, or by Maglev consistent hashing.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { tableSize } from "../network/maglev/maglev.ts";
+import type { OptionalExpression } from "../network/nft-expressions.ts";
 import { LOAD_BALANCING_ANNOTATION, type LoadBalancing, loadBalancingModes } from "./settings.ts";
 
 export const hashes = ["flow-hash", "client-hash"] as const;
@@ -43,3 +45,7 @@ export const slotCount = (hash: Hash, endpoints: number): number =>
  */
 export const slotExpression = (ip: "ip" | "ip6", hash: Hash, slots: number): string =>
   `jhash ${ip} saddr${hash === "flow-hash" ? " . th sport" : ""} mod ${slots} seed 0x6b756275`;
+
+/** Returns the nftables expression for a random number below `count`. Without numgen, only a hash can scale a number to a range. */
+export const randomExpression = (count: number, missing: readonly OptionalExpression[]): string =>
+  missing.includes("numgen") ? `jhash meta random mod ${count}` : `numgen random mod ${count}`;

@@ -15,9 +15,12 @@ import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/
 import type { ApiTransport } from "../client/transport.ts";
 import { Conntrack } from "../network/conntrack.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
+import { IpRoute } from "../network/iproute.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
+import { findMissingExpressions } from "../network/nft-expressions.ts";
 import type { PortClaims } from "../network/port-claims.ts";
+import { watchNetwork } from "../network/watcher.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
@@ -123,6 +126,7 @@ export class KubeProxy implements Component, ProxyStatus {
   #baselineTimer: Timer | undefined;
   #hostRoutedCidrs: readonly string[] = [];
   #pollTimer: Timer | undefined;
+  #unwatchNetwork: (() => Promise<void>) | undefined;
   #networksDirty = false;
   /** The nftables ruleset generation at the last drift check. */
   #checkedGeneration: number | undefined;
@@ -210,10 +214,23 @@ export class KubeProxy implements Component, ProxyStatus {
   }
 
   async #adaptToNft(): Promise<void> {
-    const version = (await this.#nft.version()).trim();
-    if (!needsChainPerService(version)) return;
-    this.#log.info("Using one chain per Service; with nft 1.0.6 or newer, endpoint updates are faster in large clusters", { version });
-    for (const table of this.#tables) table.useChainPerService();
+    const [version, missingExpressions] = await Promise.all([this.#nft.version(), findMissingExpressions(this.#nft)]);
+    const chainPerService = needsChainPerService(version);
+    if (chainPerService)
+      this.#log.info("Using one chain per Service; with nft 1.0.6 or newer, endpoint updates are faster in large clusters", {
+        version: version.trim(),
+      });
+    if (missingExpressions.includes("jhash")) this.#log.warn("The kernel lacks the module nft_hash; all Services pick endpoints at random");
+    for (const table of this.#tables) table.setLimits({ chainPerService, missingExpressions });
+    if (!missingExpressions.includes("fib")) return;
+    await this.#readLocalNetworks();
+    if (!this.#stopped) this.#unwatchNetwork = watchNetwork(() => this.#readLocalNetworks());
+  }
+
+  async #readLocalNetworks(): Promise<void> {
+    const routes = await new IpRoute(this.#options.commandPrefix).routes();
+    // Most changes are of pods' routes, and must not use up the rate limit of syncs.
+    if (this.#tables.filter((table) => table.setLocalNetworks(routes)).length > 0) this.#networksChanged();
   }
 
   notReady(): string | undefined {
@@ -234,6 +251,7 @@ export class KubeProxy implements Component, ProxyStatus {
     this.#pollTimer?.cancel();
     this.#conflictTimer?.cancel();
     for (const remove of this.#removeHandlers) remove();
+    await this.#unwatchNetwork?.();
     if (this.#options.informers === undefined) await this.#informers.stop();
     await this.#runningSync;
     for (const listeners of this.#listeners.values()) await listeners.sync([]);

@@ -1,10 +1,12 @@
 // Builds one service's chains, sets and map elements, named as in kube-proxy's nftables mode.
+
 import { createHash } from "node:crypto";
 import type { Family } from "../api/rules/ip.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
+import type { OptionalExpression } from "../network/nft-expressions.ts";
 import type { NftFragment } from "../network/table.ts";
 import { familySyntax, hostPort } from "./family.ts";
-import { type Hash, hashFor, slotCount, slotExpression } from "./load-balancing.ts";
+import { type Hash, hashFor, randomExpression, slotCount, slotExpression } from "./load-balancing.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
 interface MutableFragment extends NftFragment {
@@ -21,6 +23,7 @@ export interface RuleContext {
   hostCidrs?: readonly string[];
   /** Gives each Service its own chain, for old nft versions. See `TableOptions.chainPerService`. */
   chainPerService?: boolean | undefined;
+  missingExpressions?: readonly OptionalExpression[] | undefined;
   maglev: Maglev;
 }
 
@@ -45,6 +48,10 @@ export const randomChain = (endpoints: number): string => `to-one-of-${endpoints
 /** The shared chain that hashes into a Maglev table with this many slots. */
 export const hashChain = (address: "cluster-ip" | "external-ip" | "nodeport", hash: Hash, slots: number): string =>
   `${address}-${hash}-${slots}`;
+
+/** Matches packets from or to one of the node's own addresses. */
+export const localMatch = (ip: "ip" | "ip6", field: "saddr" | "daddr", missing: readonly OptionalExpression[]): string =>
+  missing.includes("fib") ? `${ip} ${field} @local-networks` : `fib ${field} type local`;
 
 /** An element's key: the name of its map, then the key in nft syntax. */
 const element = (map: string, ...key: (string | number)[]) => `${map} ${key.join(" . ")}`;
@@ -72,7 +79,7 @@ export function serviceFragment(ports: readonly ServicePort[], context: RuleCont
 function addPort(
   fragment: MutableFragment,
   p: ServicePort,
-  { family, hasPodCidrs, hostCidrs = [], chainPerService, maglev }: RuleContext,
+  { family, hasPodCidrs, hostCidrs = [], chainPerService, missingExpressions = [], maglev }: RuleContext,
 ): void {
   const { ip: proto, address } = familySyntax[family];
   const { chains, elements, sets } = fragment;
@@ -97,11 +104,12 @@ function addPort(
     const names = endpoints.map((e) => e.ip);
     return Array.from(maglev.table(names, slotCount(hash, names.length)), (i) => endpoints[i]!);
   };
-  const chainHash = hashFor(p.loadBalancing, external);
+  const loadBalancing = missingExpressions.includes("jhash") ? "random" : p.loadBalancing;
+  const chainHash = hashFor(loadBalancing, external);
   /** Renders the endpoint selection for one of the Service's own chains. */
   const pick = (endpoints: readonly Endpoint[], kind: "map" | "vmap", target: (e: Endpoint) => string): string => {
     const slots = slotsOf(endpoints, chainHash);
-    const slot = chainHash ? slotExpression(proto, chainHash, slots.length) : `numgen random mod ${slots.length}`;
+    const slot = chainHash ? slotExpression(proto, chainHash, slots.length) : randomExpression(slots.length, missingExpressions);
     return `${slot} ${kind} { ${intervals(slots, target)} }`;
   };
   /** Uses one rule instead of a chain per endpoint. The kernel takes minutes to load 100,000 chains. */
@@ -148,7 +156,7 @@ function addPort(
     if (internal.length === 0) elements.set(element("no-endpoint-services", ...key), noEndpointsVerdict);
     else if (!usesMaps) elements.set(element("service-ips", ...key), `goto ${p.internalPolicyLocal ? localChain : clusterChain}`);
     else {
-      const hash = hashFor(p.loadBalancing, false);
+      const hash = hashFor(loadBalancing, false);
       const slots = slotsOf(internal, hash);
       elements.set(
         element("service-ips", ...key),
@@ -183,7 +191,8 @@ function addPort(
         // externalTrafficPolicy Local does not apply to traffic from pods or from this node.
         const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
         if (hasPodCidrs) rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
-        rules.push("fib saddr type local jump mark-for-masquerade", `fib saddr type local goto ${clusterChain}`);
+        const fromNode = localMatch(proto, "saddr", missingExpressions);
+        rules.push(`${fromNode} jump mark-for-masquerade`, `${fromNode} goto ${clusterChain}`);
       }
       if (p.local.length > 0) rules.push(`goto ${localChain}`);
     }

@@ -1,9 +1,12 @@
 // The base of the proxy's nftables table: the sets, maps and chains that do not depend on Services.
-import { type Family, formatNetwork, overlaps, parseNetwork } from "../api/rules/ip.ts";
+
+import type { Family } from "../api/rules/ip.ts";
+import type { OptionalExpression } from "../network/nft-expressions.ts";
+import { withoutOverlaps } from "../network/route-sets.ts";
 import type { NftBase, NftFragment } from "../network/table.ts";
 import { familySyntax } from "./family.ts";
-import { hashes, slotCount, slotExpression } from "./load-balancing.ts";
-import { hashChain, MAX_MAP_ENDPOINTS, randomChain } from "./rules.ts";
+import { hashes, randomExpression, slotCount, slotExpression } from "./load-balancing.ts";
+import { hashChain, localMatch, MAX_MAP_ENDPOINTS, randomChain } from "./rules.ts";
 
 /** All CIDRs must be of `family`. */
 export interface TableOptions {
@@ -19,7 +22,12 @@ export interface TableOptions {
   limitsNodePorts?: boolean;
   /** Gives each Service a chain instead of elements of the shared endpoints map: see needsChainPerService. */
   chainPerService?: boolean;
+  /** The expressions that rules must do without. Without fib, the table needs `localNetworksFragment`. */
+  missingExpressions?: readonly OptionalExpression[];
 }
+
+/** The options that depend on the machine's nft and kernel. */
+export type NftLimits = Required<Pick<TableOptions, "chainPerService" | "missingExpressions">>;
 
 /**
  * Whether this nft is too old for the endpoints map, whose key includes a random number.
@@ -42,12 +50,6 @@ export interface ServiceNetworks {
   hostRoutedCidrs: readonly string[];
 }
 
-/** Returns the family's CIDRs without any that are nested in a larger CIDR, because interval sets reject overlaps. */
-function withoutOverlaps(family: Family, list: readonly string[]): string[] {
-  const networks = [...new Set(list)].map(parseNetwork).filter((n) => n.family === family);
-  return networks.filter((n) => !networks.some((o) => o !== n && o.prefix < n.prefix && overlaps(o, n))).map(formatNetwork);
-}
-
 /** The set elements for the Service CIDRs and host routes. */
 export function networksFragment(family: Family, { serviceCidrs, hostRoutedCidrs }: ServiceNetworks): NftFragment {
   const elements = new Map<string, string>();
@@ -59,6 +61,11 @@ export function networksFragment(family: Family, { serviceCidrs, hostRoutedCidrs
 /** The set elements for the CIDRs whose addresses serve NodePorts. Requires a table with `limitsNodePorts`. */
 export const nodePortsFragment = (family: Family, networks: readonly string[]): NftFragment => ({
   elements: new Map(withoutOverlaps(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
+});
+
+/** The set elements for the node's own addresses. */
+export const localNetworksFragment = (networks: readonly string[]): NftFragment => ({
+  elements: new Map(networks.map((network) => [`local-networks ${network}`, ""])),
 });
 
 /** The chains that all Services with a Maglev table share. The tables themselves are elements of the endpoint maps. */
@@ -83,13 +90,16 @@ export function proxyBase(options: TableOptions): NftBase {
   const onLoopback = localhostNodePorts && family === "IPv4";
   const pods = withoutOverlaps(family, podCidrs);
   const masqueradeSet = `{ ${masqueradeCidrs.join(", ")} }`;
-  const endpointKey = `${ip} daddr . meta l4proto . th dport . numgen random mod`;
+  const missing = options.missingExpressions ?? [];
+  const serviceKey = `${ip} daddr . meta l4proto . th dport`;
+  // nft has no name for the type of a slot, a 32-bit integer in host byte order. `meta cpu` is one, and `meta random` is not.
+  const slotType = missing.includes("numgen") ? "meta cpu" : "numgen random mod 2";
   const endpointMaps = {
-    endpoints: `{ typeof ${endpointKey} 2 : ${ip} daddr . th dport; }`,
-    "nodeport-endpoints": `{ typeof meta l4proto . th dport . numgen random mod 2 : ${ip} daddr . th dport; }`,
+    endpoints: `{ typeof ${serviceKey} . ${slotType} : ${ip} daddr . th dport; }`,
+    "nodeport-endpoints": `{ typeof meta l4proto . th dport . ${slotType} : ${ip} daddr . th dport; }`,
   };
   const nodePortMatch = limitsNodePorts ? `${ip} daddr @nodeport-networks ` : "";
-  const nodePorts = `fib daddr type local ${nodePortMatch}${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
+  const nodePorts = `${localMatch(ip, "daddr", missing)} ${nodePortMatch}${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
   return {
     sets: {
       "cluster-ips": `{ type ${address}; }`,
@@ -97,6 +107,7 @@ export function proxyBase(options: TableOptions): NftBase {
       hairpins: `{ type ${address} . ${address}; }`,
       ...(pods.length > 0 ? { "pod-networks": `{ type ${address}; flags interval; elements = { ${pods.join(", ")} }; }` } : {}),
       ...(limitsNodePorts ? { "nodeport-networks": `{ type ${address}; flags interval; }` } : {}),
+      ...(missing.includes("fib") ? { "local-networks": `{ type ${address}; flags interval; }` } : {}),
       "load-balancer-ips": `{ type ${address}; }`,
       "service-networks": `{ type ${address}; flags interval; }`,
       "routed-networks": `{ type ${address}; flags interval; }`,
@@ -114,9 +125,9 @@ export function proxyBase(options: TableOptions): NftBase {
       // The endpoints map is keyed by address, protocol, port and endpoint index.
       ...Array.from({ length: chainPerService ? 0 : MAX_MAP_ENDPOINTS }, (_, i) => ({
         name: randomChain(i + 1),
-        rules: [`dnat ${ip} addr . port to ${endpointKey} ${i + 1} map @endpoints`],
+        rules: [`dnat ${ip} addr . port to ${serviceKey} . ${randomExpression(i + 1, missing)} map @endpoints`],
       })),
-      ...(chainPerService ? [] : hashChains(ip)),
+      ...(chainPerService || missing.includes("jhash") ? [] : hashChains(ip)),
       // The kernel rate-limits ICMP errors, so TCP gets a reset instead.
       { name: "reject-chain", rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
       {

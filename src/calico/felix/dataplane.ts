@@ -1,6 +1,9 @@
 // Programs the policy tables in one nftables transaction, and detects changes by other programs.
+
 import { existsSync } from "node:fs";
+import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
+import { findMissingExpressions } from "../../network/nft-expressions.ts";
 import { NftTable } from "../../network/table.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Changes, Graph } from "./graph/graph.ts";
@@ -23,7 +26,10 @@ function firstDifference(baseline: string, listing: string): string {
 }
 
 export class Dataplane {
+  /** Whether the tables hold a copy of the routes to pods, so that a change of routes needs an apply(). */
+  readonly copiesRoutes: Promise<boolean>;
   readonly #nft: Nft;
+  readonly #ipRoute: IpRoute;
   readonly #policies: readonly PolicyTable[];
   readonly #log: Logger;
   /** Drops the pods' IPv6 traffic until the IPv6 policy table is needed. */
@@ -36,6 +42,8 @@ export class Dataplane {
   constructor({ tableName: name, podNetworks, bridge, ipv4Only, failsafe, commandPrefix, log }: DataplaneOptions) {
     this.#log = log;
     this.#nft = new Nft(commandPrefix);
+    this.#ipRoute = new IpRoute(commandPrefix);
+    this.copiesRoutes = findMissingExpressions(this.#nft).then((missing) => missing.includes("fib"));
     const options = { name, podNetworks, bridge, ipv4Only, failsafe };
     // A kernel without IPv6 would reject the whole transaction.
     const supportedFamilies = existsSync("/proc/net/if_inet6") ? (["IPv4", "IPv6"] as const) : (["IPv4"] as const);
@@ -58,6 +66,10 @@ export class Dataplane {
 
   /** Returns the number of changes. After a failure, the next call recreates the tables. */
   async apply(): Promise<number> {
+    if (await this.copiesRoutes) {
+      const routes = await this.#ipRoute.routes();
+      for (const table of this.#policies) table.setRoutes(routes);
+    }
     await this.#blockUnusedIPv6();
     const scripts = this.#policies.flatMap(({ needed, table }) => {
       if (!needed) return [];

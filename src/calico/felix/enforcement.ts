@@ -1,4 +1,5 @@
 // Runs the calculation graph and the dataplane. It only exists while there is something to enforce.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -6,6 +7,7 @@ import type { Informer, InformerFactory } from "../../client/informer.ts";
 import { endpointSlices, keyOf } from "../../client/resources.ts";
 import { Conntrack } from "../../network/conntrack.ts";
 import { Resync } from "../../network/resync.ts";
+import { watchNetwork } from "../../network/watcher.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
@@ -66,6 +68,7 @@ export class Enforcement {
   #conntrackScan: Promise<void> | undefined;
   #slices: Informer<discoveryV1.EndpointSlice> | undefined;
   #resync: Resync | undefined;
+  #unwatchNetwork: (() => Promise<void>) | undefined;
 
   constructor(options: EnforcementOptions) {
     this.#o = options;
@@ -95,6 +98,7 @@ export class Enforcement {
       this.#isInSync = true;
       await this.#sync();
       this.#watchKernel();
+      if (await this.#dataplane.copiesRoutes) this.#unwatchNetwork = watchNetwork(() => this.#requestSync());
     })();
   }
 
@@ -110,6 +114,7 @@ export class Enforcement {
     this.#endpoints.stop();
     await this.#o.informers.stop();
     await Promise.all([this.ready, this.#nextSync, this.#currentSync, this.#conntrackScan, this.#resync?.stopped]);
+    await this.#unwatchNetwork?.();
   }
 
   /** Stops, and deletes the tables. */

@@ -59,6 +59,8 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
   ["kubectl", "warning", { kubectl: 32 }, "1.32 is on PATH, and 1.34 to 1.36 are supported"],
   ["kubectl", "warning", { kubectl: undefined }, "not found on PATH"],
   ["kubectl", "ok", { kubectl: 36 }, "1.36 is supported"],
+  ["nftables", "warning", { missingExpressions: ["jhash", "fib"] }, "nft_hash"],
+  ["bridges", "warning", { bridgeNetfilter: "absent", hasOwnCni: true }, "a CNI plugin that uses a bridge"],
   ["bridges", "missing", { bridgeNetfilter: "absent" }, "br_netfilter", "sudo modprobe br_netfilter"],
   ["bridges", "ok", { bridgeNetfilter: "loadable" }, "'kubun up' loads"],
   ["containerd", "ok", { containerd: "running" }, "only with --container-runtime-endpoint"],

@@ -77,7 +77,7 @@ export async function gatherFacts(dir: DataDir): Promise<Facts> {
   const runningServerUrl = isRunning(stored) ? stored.server : undefined;
   const runtime = stored?.runtime === undefined || stored.runtime === "none" ? "embedded" : stored.runtime;
   const [node, firewall] = await Promise.all([
-    gatherNodeFacts(dir, { runtime, dualStack: stored !== undefined && hasIPv6(stored) }),
+    gatherNodeFacts(dir, { runtime, dualStack: stored !== undefined && hasIPv6(stored), hasOwnCni: stored?.network?.name === "none" }),
     isRoot() && which("nft") ? listBlockingChains().catch((e: unknown) => ({ error: messageOf(e) })) : [],
   ]);
   const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];

@@ -75,25 +75,32 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "nftables",
-    evaluate: ({ root, nftablesError, policyRulesError }) => {
-      const advice = "a node needs nft 1.0.2 or later, and a kernel with nftables and its nat, fib, numgen, hash and reject modules";
+    evaluate: ({ root, nftablesError, policyRulesError, missingExpressions }) => {
+      const advice =
+        "a node needs nft 1.0.2 or later, and a kernel with nftables, its ct, nat, masq and reject modules, and either numgen or hash";
       if (nftablesError) return missing(`the rules for Services are rejected (${nftablesError}): ${advice}`);
       if (policyRulesError)
         return warning(`the rules for NetworkPolicies are rejected (${policyRulesError}), so policies cannot be enforced`);
+      if (missingExpressions?.includes("jhash"))
+        return warning(
+          "the kernel lacks the module nft_hash, so all Services pick endpoints at random, whatever their load balancing mode",
+        );
       return root ? ok("the rules for Services and NetworkPolicies are accepted") : notTested;
     },
   },
   {
     name: "bridges",
-    evaluate: ({ bridgeNetfilter }) =>
+    evaluate: ({ bridgeNetfilter, hasOwnCni }) =>
       ({
         loaded: ok("the kernel module br_netfilter is loaded"),
         loadable: ok("'kubun up' loads the kernel module br_netfilter"),
         unknown: ok("'kubun up' asks the kernel for the module br_netfilter; if that fails, load it on the host"),
-        absent: missing(
-          "the kernel module br_netfilter is not installed: install the modules of the running kernel",
-          "sudo modprobe br_netfilter",
-        ),
+        absent: hasOwnCni
+          ? warning("the kernel module br_netfilter is not installed, so Services will not work with a CNI plugin that uses a bridge")
+          : missing(
+              "the kernel module br_netfilter is not installed: install the modules of the running kernel",
+              "sudo modprobe br_netfilter",
+            ),
       })[bridgeNetfilter],
   },
   {

@@ -1,7 +1,10 @@
 // Gathers the facts that determine whether pods can start on this machine, for `up` and `doctor`.
+
 import { existsSync, statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
+import { Nft } from "../../network/nft.ts";
+import { findMissingExpressions, type OptionalExpression } from "../../network/nft-expressions.ts";
 import { readText } from "../../platform/files.ts";
 import { cgroups, hasController } from "../../platform/linux/cgroup.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -27,6 +30,8 @@ import {
 export interface NodeRequirements {
   runtime: keyof typeof packagesByRuntime;
   dualStack: boolean;
+  /** Whether the user installs the CNI plugin, which may need no bridge. */
+  hasOwnCni: boolean;
 }
 
 /** The results of the probes. An error field is undefined if its probe succeeded or was not run. */
@@ -46,6 +51,8 @@ export interface NodeFacts {
   ociRuntime?: OciRuntimeFacts;
   nftablesError?: string;
   policyRulesError?: string;
+  missingExpressions?: readonly OptionalExpression[];
+  hasOwnCni?: boolean;
   bridgeNetfilter: Awaited<ReturnType<typeof probeBridgeNetfilter>>;
   selinuxEnforcing: boolean;
   /** Free bytes and inodes; `files` is undefined on file systems that have no fixed number of inodes. */
@@ -56,25 +63,40 @@ export interface NodeFacts {
 const nearestDirectory = (path: string): string =>
   existsSync(path) && statSync(path).isDirectory() ? path : nearestDirectory(dirname(path));
 
+type NftablesFacts = Pick<NodeFacts, "nftablesError" | "policyRulesError" | "missingExpressions">;
+
+async function probeRules(families: readonly Family[], missingExpressions: readonly OptionalExpression[]): Promise<NftablesFacts> {
+  const [nftablesError, policyRulesError] = await Promise.all([
+    probeServiceRules(families, missingExpressions),
+    probePolicyRules(families, missingExpressions.includes("fib")),
+  ]);
+  return { nftablesError, policyRulesError, missingExpressions };
+}
+
+/** Tries the usual rules first, so that most machines start without a further probe. */
+async function probeNftables(families: readonly Family[]): Promise<NftablesFacts> {
+  const usual = await probeRules(families, []);
+  if (!usual.nftablesError && !usual.policyRulesError) return usual;
+  return probeRules(families, await findMissingExpressions(new Nft()));
+}
+
 /** Runs all probes concurrently. */
-export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: NodeRequirements): Promise<NodeFacts> {
+export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack, hasOwnCni }: NodeRequirements): Promise<NodeFacts> {
   const root = isRoot();
   const directory = nearestDirectory(dir.path);
   const missing = findMissingPackages(packagesByRuntime[runtime]);
   const manager = missing.length > 0 ? findPackageManager() : undefined;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
   const canRunNft = root && which("nft") !== undefined;
-  const [nftablesError, policyRulesError, namespacesError, overlay, ociRuntime, bridgeNetfilter, cgroupError, cniPluginsError] =
-    await Promise.all([
-      canRunNft ? probeServiceRules(families) : undefined,
-      canRunNft ? probePolicyRules(families) : undefined,
-      root ? probeNamespaces() : undefined,
-      root && runtime !== "external" ? probeOverlay(directory) : undefined,
-      runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
-      probeBridgeNetfilter(),
-      root ? probeCgroup() : undefined,
-      runtime === "containerd" && missing.length === 0 ? probeCniPlugins() : undefined,
-    ]);
+  const [nftables, namespacesError, overlay, ociRuntime, bridgeNetfilter, cgroupError, cniPluginsError] = await Promise.all([
+    canRunNft ? probeNftables(families) : undefined,
+    root ? probeNamespaces() : undefined,
+    root && runtime !== "external" ? probeOverlay(directory) : undefined,
+    runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
+    probeBridgeNetfilter(),
+    root ? probeCgroup() : undefined,
+    runtime === "containerd" && missing.length === 0 ? probeCniPlugins() : undefined,
+  ]);
   const { version, hierarchies } = cgroups();
   const { bavail, bsize, files, ffree } = statfsSync(directory);
   return {
@@ -93,8 +115,8 @@ export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: Node
       rootHasProcesses: isCgroupRootOccupied(),
     },
     ociRuntime,
-    nftablesError,
-    policyRulesError,
+    ...nftables,
+    hasOwnCni,
     bridgeNetfilter,
     selinuxEnforcing: readText("/sys/fs/selinux/enforce")?.trim() === "1",
     disk: { free: bavail * bsize, files: files > 0 ? ffree : undefined },

@@ -18,5 +18,5 @@ test.each([
   writeFileSync(join(dir, "nft"), nftScript(version), { mode: 0o755 });
   undo.adopt(process.env.PATH, (path) => void Object.assign(process.env, { PATH: path }));
   process.env.PATH = `${dir}:${process.env.PATH}`;
-  expect(await probeServiceRules(["IPv4"])).toEqual(failure);
+  expect(await probeServiceRules(["IPv4"], [])).toEqual(failure);
 });

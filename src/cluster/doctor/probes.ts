@@ -6,6 +6,7 @@ import type { Family } from "../../api/rules/ip.ts";
 import { policyBase } from "../../calico/felix/rules/base.ts";
 import { CNI_VERSION } from "../../network/cni.ts";
 import { Nft } from "../../network/nft.ts";
+import type { OptionalExpression } from "../../network/nft-expressions.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
 import { cgroupDirs } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
@@ -83,16 +84,19 @@ function checkTables(families: readonly Family[], baseOf: (family: Family) => Nf
   return failureOf(["nft", "--check", "-f", "-"], tables.map((table) => table.script()!.text).join(""));
 }
 
-export async function probeServiceRules(families: readonly Family[]): Promise<string | undefined> {
+export async function probeServiceRules(
+  families: readonly Family[],
+  missingExpressions: readonly OptionalExpression[],
+): Promise<string | undefined> {
   // A failure to run nft is ignored here, because `checkTables` reports it.
   const chainPerService = await new Nft().version().then(needsChainPerService, () => false);
   return checkTables(families, (family) =>
-    proxyBase({ family, podCidrs: [sampleCidr[family]], localhostNodePorts: true, chainPerService }),
+    proxyBase({ family, podCidrs: [sampleCidr[family]], localhostNodePorts: true, chainPerService, missingExpressions }),
   );
 }
 
-export const probePolicyRules = (families: readonly Family[]): Promise<string | undefined> =>
-  checkTables(families, (family) => policyBase(family, { podNetworks: [sampleCidr[family]], bridge: "kb-probe" }, false));
+export const probePolicyRules = (families: readonly Family[], lacksFib: boolean): Promise<string | undefined> =>
+  checkTables(families, (family) => policyBase(family, { podNetworks: [sampleCidr[family]], bridge: "kb-probe", lacksFib }, false));
 
 export type OciRuntimeFacts = { name: string; version: string } | { error: string };
 

@@ -54,8 +54,8 @@ test("new shaping replaces a host's previous shaping, and is removed with the ho
     "",
   ]);
   expect(rules(faults)).toMatchObject({
-    "from-hosts": ['iifname "kn1" numgen random mod 100000 < 100 drop'],
-    "from-machine": ["numgen random mod 100000 < 12500 drop"],
+    "from-hosts": ['iifname "kn1" meta random < 4294967 drop'],
+    "from-machine": ["meta random < 536870912 drop"],
   });
   expect(descriptions(withoutHost(faults, 1))).toEqual(["delay 100ms 10ms; loss 12.5%", "", "", ""]);
   expect(hasNoFaults(withoutHost(withoutHost(faults, 1), 0))).toBe(true);
@@ -65,8 +65,8 @@ test("packet loss can be total or very small", () => {
   const lost = (loss: number) => rules(withShaping(noFaults, [1], { loss }))["from-hosts"];
   expect([100, 99.9999, 0.0001].map(lost)).toEqual([
     ['iifname "kn1" drop'],
-    ['iifname "kn1" numgen random mod 100000 < 99999 drop'],
-    ['iifname "kn1" numgen random mod 100000 < 1 drop'],
+    ['iifname "kn1" meta random < 4294963001 drop'],
+    ['iifname "kn1" meta random < 4294 drop'],
   ]);
 });
 

@@ -54,9 +54,8 @@ export function faultChains({ cuts, shaped }: Faults, linkOf: (host: number) => 
   const partitionRules = (matches: (a: number, b: number) => boolean) =>
     cuts.filter(([a, b]) => matches(a, b)).map(([a, b]) => `${from(a)}${to(b)}drop`);
   const lossy = Object.entries(shaped).flatMap(([host, { loss = 0 }]) => (loss > 0 ? [{ host: Number(host), loss }] : []));
-  // numgen compares integers below the modulus, so 100% needs an unconditional rule.
-  const randomMatch = (loss: number) =>
-    loss >= 100 ? "" : `numgen random mod 100000 < ${Math.min(99_999, Math.max(1, Math.round(loss * 1000)))} `;
+  // The random number has 32 bits, so 100% needs an unconditional rule.
+  const randomMatch = (loss: number) => (loss >= 100 ? "" : `meta random < ${Math.max(1, Math.floor((loss / 100) * 2 ** 32))} `);
   const lossRules = (matches: (host: number) => boolean) =>
     lossy.filter(({ host }) => matches(host)).map(({ host, loss }) => `${from(host)}${randomMatch(loss)}drop`);
   return {

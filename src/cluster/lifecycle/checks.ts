@@ -123,7 +123,7 @@ export async function checkSpecForAnyMachine(
 export async function checkNode(dir: DataDir, spec: ClusterSpec): Promise<boolean> {
   const { runtime = "embedded" } = spec;
   if (runtime === "none") return false;
-  const { overlay } = await preflight(dir, { runtime, dualStack: hasIPv6(spec) });
+  const { overlay } = await preflight(dir, { runtime, dualStack: hasIPv6(spec), hasOwnCni: spec.network?.name === "none" });
   await checkNetwork(spec);
   return Boolean(overlay);
 }

@@ -28,7 +28,7 @@ export interface ListedRoute {
 }
 
 /** Parses a route's destination. Returns undefined for the default route. */
-function destination(dst: string): Network | undefined {
+export function destination(dst: string): Network | undefined {
   const [ip = "", prefix] = dst.split("/");
   const address = parseAddress(ip);
   return address && networkOf(address, prefix === undefined ? (address.family === "IPv4" ? 32 : 128) : Number(prefix));

@@ -1,13 +1,15 @@
 // Keeps running pods connected. CNI plugins run once, and a firewall reload or a network manager can undo their work.
+
 import { existsSync } from "node:fs";
 import type { CniResult } from "../../network/cni.ts";
 import type { LinkConfig } from "../../network/kernel/links.ts";
+import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { Resync } from "../../network/resync.ts";
 import { enforceLinkConfig, watchNetwork } from "../../network/watcher.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import { addHostPorts, areHostPortRulesMissing, removeHostPorts } from "./hostport.ts";
+import { addHostPorts, areHostAddressesStale, areHostPortRulesMissing, removeHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
 const log = logger("cri-runtime");
@@ -46,12 +48,15 @@ function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal:
   const withHostPorts = (): Attachment[] => source.attachments().filter(({ hostPorts }) => hostPorts.length > 0);
   let checkedGeneration: number | undefined;
   let failure: string | undefined;
+  let routes: readonly ListedRoute[] | undefined;
   const restore = async ({ sandboxId, addresses, links, hostPorts }: Attachment): Promise<void> => {
     const isStillAttached = (): boolean => withHostPorts().some((other) => other.sandboxId === sandboxId);
-    if (!areHostPortRulesMissing(clusterId, sandboxId, addresses, hostPorts) || !isStillAttached()) return;
+    const isStale = routes !== undefined && (await areHostAddressesStale(clusterId, sandboxId, routes));
+    const isMissing = areHostPortRulesMissing(clusterId, sandboxId, addresses, hostPorts);
+    if (!(isStale || isMissing) || !isStillAttached()) return;
     await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
-    if (isStillAttached()) log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
-    else await removeHostPorts(clusterId, sandboxId, hostPorts);
+    if (!isStillAttached()) await removeHostPorts(clusterId, sandboxId, hostPorts);
+    else if (isMissing) log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
   };
   const sync = async (): Promise<void> => {
     const [pods, errors] = [withHostPorts(), [] as string[]];
@@ -62,7 +67,12 @@ function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal:
   };
   const changed = (): boolean => withHostPorts().length > 0 && nftablesGeneration() !== checkedGeneration;
   // The periodic check covers a flush between a sandbox's CNI call and its becoming ready.
-  return new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal).stopped;
+  const resync = new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal);
+  const unwatch = watchNetwork((state) => {
+    routes = state.routes;
+    resync.requestSync();
+  });
+  return resync.stopped.finally(unwatch);
 }
 
 /** Restores the pods' host ports, bridge ports and routes, until the returned function is called. */

@@ -30,12 +30,16 @@ export function parseHostPort({ protocol: name, hostPort, containerPort, hostIP:
 export const portsOf = (pod: Address, ports: readonly HostPort[]): HostPort[] =>
   ports.filter(({ hostIP }) => hostIP === undefined || hostIP.family === pod.family);
 
-/** Renders the nftables table that forwards host ports to one pod IP, in nft(8) syntax. */
-export function hostPortRules(name: string, pod: Address, ports: readonly HostPort[]): string {
+/**
+ * Renders the nftables table that forwards host ports to one pod IP, in nft(8) syntax.
+ * @param localNetworks the host's addresses in the pod's IP family, for a kernel without the fib expression
+ */
+export function hostPortRules(name: string, pod: Address, ports: readonly HostPort[], localNetworks?: readonly string[]): string {
   const v6 = pod.family === "IPv6";
   const [ip, podIp] = [v6 ? "ip6" : "ip", formatAddress(pod)];
+  const toHost = localNetworks ? `${ip} daddr { ${localNetworks.join(", ")} }` : "fib daddr type local";
   // IPv6 cannot route from ::1, so a connection to "localhost" is refused there, and the client falls back to 127.0.0.1.
-  const local = v6 ? "ip6 daddr != ::1 fib daddr type local" : "fib daddr type local";
+  const local = v6 ? `ip6 daddr != ::1 ${toHost}` : toHost;
   const dnat = ports.map((p) => {
     const address = p.hostIP?.value ? `${ip} daddr ${formatAddress(p.hostIP)}` : local;
     return `${address} ${p.protocol} dport ${p.hostPort} dnat to ${v6 ? `[${podIp}]` : podIp}:${p.containerPort}`;

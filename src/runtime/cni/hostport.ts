@@ -6,7 +6,12 @@ import { networkInterfaces } from "node:os";
 import { type Address, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { baseCommands } from "../../network/commands.ts";
 import { Conntrack, type TrackedFlow } from "../../network/conntrack.ts";
+import { IpRoute } from "../../network/iproute.ts";
+import type { ListedRoute } from "../../network/kernel/routes.ts";
+import { Nft } from "../../network/nft.ts";
+import { findMissingExpressions } from "../../network/nft-expressions.ts";
 import { describeClaim, PortClaims } from "../../network/port-claims.ts";
+import { localNetworks } from "../../network/route-sets.ts";
 import { countRules } from "../../platform/linux/nft-rules.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
@@ -15,6 +20,19 @@ import { type HostPort, hostPortRules, parseHostPort, portsOf, ruleCounts } from
 import type { PortMapping } from "./invoke.ts";
 
 const conntrack = new Conntrack([], logger("cri-runtime"), "a UDP client of a host port may lose its pod when that is replaced");
+
+let lacksFib: Promise<boolean> | undefined;
+
+/** Whether the rules have to list the host's addresses. */
+function listsAddresses(): Promise<boolean> {
+  lacksFib ??= findMissingExpressions(new Nft()).then((missing) => missing.includes("fib"));
+  return lacksFib;
+}
+
+/** The addresses that this process wrote into each table, by the table's name. */
+const listedAddresses = new Map<string, string>();
+
+const addressesOf = (routes: readonly ListedRoute[]): string => [...localNetworks("IPv4", routes), ...localNetworks("IPv6", routes)].join();
 
 function table(clusterId: string, sandboxId: string): string {
   const name = `kubun-hostport-${clusterId}-${sandboxId.slice(0, 12)}`;
@@ -75,6 +93,11 @@ export function areHostPortRulesMissing(
   );
 }
 
+/** Whether the rules of `addHostPorts` may list other addresses than the host has with these routes. */
+export async function areHostAddressesStale(clusterId: string, sandboxId: string, routes: readonly ListedRoute[]): Promise<boolean> {
+  return (await listsAddresses()) && listedAddresses.get(table(clusterId, sandboxId)) !== addressesOf(routes);
+}
+
 /**
  * Opens a pod's host ports, for its first IP of each family. `links` are the pod's host-side interfaces. Idempotent. Throws if a port is
  * invalid or nft fails.
@@ -96,10 +119,14 @@ export async function addHostPorts(
     if (existsSync(file)) writeFileSync(file, "1");
   }
   const name = table(clusterId, sandboxId);
+  const routes = (await listsAddresses()) ? await new IpRoute().routes() : undefined;
   const tables = pods.map(
-    (pod) => baseCommands({ family: nftFamily(pod), name }, { chains: [] }) + hostPortRules(name, pod, portsOf(pod, ports)),
+    (pod) =>
+      baseCommands({ family: nftFamily(pod), name }, { chains: [] }) +
+      hostPortRules(name, pod, portsOf(pod, ports), routes && localNetworks(pod.family, routes)),
   );
   await mustRun(["nft", "-f", "-"], { input: tables.join("") });
+  if (routes) listedAddresses.set(name, addressesOf(routes));
   await clearUdpConntrack(ports);
 }
 
@@ -109,6 +136,7 @@ export async function addHostPorts(
  */
 export async function removeHostPorts(clusterId: string, sandboxId: string, mappings: readonly PortMapping[] = []): Promise<void> {
   for (const family of ["ip", "ip6"]) await run(["nft", "delete", "table", family, table(clusterId, sandboxId)]);
+  listedAddresses.delete(table(clusterId, sandboxId));
   new PortClaims(clusterId).release(sandboxId);
   await clearUdpConntrack(mappings);
 }

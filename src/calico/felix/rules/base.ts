@@ -1,9 +1,11 @@
 // The static chains, which dispatch packets to their endpoints' chains.
+
 import type { Family } from "../../../api/rules/ip.ts";
 import type { NftBase } from "../../../network/table.ts";
 import { guardChains, type PodGuards } from "./guards.ts";
 import { type Failsafe, hostBase } from "./hosts.ts";
 import { oneOf } from "./networks.ts";
+import { type ReversePathCheck, reversePathCheck } from "./reverse-path.ts";
 
 export const families = {
   IPv4: { ip: "ip", address: "ipv4_addr" },
@@ -23,6 +25,8 @@ export interface BaseOptions {
   /** The traffic that host endpoints always allow. */
   failsafe?: Failsafe;
   guards?: PodGuards;
+  /** True if the kernel lacks the fib expression. */
+  lacksFib?: boolean;
 }
 
 /** Drops link-local, multicast and broadcast traffic between pods, which would bypass their policies. */
@@ -33,9 +37,9 @@ function linkRules(family: Family, bridge: string): string[] {
 }
 
 /** Drops spoofed source addresses. Duplicate address detection is exempt, because it has no source address. */
-const reversePath = (family: Family, bridge: string): string[] => [
+const reversePath = (family: Family, { rule }: ReversePathCheck): string[] => [
   ...(family === "IPv6" ? [`${NDP_AND_MLD_MATCH} accept`] : []),
-  `iifname "${bridge}" fib saddr . iif oif missing drop`,
+  rule,
 ];
 
 /**
@@ -55,7 +59,7 @@ export const dropIPv6Base = (bridge: string): NftBase => ({
 /** @param hasHostEndpoints whether this node has HostEndpoints, which need their own base chains */
 export function policyBase(
   family: Family,
-  { podNetworks, bridge, failsafe = { inbound: [], outbound: [] }, guards = {} }: BaseOptions,
+  { podNetworks, bridge, failsafe = { inbound: [], outbound: [] }, guards = {}, lacksFib = false }: BaseOptions,
   hasHostEndpoints: boolean,
 ): NftBase {
   const { ip, address } = families[family];
@@ -78,12 +82,13 @@ export function policyBase(
     ...dropUnknownPods(addressField),
   ];
   const host = hasHostEndpoints ? hostBase(family, NDP_AND_MLD_MATCH, bridge, failsafe) : { maps: {}, chains: [] };
+  const check = bridge ? reversePathCheck(families[family], bridge, lacksFib) : undefined;
   return {
-    sets: { policed: `{ type ${address}; }`, itself: `{ type ${address} . ${address}; }` },
+    sets: { policed: `{ type ${address}; }`, itself: `{ type ${address} . ${address}; }`, ...check?.sets },
     // "to" alone is a keyword for nft 1.0.2.
     maps: { "from-endpoint": `{ type ${address} : verdict; }`, "to-endpoint": `{ type ${address} : verdict; }`, ...host.maps },
     chains: [
-      ...(bridge ? [{ name: "reverse-path", hook: "filter hook prerouting priority raw", rules: reversePath(family, bridge) }] : []),
+      ...(check ? [{ name: "reverse-path", hook: "filter hook prerouting priority raw", rules: reversePath(family, check) }] : []),
       { name: "forward-egress", hook: "filter hook forward priority filter", rules: dispatch("saddr", "from-endpoint") },
       { name: "forward-ingress", hook: "filter hook forward priority filter + 1", rules: dispatch("daddr", "to-endpoint") },
       // The node may always reach its pods, because the kubelet probes them.

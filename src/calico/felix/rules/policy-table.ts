@@ -1,6 +1,8 @@
 // Keeps one family's desired nftables table in sync with the calculation graph.
+
 import { deepEqual } from "../../../api/equal.ts";
 import { type Family, type Network, parseAddress } from "../../../api/rules/ip.ts";
+import type { ListedRoute } from "../../../network/kernel/routes.ts";
 import { type NftFragment, NftTable } from "../../../network/table.ts";
 import { type Changes, type EndpointPolicies, type Graph, portNamesOf, selectorsOf } from "../graph/graph.ts";
 import type { Selection } from "../graph/label-index.ts";
@@ -12,6 +14,7 @@ import { emptyWildcardChains, type Failsafe, hostPiece } from "./hosts.ts";
 import { selectsNetworks } from "./match.ts";
 import { addressSet, networkSet, portSet } from "./names.ts";
 import { OverlapSuppressor } from "./overlap-suppressor.ts";
+import { routedSources } from "./reverse-path.ts";
 
 export interface PolicyTableOptions extends BaseOptions {
   name: string;
@@ -51,6 +54,16 @@ export class PolicyTable {
   setGuards(guards: PodGuards): void {
     if (deepEqual(guards, this.#base.guards ?? {})) return;
     this.#base = { ...this.#base, guards };
+    this.table.setBase(policyBase(this.family, this.#base, this.#hosts.size > 0));
+  }
+
+  /** Checks the pods' source addresses against these routes, on a kernel without fib. */
+  setRoutes(routes: readonly ListedRoute[]): void {
+    const { bridge, lacksFib } = this.#base;
+    if (!bridge) return;
+    this.table.set("routes", routedSources(this.family, bridge, routes));
+    if (lacksFib) return;
+    this.#base = { ...this.#base, lacksFib: true };
     this.table.setBase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }
 
