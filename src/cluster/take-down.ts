@@ -12,7 +12,7 @@ import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
 import { namespacesOf } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
-import { cgroupRootOf, flowTable, machineFirewallTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
+import { cgroupRootOf, flowTable, hostDnsTable, machineFirewallTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { isInClusterNamespaces } from "./model/user.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { type PodStopOptions, stopPods } from "./node/stop-pods.ts";
@@ -45,7 +45,7 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
     const [proxy, felix] = await Promise.all([import("../proxy/mod.ts"), import("../calico/felix/mod.ts")]);
     await proxy.cleanup(proxyTable(cluster.id));
     await new Firewall(machineFirewallTag(cluster.id)).removeRules();
-    for (const table of [policyTable, flowTable]) await felix.cleanup(table(cluster.id));
+    for (const table of [policyTable, flowTable, hostDnsTable]) await felix.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
     await (await podNetwork(cluster)).remove({
       clusterId: cluster.id,

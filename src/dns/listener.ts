@@ -56,10 +56,13 @@ export class Listener {
     return this.#udp?.port ?? 0;
   }
 
-  /** Throws an Error with code EADDRINUSE or EACCES that names the address. */
-  async open({ host, port }: ListenAddress): Promise<void> {
+  /**
+   * Throws an Error with code EADDRINUSE or EACCES that names the address.
+   * @param options.useThread whether a thread of its own serves UDP, which only speeds up answers from the zone
+   */
+  async open({ host, port }: ListenAddress, { useThread = true } = {}): Promise<void> {
     for (let attempt = 1; ; attempt++) {
-      this.#udp = await this.#bind(host, port);
+      this.#udp = await this.#bind(host, port, useThread);
       try {
         this.#tcp = this.#listen(host, this.#udp.port);
         return;
@@ -71,7 +74,7 @@ export class Listener {
     }
   }
 
-  async #bind(host: string, port: number): Promise<UdpServer> {
+  async #bind(host: string, port: number, useThread: boolean): Promise<UdpServer> {
     const options = {
       answer: (data: Uint8Array, from: string) => this.#answer(data, false, from),
       isCacheable: (data: Uint8Array) => data.length < MAX_CACHEABLE_QUERY_SIZE,
@@ -82,7 +85,7 @@ export class Listener {
     };
     const address = parseAddress(host);
     try {
-      return address && !isDeno ? new UdpThread(address, port, options) : await MainThreadUdp.open({ host, port }, options);
+      return address && useThread && !isDeno ? new UdpThread(address, port, options) : await MainThreadUdp.open({ host, port }, options);
     } catch (error) {
       throw listenError(error, host, port);
     }

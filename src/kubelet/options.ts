@@ -4,6 +4,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Clock } from "../platform/time/clock.ts";
 import type { NodeCredentialSource, PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
+import type { DnsRelay } from "./pod/dns.ts";
 import type { ComponentLogs } from "./server/logs.ts";
 import type { ServingOptions } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
@@ -34,6 +35,8 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   serving?: ServingOptions;
   /** Called before a missing Node is created. If it returns false, the Node gets no `podCIDR`, and the controller assigns another. */
   isPodCidrFree?: () => Promise<boolean>;
+  /** Used if the machine's DNS servers are all on loopback, and `resolvConf` is not set. */
+  hostDnsRelay?: DnsRelay;
   /** Called when a pod's sandbox has its IPs. The containers start when it resolves. */
   onSandboxNetworkReady?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
   /** The clock of periodic work, probes, backoff and grace periods. Default: the machine's. */

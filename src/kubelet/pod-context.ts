@@ -90,7 +90,8 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
     nativeHistograms: gates.enabled("NativeHistograms"),
     warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
   });
-  const readHostDns = hostDns(o.resolvConf, log);
+  const relay = o.resolvConf === undefined ? o.hostDnsRelay : undefined;
+  const readHostDns = hostDns(o.resolvConf, relay !== undefined, log);
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: deps.cgroupDriver };
   // The API server serves ClusterTrustBundle and PodCertificateRequest only as v1, so the Kubernetes version must have their v1 API.
@@ -195,7 +196,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       volumeGroups: (pod) => context.volumes.groupsOf(pod),
     },
     version: o.kubernetesVersion,
-    dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: readHostDns() }),
+    dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: readHostDns(), relay }),
     allocatable: () => resources,
     services: async (pod) => {
       // A static pod must not wait for the API server, which may depend on that pod.

@@ -49,6 +49,9 @@ export const firstNodeAddress = (cluster: ClusterFile): string => joinedAddress(
 /** The name of kube-proxy's nftables table. Also used as the comment that tags the cluster's rules in the host firewall's tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
 
+/** The name of the nftables table that leads pods to the machine's own DNS server. */
+export const hostDnsTable = (clusterId: string): string => `kubun-dns-${clusterId}`;
+
 /** The comment that tags the firewall rules which accept traffic from the cluster's other machines. */
 export const machineFirewallTag = (clusterId: string) => `kubun-machines-${clusterId}`;
 

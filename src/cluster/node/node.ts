@@ -23,7 +23,7 @@ import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
-import { forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
+import { ensureSysctl, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { offersKindnet, podNetwork } from "../model/network-choice.ts";
@@ -35,6 +35,7 @@ import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
+import { HostDnsRelay, hostDnsAddress } from "./host-dns-relay.ts";
 import { imageHooks } from "./image-hooks.ts";
 import { KernelReconciler } from "./kernel-reconciler.ts";
 import { MachineLinks } from "./machine-links.ts";
@@ -101,13 +102,16 @@ async function startComponents(
   const [podCidr = "", podCidrV6] = podCidrs;
   const mayChangePodCidr = canChangePodCidr(host, settings);
   const podNet = await podNetwork(cluster);
+  // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
+  const isBuiltInNetwork = cluster.network?.name !== "none";
   const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
+  // The user's plugin may need no bridge, and so no br_netfilter.
   for (const [key, value] of Object.entries({
     ...forwardingSysctlsV4,
     ...podNet.sysctls,
     ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}),
   }))
-    kernel.setSysctl(key, value);
+    if (isBuiltInNetwork || ensureSysctl(key)) kernel.setSysctl(key, value);
   const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
     name: nodeName,
@@ -130,8 +134,6 @@ async function startComponents(
   const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
   const cniConfDir = cniConfDirOf(host);
   const updateCniConfig = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
-  // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
-  const isBuiltInNetwork = cluster.network?.name !== "none";
   if (isBuiltInNetwork && !network.daemon) updateCniConfig();
   const overrides = await componentOverrides(settings);
   const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
@@ -193,6 +195,7 @@ async function startComponents(
       onListening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
     },
     clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
+    hostDnsRelay: { address: hostDnsAddress(host), hasOwnLoopback: host.machineNetns !== undefined },
     clusterDomain: cluster.clusterDomain,
     ...featuresOf(cluster),
     cgroupRoot: host.cgroupRoot,
@@ -246,6 +249,7 @@ async function startComponents(
       mayChangePodCidr && cidrs.join() !== podCidrs.join() && requestRestart(`the node now has the pod CIDR ${cidrs}`),
   });
   await background.startTogether([nodeReconciler, ...(links ? [links] : [])]);
+  if (host.machineNetns === undefined) await background.start(new HostDnsRelay(host));
   const watchUplink = links?.watchUplink.bind(links);
   // New pods get the uplink's current MTU.
   if (!network.daemon) void watchUplink?.(updateCniConfig);

@@ -99,3 +99,27 @@ test("pods inherit resolvers that they can reach", () => {
   expect(servers({ "/etc/resolv.conf": stub, [systemd]: stub })).toEqual(["127.0.0.53"]);
   expect(servers({})).toEqual([]);
 });
+
+test("resolv.conf's search domain '.' is dropped, and its options lines are merged", () => {
+  expect(parseResolvConf("search . lan.\noptions ndots:1 edns0\noptions ndots:2 rotate\n")).toEqual({
+    servers: [],
+    searches: ["lan"],
+    options: ["ndots:2", "edns0", "rotate"],
+  });
+});
+
+test.each([
+  ["127.0.0.11", false, false, "192.0.2.1"],
+  ["127.0.0.11", true, false, "127.0.0.11"],
+  ["127.0.0.11", true, true, "192.0.2.1"],
+  ["192.0.2.53", false, true, "192.0.2.53"],
+])(
+  "dnsPolicy Default with nameserver %s (hostNetwork: %p, node in a namespace: %p) gives %s",
+  (server, hostNetwork, hasOwnLoopback, expected) => {
+    const relay = { address: "192.0.2.1", hasOwnLoopback };
+    const spec = { containers: [], dnsPolicy: "Default" as const, hostNetwork };
+    expect(podDns({ metadata: {}, spec }, { ...settings, host: parseResolvConf(`nameserver ${server}`), relay }).servers).toEqual([
+      expected,
+    ]);
+  },
+);

@@ -8,14 +8,25 @@ export interface DnsConfig {
   options: string[];
 }
 
+/** A forwarder to the DNS servers on the machine's loopback. */
+export interface DnsRelay {
+  address: string;
+  /** Whether the node is a network namespace, whose host-network pods cannot reach the machine's loopback either. */
+  hasOwnLoopback: boolean;
+}
+
 export interface DnsSettings {
   clusterDns: readonly string[];
   clusterDomain: string;
   /** The node's resolver configuration. */
   host: DnsConfig;
+  relay?: DnsRelay | undefined;
 }
 
-/** Parses the text of a resolv.conf. */
+/** Keeps the last value of each option, such as "ndots:2". */
+const mergeOptions = (options: readonly string[]): string[] => [...new Map(options.map((o) => [o.split(":")[0], o])).values()];
+
+/** Parses the text of a resolv.conf. As upstream, it drops the search domain ".", with which musl 1.2.3 resolves nothing. */
 export function parseResolvConf(text: string): DnsConfig {
   const config: DnsConfig = { servers: [], searches: [], options: [] };
   for (const line of text.split("\n")) {
@@ -24,8 +35,8 @@ export function parseResolvConf(text: string): DnsConfig {
       .trim()
       .split(/\s+/);
     if (word === "nameserver" && rest[0]) config.servers.push(rest[0]);
-    else if (word === "search" || word === "domain") config.searches = rest.map((s) => (s === "." ? s : s.replace(/\.$/, "")));
-    else if (word === "options") config.options = rest;
+    else if (word === "search" || word === "domain") config.searches = rest.filter((s) => s !== ".").map((s) => s.replace(/\.$/, ""));
+    else if (word === "options") config.options = mergeOptions([...config.options, ...rest]);
   }
   return config;
 }
@@ -53,6 +64,11 @@ export function inheritedDns(read: (path: string) => string | undefined): DnsCon
 
 const unique = (items: string[]) => [...new Set(items)];
 
+function hostServers(pod: coreV1.Pod, { host, relay }: DnsSettings): string[] {
+  const needsRelay = relay && hasOnlyLoopbackServers(host) && (relay.hasOwnLoopback || !pod.spec.hostNetwork);
+  return needsRelay ? [relay.address] : [...host.servers];
+}
+
 export function podDns(pod: coreV1.Pod, settings: DnsSettings): DnsConfig {
   const policy = pod.spec.dnsPolicy ?? "ClusterFirst";
   const cluster =
@@ -63,17 +79,15 @@ export function podDns(pod: coreV1.Pod, settings: DnsSettings): DnsConfig {
     const domain = settings.clusterDomain;
     const own = domain ? [`${pod.metadata.namespace}.svc.${domain}`, `svc.${domain}`, domain] : [];
     config = { servers: [...settings.clusterDns], searches: unique([...own, ...settings.host.searches]), options: ["ndots:5"] };
-  } else config = { servers: [...settings.host.servers], searches: [...settings.host.searches], options: [...settings.host.options] };
+  } else config = { servers: hostServers(pod, settings), searches: [...settings.host.searches], options: [...settings.host.options] };
 
   const extra = pod.spec.dnsConfig;
   if (!extra) return config;
-  const options = new Map(config.options.map((o) => [o.split(":")[0]!, o]));
-  for (const o of extra.options ?? [])
-    if (o.name) options.set(o.name, o.value === undefined || o.value === "" ? o.name : `${o.name}:${o.value}`);
+  const options = (extra.options ?? []).flatMap(({ name, value }) => (name ? [value ? `${name}:${value}` : name] : []));
   return {
     servers: unique([...config.servers, ...(extra.nameservers ?? [])]),
     searches: unique([...config.searches, ...(extra.searches ?? [])]),
-    options: [...options.values()],
+    options: mergeOptions([...config.options, ...options]),
   };
 }
 

@@ -5,7 +5,7 @@ import type { Logger } from "../../platform/log.ts";
 import { type DnsConfig, hasOnlyLoopbackServers, inheritedDns, parseResolvConf } from "./dns.ts";
 
 /** @param resolvConf the file to read; undefined for the machine's default */
-export function hostDns(resolvConf: string | undefined, log: Logger): () => DnsConfig {
+export function hostDns(resolvConf: string | undefined, hasRelay: boolean, log: Logger): () => DnsConfig {
   let warned = false;
   return () => {
     try {
@@ -13,7 +13,7 @@ export function hostDns(resolvConf: string | undefined, log: Logger): () => DnsC
       if (resolvConf === "") return { servers: [], searches: [], options: [] };
       if (resolvConf !== undefined) return parseResolvConf(readFileSync(resolvConf, "utf8"));
       const dns = inheritedDns(readText);
-      if (hasOnlyLoopbackServers(dns) && !warned)
+      if (hasOnlyLoopbackServers(dns) && !hasRelay && !warned)
         log.warn("The node's DNS servers are unreachable from pods; pods with dnsPolicy Default cannot resolve names", {
           servers: dns.servers.join(", "),
         });
