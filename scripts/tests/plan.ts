@@ -70,6 +70,7 @@ const runtimeIndependent: readonly string[] = [
   "go-clients",
   "grpc-clients",
   "health",
+  "in-container",
   "install",
   "isolated-nodes",
   "long-requests",

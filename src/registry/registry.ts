@@ -31,6 +31,8 @@ export interface RegistryOptions {
   port: number;
   source: ImageSource;
   nodes?: NodeAccess;
+  /** A container's address, at which its published ports arrive. It is served like the loopback, without authentication. */
+  publishedHost?: string | undefined;
 }
 
 /** Milliseconds for which an upload or an unreferenced blob is kept, as it may belong to a push. Also the GC interval. */
@@ -105,12 +107,14 @@ export class Registry implements Component {
   }
 
   async start(): Promise<void> {
-    const { dir, source, nodes } = this.#options;
+    const { dir, source, nodes, publishedHost } = this.#options;
     const storage = new Storage(dir);
     const api = registryApi(storage, source);
     // A large layer may take longer than the default of five minutes.
-    const local = createServer({ requestTimeout: 0 }, (request, response) => void serve(api, checkLocal, request, response));
-    const port = await this.#listen(local, "127.0.0.1", this.#options.port);
+    const createLocal = (): Server =>
+      createServer({ requestTimeout: 0 }, (request, response) => void serve(api, checkLocal, request, response));
+    const port = await this.#listen(createLocal(), "127.0.0.1", this.#options.port);
+    if (publishedHost && publishedHost !== nodes?.host) await this.#listen(createLocal(), publishedHost, port);
     if (nodes) {
       const { host, group, ...pem } = nodes;
       // node:https does not expose the client certificate on Bun, so use node:http2. For HTTP/1.1, it emits node:http request objects.

@@ -48,6 +48,8 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
     port: await portOf(context),
+    // The image's entrypoint sets this. It is no setting of the cluster, because the address changes with the container.
+    publishedHost: context.hostPorts ? undefined : process.env.KUBUN_CONTAINER_IP,
     node: runtimeSocket === undefined ? undefined : { dir: nodeHome(dir, cluster, 0).dir, runtimeSocket },
     nodeIp,
     caFile: dir.file("pki/ca.crt"),

@@ -14,6 +14,7 @@ import { type ImportedImage, importedImages } from "./imported.ts";
 export interface RegistryProgramSettings {
   dir: string;
   port: number;
+  publishedHost?: string | undefined;
   /** The first node, whose imported images are served too. Absent with an external runtime, whose images may be unrelated. */
   node?: { dir: string; runtimeSocket: string } | undefined;
   /** The address at which nodes on other machines reach the registry. `caFile` and `certFile` are the PEM files for its TLS. */
@@ -56,11 +57,11 @@ function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
 }
 
 export default function registryProgram(settings: RegistryProgramSettings): Component {
-  const { dir, port, nodeIp, caFile, certFile } = settings;
+  const { dir, port, publishedHost, nodeIp, caFile, certFile } = settings;
   const read = (file: string) => readFileSync(file, "utf8");
   const serving = new Renewal().watchFiles(certFile, () => ({ cert: read(certFile), key: read(certFile.replace(/\.crt$/, ".key")) }));
   const nodes = { host: nodeIp, ca: read(caFile), ...serving.current, group: AGENT_GROUP };
-  const registry = new Registry({ dir, port, source: clusterImages(settings), nodes });
+  const registry = new Registry({ dir, port, publishedHost, source: clusterImages(settings), nodes });
   serving.onRenewed((pair) => registry.useCertificate(pair));
   return registry;
 }
