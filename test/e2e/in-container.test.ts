@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nftWithout } from "../../src/network/testing.ts";
 import { executable } from "../../src/testing/executable.ts";
-import { until } from "./support/cluster.ts";
+import { TestCluster, until } from "./support/cluster.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { kubectlOnPath, root } from "./support/tools.ts";
 
@@ -99,4 +99,11 @@ test("a NetworkPolicy is enforced", async () => {
   await until("the client to be blocked", async () => (await printIn("client", request)) === "blocked\n");
   await allow("client");
   await until("the client to be allowed", async () => (await printIn("client", request)) === "web\n");
+});
+
+test("with --network none, a node starts without br_netfilter", async () => {
+  await using other = await OwnMachine.boot();
+  await other.ok(["mount", "-t", "tmpfs", "tmpfs", "/proc/sys/net/bridge"]);
+  await using cluster = await TestCluster.up(["--network=none"], { machine: other });
+  expect(await cluster.kubectl(["get", "nodes", "-o", "name"])).toStartWith("node/");
 });

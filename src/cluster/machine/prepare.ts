@@ -12,12 +12,13 @@ import type { Progress } from "../progress/progress.ts";
 import { type BridgedNode, desiredBridgeConfig } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
 import { mountRuntimeFs } from "./runtime-fs.ts";
-import { forwardingSysctlsV4, repairSysctls, setSysctl } from "./sysctls.ts";
+import { applicableSysctls, forwardingSysctlsV4, repairSysctls, setSysctl } from "./sysctls.ts";
 import { transitTables } from "./transit.ts";
 
 /** Prepares the kernel and the file system, before anything else is changed. */
 export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network: PodNetwork, progress: Progress): Promise<void> {
-  for (const [key, value] of Object.entries(network.sysctls)) if (key.startsWith("net/bridge/")) setSysctl(key, value);
+  for (const [key, value] of Object.entries(applicableSysctls(cluster, network.sysctls)))
+    if (key.startsWith("net/bridge/")) setSysctl(key, value);
   delegateCgroupRoot();
   const inMemory = await mountRuntimeFs(dir);
   if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until ${remedy("down")}: ${inMemory}`, took: 0 });

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
+import type { ClusterSpec } from "../model/spec.ts";
 import { originalValues } from "./changes.ts";
 import { loadModule } from "./modules.ts";
 import { recordOtherNetworks } from "./other-networks.ts";
@@ -40,6 +41,10 @@ export function ensureSysctl(key: string): boolean {
   originals.add(Object.fromEntries(["arptables", "iptables", "ip6tables"].map((name) => [`net/bridge/bridge-nf-call-${name}`, "0"])));
   return true;
 }
+
+/** With `--network none`, leaves out what the kernel lacks: the user's CNI plugin may need no bridge, and so no br_netfilter. */
+export const applicableSysctls = ({ network }: Pick<ClusterSpec, "network">, sysctls: Sysctls): Sysctls =>
+  network?.name === "none" ? Object.fromEntries(Object.entries(sysctls).filter(([key]) => ensureSysctl(key))) : sysctls;
 
 /** Sets a sysctl after recording its original value. Returns whether it changed. */
 export function setSysctl(key: string, value: string): boolean {

@@ -23,7 +23,7 @@ import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
-import { ensureSysctl, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
+import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { offersKindnet, podNetwork } from "../model/network-choice.ts";
@@ -105,13 +105,8 @@ async function startComponents(
   // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
   const isBuiltInNetwork = cluster.network?.name !== "none";
   const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
-  // The user's plugin may need no bridge, and so no br_netfilter.
-  for (const [key, value] of Object.entries({
-    ...forwardingSysctlsV4,
-    ...podNet.sysctls,
-    ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}),
-  }))
-    if (isBuiltInNetwork || ensureSysctl(key)) kernel.setSysctl(key, value);
+  const sysctls = { ...forwardingSysctlsV4, ...podNet.sysctls, ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}) };
+  for (const [key, value] of Object.entries(applicableSysctls(cluster, sysctls))) kernel.setSysctl(key, value);
   const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
     name: nodeName,
