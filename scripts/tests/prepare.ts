@@ -67,6 +67,8 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
   if (differential.some(isProxyTest)) await fetchProgram("traefik", "traefik");
   if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
   if (process.env.KUBUN_WEB || jobs.some(({ env }) => env.KUBUN_WEB)) onDeno();
+  const buildsNodeImage = jobs.some(({ files }) => files[0]!.endsWith("/node-image.test.ts"));
+  if (buildsNodeImage && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
   helm();
@@ -78,7 +80,6 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
     grpcWeb();
     await fetchProgram("grpcurl", "grpcurl");
   }
-  if (e2e.includes("test/e2e/node-image.test.ts") && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
