@@ -87,6 +87,7 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", nod
       expect(await get("node kind-control-plane", "{.spec.taints[*].key}")).toBe("node-role.kubernetes.io/control-plane");
       expect(await get("nodes -l tier=edge", "{..providerID} {..capacity.pods}")).toBe("kind://docker/kind/kind-worker 42");
       expect(await get("-n kube-system configmap kubeadm-config", "{.data.ClusterConfiguration}")).toContain("podSubnet: 10.244.0.0/16");
+      expect(await host.sh("kubectl cluster-info dump")).toContain("--service-cluster-ip-range=10.96.0.0/16");
     });
 
     test("kind load docker-image imports an image once, and its pod resolves Services and nodes", async () => {

@@ -9,7 +9,7 @@ import type { ClusterSpec } from "../model/spec.ts";
 import { collectStatuses } from "../processes/status-socket.ts";
 import { systemPodLogs } from "../system-pods/logs.ts";
 import { SystemPodPublisher } from "../system-pods/publisher.ts";
-import { controlPlanePods, nodePods } from "../system-pods/table.ts";
+import { controlPlanePods, nodePods, withCidrFlags } from "../system-pods/table.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 
 /** Publishes the control plane and DNS as pods of this machine's first node. An external etcd gets none, as with kubeadm. */
@@ -21,7 +21,7 @@ export async function publishControlPlane(
     transport: api,
     nodeName: nodeName(cluster, 0),
     ip,
-    templates: controlPlanePods.filter(({ prefix }) => !(cluster.etcd && prefix === "etcd")),
+    templates: controlPlanePods.filter(({ prefix }) => !(cluster.etcd && prefix === "etcd")).map((pod) => withCidrFlags(pod, cluster)),
     health: () => collectStatuses(statusComponents, ""),
   });
   addHiddenComponent(publisher);

@@ -40,7 +40,9 @@ export function mirrorPod({ name, template }: SystemPodInstance, { metadata: nod
       hostNetwork: true,
       priorityClassName: "system-node-critical",
       tolerations: [{ operator: "Exists" }],
-      containers: [{ name: template.container, image: IMAGE, imagePullPolicy: "Never" }],
+      containers: [
+        { name: template.container, image: IMAGE, ...(template.command && { command: [...template.command] }), imagePullPolicy: "Never" },
+      ],
     },
   };
 }

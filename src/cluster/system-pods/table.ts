@@ -1,4 +1,5 @@
 // The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm and kind.
+import { cidrsOf } from "../model/dual-stack.ts";
 import { offersKindnet } from "../model/network-choice.ts";
 import { type ClusterSpec, isAddonEnabled, type NetworkChoice } from "../model/spec.ts";
 
@@ -8,6 +9,7 @@ export interface SystemPod {
   /** The pod's name is this, a dash, and the name of its node or control plane replica. */
   readonly prefix: string;
   readonly container: string;
+  readonly command?: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   /** The rows of `kubun status` that the pod represents. The pod exists if any of these rows exists, and is Ready if all are healthy. */
   readonly components: readonly string[];
@@ -22,6 +24,16 @@ export const controlPlanePods: readonly SystemPod[] = [
   })),
   { prefix: "coredns", container: "coredns", labels: { "k8s-app": "kube-dns" }, components: ["kube-dns"] },
 ];
+
+/** Adds the flags by which scripts find a cluster's CIDRs in `kubectl cluster-info dump`. */
+export function withCidrFlags(pod: SystemPod, cluster: Pick<ClusterSpec, "podCidr" | "serviceCidr" | "ipv6">): SystemPod {
+  const serviceRange = `--service-cluster-ip-range=${cidrsOf(cluster, "serviceCidr").join()}`;
+  const flags = {
+    "kube-apiserver": [serviceRange],
+    "kube-controller-manager": [`--cluster-cidr=${cidrsOf(cluster, "podCidr").join()}`, serviceRange],
+  }[pod.container];
+  return flags ? { ...pod, command: [pod.container, ...flags] } : pod;
+}
 
 const proxyPod: SystemPod = {
   prefix: "kube-proxy",
