@@ -2,6 +2,7 @@
 // over HTTP/2 and HTTP/1.1.
 
 import { createRequire, lacksRequire } from "../platform/require.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import { type Fetch, serveFetch } from "./fetch.ts";
 import { DEFAULT_MAX_MESSAGE } from "./grpc/protocol.ts";
 import { serveGrpc } from "./grpc/server-call.ts";
@@ -41,6 +42,8 @@ export interface RpcOptions {
   fetch?: Fetch;
   /** Measure how long calls take (MethodStats.times). Default false. */
   timed?: boolean;
+  /** The clock of the calls' deadlines. */
+  clock?: Clock;
 }
 
 /** The options of `createRpcServer`. */
@@ -113,7 +116,7 @@ export function createRpcServer(options: RpcServerOptions): RpcServer {
 
 /** Like createRpcServer, for a caller that has its own listener. */
 export function createRpcHandler(options: RpcOptions): RpcHandler {
-  const methods = bindMethods(options.services, options.timed);
+  const methods = bindMethods(options.services, options.timed, options.clock);
   const grpc = {
     maxReceiveSize: options.maxReceiveSize ?? DEFAULT_MAX_MESSAGE,
     compressFrom: options.compressFrom ?? Number.POSITIVE_INFINITY,

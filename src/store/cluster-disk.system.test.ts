@@ -59,7 +59,7 @@ test.skipIf(lacks("root", "mount"))(
       await b.member.alarm(false, alarm);
       for (let i = 0; i < 20; i++) await put(b.client(), `more${i}`, new Uint8Array(30_000));
       await until("it has what it missed", () => a.member.state.mvcc.revision === members.get("b").member.state.mvcc.revision);
-      expect([a.member.failure, a.member.alarms]).toEqual([undefined, []]);
+      expect<unknown>([a.member.failure, a.member.alarms]).toEqual([undefined, []]);
       expect(await count(a.client())).toBe(await count(members.get("c").client()));
     } finally {
       await members.stopAll();

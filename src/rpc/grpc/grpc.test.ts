@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { DEADLINE, untilTrue } from "../../testing/until.ts";
 import { type Channel, connect, createClient } from "../client.ts";
 import { KV, Lease, Watch } from "../gen/etcd/rpc_pb.ts";
@@ -67,6 +68,9 @@ async function failure(call: Promise<unknown>): Promise<RpcError> {
 const dir = mkdtempSync(join(tmpdir(), "rpc-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
+/** The servers and channels of `transports` expire a deadline only when a test advances this. */
+const deadlineClock = new SimulatedClock();
+
 const transports: { name: string; start: () => Promise<{ listener: RpcListener; channel: Channel }> }[] = [
   { name: "TCP", start: () => start({ host: "127.0.0.1", port: 0 }) },
   { name: "a unix socket", start: () => start({ unix: join(dir, "s") }) },
@@ -77,16 +81,17 @@ const transports: { name: string; start: () => Promise<{ listener: RpcListener; 
       const [server, client] = await Promise.all([selfSigned("server"), selfSigned("client")]);
       const listener = await createRpcServer({
         services: [kv, streams],
+        clock: deadlineClock,
         tls: { ...server, clientCa: client.cert, requireClientCert: true },
       }).listen({ host: "127.0.0.1", port: 0 });
-      return { listener, channel: connect(listener.address, { tls: { ...client, ca: server.cert } }) };
+      return { listener, channel: connect(listener.address, { tls: { ...client, ca: server.cert }, clock: deadlineClock }) };
     },
   },
 ];
 
 async function start(address: Address, options: Partial<RpcServerOptions> = {}) {
-  const listener = await createRpcServer({ services: [kv, streams], ...options }).listen(address);
-  return { listener, channel: connect(listener.address, { compressFrom: options.compressFrom }) };
+  const listener = await createRpcServer({ services: [kv, streams], clock: deadlineClock, ...options }).listen(address);
+  return { listener, channel: connect(listener.address, { compressFrom: options.compressFrom, clock: deadlineClock }) };
 }
 
 for (const { name, start } of transports) {
@@ -192,6 +197,7 @@ for (const { name, start } of transports) {
       seen.delete("hold");
       const late = failure(createClient(KV, channel).range({ key: bytes("hold") }, { timeout: 250 }));
       await untilTrue(() => seen.has("hold"));
+      deadlineClock.advance(250);
       expect((await late).code).toBe(Code.DeadlineExceeded);
       const { signal } = seen.get("hold")!;
       if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));

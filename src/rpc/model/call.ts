@@ -1,6 +1,7 @@
 // The protocol-independent server side of a call: decodes requests, runs the handler, and sends responses and a status.
 import type { DescMessage, Message } from "@bufbuild/protobuf";
 import { logger } from "../../platform/log.ts";
+import type { Timer } from "../../platform/time/clock.ts";
 import { toHeaders } from "./metadata.ts";
 import type { Peer } from "./peer.ts";
 import { create, fromBinary, toBinary } from "./protobuf.ts";
@@ -78,7 +79,7 @@ export class Call implements HandlerContext, RawCall {
     if (stats.times) this.#startedAt = performance.now();
     if (timeout !== undefined) {
       const expire = () => this.cancel(new RpcError(Code.DeadlineExceeded, "context deadline exceeded"), true);
-      this.#deadline = setTimeout(expire, Math.min(timeout, 0x7fffffff));
+      this.#deadline = this.#bound.clock.after(timeout, expire);
     }
     if (!handle) return this.finish(new RpcError(Code.Unimplemented, `method ${method.name} not implemented`));
     if (handle instanceof RawMethod) {
@@ -196,7 +197,7 @@ export class Call implements HandlerContext, RawCall {
     const { stats } = this.#bound;
     stats.handled[error?.code ?? Code.OK]!++;
     stats.times?.observe((performance.now() - this.#startedAt) / 1000);
-    clearTimeout(this.#deadline);
+    this.#deadline?.cancel();
     this.#queue?.end(error ?? new RpcError(Code.Canceled, "the call has ended"));
     this.#resume();
     if (error) this.#abort?.abort(error);

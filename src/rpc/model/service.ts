@@ -1,4 +1,5 @@
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { RawMethod } from "./raw.ts";
 import type { ServiceImpl } from "./service-impl.ts";
 import { MethodStats } from "./stats.ts";
@@ -24,16 +25,17 @@ export interface BoundMethod {
   /** A function or a RawMethod; undefined if the method is not implemented. */
   readonly handle: unknown;
   readonly stats: MethodStats;
+  readonly clock: Clock;
 }
 
 /** @param timed measure how long each call takes */
-export function bindMethods(services: readonly Service[], timed = false): Map<string, BoundMethod> {
+export function bindMethods(services: readonly Service[], timed = false, clock: Clock = realClock): Map<string, BoundMethod> {
   const methods = new Map<string, BoundMethod>();
   for (const { desc, impl } of services) {
     for (const method of desc.methods) {
       const handle = impl[method.localName];
       const bound = typeof handle === "function" ? handle.bind(impl) : handle instanceof RawMethod ? handle : undefined;
-      methods.set(methodPath(method), { method, handle: bound, stats: new MethodStats(timed) });
+      methods.set(methodPath(method), { method, handle: bound, stats: new MethodStats(timed), clock });
     }
   }
   return methods;

@@ -1,4 +1,6 @@
 // Serves the Raft and Peer services on the peer port.
+
+import type { Clock } from "../../platform/time/clock.ts";
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { Raft } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
@@ -21,6 +23,7 @@ import type { PeerOptions, Transport } from "./transport.ts";
 
 /** The subset of Member that the peer RPC handlers use. */
 export interface PeerHost {
+  readonly clock: Clock;
   readonly identity: Identity;
   readonly state: StateMachine;
   readonly consensus: RaftConsensus;
@@ -151,6 +154,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowedCertifica
   const pings = { minInterval: 0, withoutStreams: true };
   const server = createRpcServer({
     services: [raft, peer],
+    clock: host.clock,
     tls,
     pings,
     maxReceiveSize: MAX_MESSAGE,

@@ -110,6 +110,7 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
     keepalive: { interval: connections.keepaliveInterval ?? 7_200_000, timeout: connections.keepaliveTimeout ?? 20_000 },
     http2: { maxConcurrentStreams: connections.maxConcurrentStreams ?? 0xffffffff },
     timed: options.timeCalls,
+    clock: member.clock,
     maxReceiveSize: maxRequest + GRPC_OVERHEAD,
     gateway: options.gateway === false ? undefined : gateway(context.authenticator),
     // Loaded on first use, because the API server never needs it.
