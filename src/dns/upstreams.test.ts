@@ -1,8 +1,10 @@
 // The DNS server with upstream servers that fail, recover and change.
+
 import { afterEach, describe, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setLogWriter } from "../platform/log.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { freePort } from "../testing/ports.ts";
 import { DEADLINE, until, untilTrue } from "../testing/until.ts";
@@ -47,10 +49,13 @@ describe("upstream servers", () => {
   });
 
   test("that forward to this server are detected and skipped", async () => {
+    const logged: string[] = [];
+    using _ = { [Symbol.dispose]: setLogWriter((line) => void logged.push(line)) };
     const port = freePort();
     await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }], upstreamTimeout });
     expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     expect((await sendQuery(s.port, "y.test", "A")).rcode).toBe("SERVFAIL");
+    await untilTrue(() => logged.join("").includes("Forwarding loop detected"));
   });
 
   test("come from resolv.conf; without any, other names fail at once", async () => {

@@ -372,7 +372,7 @@ for (const version of [1, 2]) {
   });
 }
 
-test("clients that are killed during a response leak nothing", async () => {
+test.skipIf(lacks("curl"))("clients that are killed during a response leak nothing", async () => {
   const before = { ...seen };
   const children = Array.from({ length: 8 }, (_, i) =>
     Bun.spawn(["curl", "-sSk", "--limit-rate", i % 2 ? "100M" : "1K", i % 3 ? "--http2" : "--http1.1", `https://127.0.0.1:${port}/flood`], {

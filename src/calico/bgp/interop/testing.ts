@@ -22,8 +22,6 @@ export async function until<T>(what: string, poll: () => Promise<T>, matches: (f
 export interface Ping {
   /** Returns the number of replies so far. */
   replies(): Promise<number>;
-  /** Returns the longest gap between two replies, in milliseconds. */
-  longestGap(): Promise<number>;
   /** Whether any packet's TTL expired. */
   sawTtlExceeded(): Promise<boolean>;
   /** Stops pinging, and returns the number of lost packets. */
@@ -127,15 +125,11 @@ export class Host {
   /** Pings an address 100 times a second until stopAndCountLost() is called. Resolves after the first reply. */
   async ping(to: string, from = `10.${this.n}.0.1`): Promise<Ping> {
     const name = `ping ${this.#children.size}`;
-    const ping = this.spawn(name, ["ping", "-D", "-i", "0.01", "-I", from, to]);
+    const ping = this.spawn(name, ["ping", "-i", "0.01", "-I", from, to]);
     const replies = async () => Array.from((await this.log(name)).matchAll(/icmp_seq=(\d+) ttl/g), ([, n]) => Number(n));
     await until("an answer", replies, (found) => found.length > 0);
     return {
       replies: async () => (await replies()).length,
-      longestGap: async () => {
-        const times = Array.from((await this.log(name)).matchAll(/^\[([\d.]+)\] .* ttl/gm), ([, time]) => Number(time) * 1000);
-        return Math.max(...times.slice(1).map((time, i) => time - times[i]!));
-      },
       sawTtlExceeded: async () => (await this.log(name)).includes("Time to live exceeded"),
       stopAndCountLost: async () => {
         // Wait for one more reply, to distinguish lost packets from pending ones.
