@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cgroups } from "../../src/platform/linux/cgroup.ts";
-import { NETWORK_SETUP } from "../../test/e2e/support/own-machine.ts";
+import { NETWORK_SETUP } from "../../test/e2e/support/network-setup.ts";
 
 const PREFIX = "tests-";
 

@@ -5,15 +5,9 @@
 //
 // await using machine = await OwnMachine.boot(); await machine.ok(["iptables", "-P", "FORWARD", "DROP"]); await using
 // cluster = await TestCluster.up([], { machine });
-import { type Result, type RunOptions, run } from "./cluster.ts";
 
-/** Shell commands that give a new network namespace its eth0 and default route. */
-export const NETWORK_SETUP = `ip link set lo up
-ip link add eth0 type veth peer name far0
-ip addr add 198.51.100.2/24 dev eth0
-ip link set far0 up
-ip link set eth0 up
-ip route add default via 198.51.100.1`;
+import { type Result, type RunOptions, run } from "./cluster.ts";
+import { NETWORK_SETUP } from "./network-setup.ts";
 
 /** Runs as the machine's first process. It ends when its standard input does, and the kernel ends all others with it. */
 const INIT = `set -e
