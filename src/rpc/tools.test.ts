@@ -1,5 +1,9 @@
 // Tests health and reflection, also with buf curl, which discovers the services by reflection.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { lacks } from "../testing/needs.ts";
@@ -80,13 +84,16 @@ test("reflection is also served and listed as v1alpha", async () => {
   expect([proto.name, proto.package]).toEqual(["grpc/reflection/v1alpha/reflection.proto", "grpc.reflection.v1alpha"]);
 });
 
+const bufHome = mkdtempSync(join(tmpdir(), "kubun-buf-"));
+afterAll(() => rmSync(bufHome, { recursive: true }));
+
 const buf = Bun.which("buf", { PATH: `${import.meta.dir}/../../node_modules/.bin:${process.env.PATH}` });
 
 describe.skipIf(lacks(["buf", buf !== null]))("buf curl", () => {
   const curl = async (...flags: string[]) => {
     const url = `http://127.0.0.1:${(listener.address as { port: number }).port}/`;
     const all = [buf!, "curl", ...flags.slice(0, -1), url + flags.at(-1)];
-    const child = Bun.spawn(all, { stdout: "pipe", stderr: "pipe", cwd: "/", env: { ...process.env, HOME: "/nonexistent" } });
+    const child = Bun.spawn(all, { stdout: "pipe", stderr: "pipe", cwd: "/", env: { ...process.env, HOME: bufHome } });
     const [out, err] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
     return { out: out.replace(/\s/g, ""), err, code: await child.exited };
   };

@@ -5,6 +5,7 @@ import { create, createFileRegistry, type DescService, fromBinary, toBinary } fr
 import { FileDescriptorProtoSchema, MethodOptions_IdempotencyLevel, StringValueSchema } from "@bufbuild/protobuf/wkt";
 import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
+import { lacks } from "../../testing/needs.ts";
 import { connect, createClient } from "../client.ts";
 import { KV, Maintenance, RangeRequestSchema, RangeResponseSchema } from "../gen/etcd/rpc_pb.ts";
 import {
@@ -210,7 +211,7 @@ describe("a page of another origin", () => {
       ]).stdout,
     ).text();
 
-  test("may call and read the response if its origin is listed", async () => {
+  test.skipIf(lacks("curl"))("may call and read the response if its origin is listed", async () => {
     for (const flag of ["--http1.1", "--http2-prior-knowledge"]) {
       const head = await preflight("https://page.example", flag);
       expect(head).toMatch(/^HTTP\/\S+ 204/);
@@ -223,7 +224,7 @@ describe("a page of another origin", () => {
     expect(response.headers.get("access-control-expose-headers")).toContain("grpc-status");
   });
 
-  test("may not otherwise", async () => {
+  test.skipIf(lacks("curl"))("may not otherwise", async () => {
     expect(await preflight("https://other.example")).not.toContain("access-control");
   });
 });

@@ -4,6 +4,7 @@ import { connect as dial } from "node:net";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
+import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
 import { KV, Maintenance, RangeRequestSchema } from "../gen/etcd/rpc_pb.ts";
@@ -106,7 +107,7 @@ test("gRPC-Web as text is base64 both ways", async () => {
   expect(all).toContain("grpc-status: 0\r\n");
 });
 
-test("native gRPC, HTTP/2 and HTTP/1.1 share the port", async () => {
+test.skipIf(lacks("curl"))("native gRPC, HTTP/2 and HTTP/1.1 share the port", async () => {
   using channel = connect(listener.address);
   expect((await createClient(KV, channel).range({ key: bytes("n") })).count).toBe(1n);
   const flags = [
