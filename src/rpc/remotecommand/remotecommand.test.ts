@@ -38,6 +38,10 @@ const commands: Record<string, (session: ExecSession, ...args: string[]) => Prom
     await session.stderr?.write(bytes("to stderr\n"));
     session.finish(exitStatus(Number(code)));
   },
+  async afterStdin(session, name = "", ...args) {
+    await text(session.stdin!);
+    await commands[name]!(session, ...args);
+  },
   async cat(session) {
     for await (const chunk of session.stdin!) await session.stdout!.write(chunk);
     session.finish(exitStatus(0));
@@ -119,6 +123,10 @@ for (const transport of ["WebSocket", "SPDY"]) {
   for (const route of ["directly", "through the proxy"]) {
     describe.skipIf(lacks("kubectl"))(`kubectl over ${transport}, ${route}`, () => {
       const websockets = String(transport === "WebSocket");
+      // Some kubectl versions read a WebSocket before they have created its streams, and discard what comes that early. The end of
+      // stdin shows that the streams exist. The server's first, empty message can still come too early, as upstream's does.
+      const exec = transport === "WebSocket" ? ["exec", "-i", "p", "--", "afterStdin"] : ["exec", "p", "--"];
+      const withoutEarlyMessage = (stderr: string): string => stderr.replace(/^.* Unknown stream id 1, discarding message\n/m, "");
       const spawn = (stdin: Blob | null, args: string[]) => {
         const { url } = route === "directly" ? direct : proxied;
         const env = {
@@ -137,12 +145,12 @@ for (const transport of ["WebSocket", "SPDY"]) {
       const run = async (stdin: Blob | null, ...args: string[]) => {
         const child = spawn(stdin, args);
         const [out, err] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
-        return { out, err, code: await child.exited };
+        return { out, err: withoutEarlyMessage(err), code: await child.exited };
       };
 
       test("exec gives both outputs and the exit code", async () => {
-        expect(await run(null, "exec", "p", "--", "exit")).toEqual({ out: "to stdout\n", err: "to stderr\n", code: 0 });
-        const failed = await run(null, "exec", "p", "--", "exit", "42");
+        expect(await run(null, ...exec, "exit")).toEqual({ out: "to stdout\n", err: "to stderr\n", code: 0 });
+        const failed = await run(null, ...exec, "exit", "42");
         expect(failed).toEqual({ out: "to stdout\n", err: "to stderr\ncommand terminated with exit code 42\n", code: 42 });
         expect((transport === "SPDY" ? direct : route === "directly" ? direct : proxied).upgrades.at(-1)).toBe(
           transport === "SPDY" ? "SPDY/3.1" : "websocket",
@@ -156,7 +164,7 @@ for (const transport of ["WebSocket", "SPDY"]) {
       });
 
       test("large output arrives complete", async () => {
-        expect((await run(null, "exec", "p", "--", "big", "10000000")).out.length).toBe(10_000_000);
+        expect((await run(null, ...exec, "big", "10000000")).out.length).toBe(10_000_000);
       });
 
       test("attach gives the output", async () => {
@@ -164,13 +172,13 @@ for (const transport of ["WebSocket", "SPDY"]) {
       });
 
       test("a command that cannot be run reports why", async () => {
-        const { err, code } = await run(null, "exec", "p", "--", "broken");
+        const { err, code } = await run(null, ...exec, "broken");
         expect([err, code]).toEqual([expect.stringContaining("the runtime is on fire"), 1]);
       });
 
       test("a client's disconnect is detected", async () => {
         const left = new Promise<void>((resolve) => (onDisconnect = resolve));
-        const child = spawn(null, ["exec", "p", "--", "hang"]);
+        const child = spawn(null, [...exec, "hang"]);
         await child.stdout.getReader().read();
         child.kill("SIGKILL");
         await Promise.all([child.exited, left]);
