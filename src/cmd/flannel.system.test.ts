@@ -6,7 +6,7 @@ import { type TestHost, TestNetwork } from "../flannel/testing.ts";
 import { run } from "../platform/process.ts";
 import { executable } from "../testing/executable.ts";
 import { hosts, lacks } from "../testing/needs.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 
 /** Runs the program through a link named flanneld, with Go-style flags. */
 const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', executable, ...args];
@@ -123,7 +123,9 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     await until("the way to the other node", async () =>
       (await host.run("ip", "route")).includes("10.244.9.0/24 via 10.244.9.0 dev flannel.1"),
     );
-    expect(await host.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("02:00:00:00:00:09 dst 10.9.0.9");
+    await eventually(async () =>
+      expect(await host.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("02:00:00:00:00:09 dst 10.9.0.9"),
+    );
     expect(readFileSync(join(dir, "node.env"), "utf8")).toContain("FLANNEL_SUBNET=10.244.1.1/24");
     rmSync(join(kubeconfig, ".."), { recursive: true, force: true });
   });

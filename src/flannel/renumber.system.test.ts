@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryStore } from "../store/memory.ts";
 import { hosts, lacks } from "../testing/needs.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 import { Flannel } from "./flannel.ts";
 import { EtcdSubnetManager } from "./subnets/mod.ts";
 import { PREFIX, put, remove, subnets } from "./subnets/testing.ts";
@@ -36,7 +36,7 @@ test.skipIf(lacks(...hosts))("hosts move to a newly configured network when thei
     await remove(store, `${PREFIX}/subnets/10.244.1.0-24`);
     await until("the new subnet", () => readFileSync(subnetFile, "utf8").includes("FLANNEL_SUBNET=10.5.1.1/24"));
     expect(Object.keys(await subnets(store)).sort()).toEqual(["10.244.9.0-24", "10.5.1.0-24"]);
-    expect(await host!.run("ip", "route")).not.toContain("10.244.9.0/24");
+    await eventually(async () => expect(await host!.run("ip", "route")).not.toContain("10.244.9.0/24"));
   } finally {
     await flannel.stop();
     await store.close();

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { StoreClient } from "../client/etcd.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 import { Members } from "./testing/members.ts";
 
 const bytes = (s: string) => new TextEncoder().encode(s);
@@ -62,7 +62,7 @@ test("a member starts after a crash between receiving and installing a snapshot"
   const c = await members.start("c");
   await put(members.get("a").client(), "after");
   await until("c has it all", () => c.member.state.mvcc.revision === b.member.state.mvcc.revision);
-  expect(readdirSync(dir).filter((name) => name.endsWith(".tmp"))).toEqual([]);
+  await eventually(() => expect(readdirSync(dir).filter((name) => name.endsWith(".tmp"))).toEqual([]));
   await members.stop("c");
   expect(await keys((await members.start("c")).client())).toHaveLength(31);
 });

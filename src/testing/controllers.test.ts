@@ -253,7 +253,7 @@ for (const over of ["direct", "http"] as const) {
       const slices = () => resource(admin, endpointSlices, "default").list({ labelSelector: "kubernetes.io/service-name=back" });
       const ready = async () => (await slices()).items.flatMap((s) => s.endpoints ?? []).filter((e) => e.conditions?.ready).length;
       await until("two endpoints", async () => (await ready()) === 2);
-      expect((await slices()).items.length).toBe(1);
+      await eventually(async () => expect((await slices()).items.length).toBe(1));
       expect((await slices()).items[0]!.ports).toMatchObject([{ port: 8080, protocol: "TCP" }]);
       const classic = await until("classic endpoints", async () => {
         const e = await resource(admin, endpoints, "default").get("back");

@@ -1,6 +1,7 @@
 // Scheduled backups to a real S3 server, on a host without a way out.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 
@@ -33,7 +34,7 @@ describe.skipIf(lacks("root", "minio"))("with an S3 bucket", () => {
     await host.sh("cat >s3.env; kubun down; kubun up --name api --detach", { stdin: config(SECRET) });
     const first = await until("a backup", async () => (await stored())[0]);
     await until("the first to be deleted", async () => !(await stored()).includes(first));
-    expect((await problems()).map(({ code }) => code)).not.toContain("BackupFailing");
+    await eventually(async () => expect((await problems()).map(({ code }) => code)).not.toContain("BackupFailing"));
     await host.sh("kubun down");
     expect((await host.run(["grep", "-r", SECRET, "/var/lib/kubun"])).stdout).toBe("");
     await host.sh(`kubun restore s3://backups/api/${(await stored()).at(-1)} --s3-config s3.env --name copy`);

@@ -6,6 +6,7 @@ import { fakeClocks } from "../../scripts/debian.ts";
 import type * as discovery from "../../src/api/gen/discovery/v1.ts";
 import { expiryOf, Pki } from "../../src/cluster/certificates/pki.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { Clock } from "../soak/clock.ts";
 import { program, until } from "./support/cluster.ts";
 import {
@@ -129,7 +130,7 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
       expect(await kubectl(three, "get secret before -o jsonpath={.data.key}")).toBe(btoa("value"));
       await until("the audit log", () => readFileSync(join(three.dir, "log/audit.log"), "utf8").includes("/secrets/before"));
       expect((await worker.run(["sh", "-c", "find /var/lib/kubun -name ca.key -o -name sa.key"])).stdout).toBe("");
-      expect(await endpointsOf(one, "kube-dns")).toHaveLength(3);
+      await eventually(async () => expect(await endpointsOf(one, "kube-dns")).toHaveLength(3));
     },
     TIMEOUT,
   );

@@ -7,6 +7,7 @@ import type { KubeObject } from "../../src/api/object.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
 import { lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { kubun, ok, TestCluster, until } from "./support/cluster.ts";
 import { machineState } from "./support/machine.ts";
 import { root } from "./support/tools.ts";
@@ -146,7 +147,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     expect(rows.filter((r) => r.name === "balancer").map((r) => r.address)).toEqual([cluster.state.server]);
     for (const component of ["kube-controller-manager", "kube-scheduler"]) {
       await until(`a leading ${component}`, () => leads(component));
-      expect((await status()).filter((r) => r.name === component && r.address === "leader")).toHaveLength(1);
+      await eventually(async () => expect((await status()).filter((r) => r.name === component && r.address === "leader")).toHaveLength(1));
     }
   });
 

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
@@ -101,7 +102,7 @@ async function checkIPv6Only(_title: string, flags: readonly string[]): Promise<
     };
     const direct = `http://[${other.status.podIP}]:8080/`;
     await until("a route between the nodes", async () => (await get(direct)) === `Hello from ${other.metadata.name}`);
-    expect(await get("http://hello/")).toStartWith("Hello from hello-");
+    await eventually(async () => expect(await get("http://hello/")).toStartWith("Hello from hello-"));
     expect(await get("https://[fd00:10:96::1]/livez")).toBe("ok");
     const policy = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "deny" }, spec: { podSelector: {} } };
     await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(policy) });

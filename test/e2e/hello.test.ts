@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../src/testing/ports.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { root } from "./support/tools.ts";
@@ -60,7 +61,7 @@ test("a pod is reached by its host port until it is deleted", async () => {
   await until("the port to lead to the pod", async () => (await ask()).stdout === "from a host port\n");
   await cluster.kubectl(["delete", "pod", "ported", "--grace-period=1"]);
   await until("the port to be closed", async () => (await ask()).code !== 0);
-  expect((await run(["nft", "list", "tables"])).stdout).not.toContain(`kubun-hostport-${cluster.state.id}`);
+  await eventually(async () => expect((await run(["nft", "list", "tables"])).stdout).not.toContain(`kubun-hostport-${cluster.state.id}`));
 });
 
 /** Runs a command in a pod of its own, once kubectl is attached: what a program writes before, an attached kubectl does not see. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { openPage } from "../../src/testing/chromium.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { freePort } from "../../src/testing/ports.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 
@@ -66,7 +67,9 @@ test("an Ingress is served on localhost and at the address in its status", async
     "--annotation=nginx.ingress.kubernetes.io/auth-url=x",
   ]);
   const address = await until("the Ingress has an address", () => addressOf("hello"));
-  expect((await curl("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`)).stdout).toMatch(/^503 .*auth-url/);
+  await eventually(async () =>
+    expect((await curl("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`)).stdout).toMatch(/^503 .*auth-url/),
+  );
   await cluster.kubectl(["annotate", "ingress", "hello", "nginx.ingress.kubernetes.io/auth-url-"]);
   for (const host of [`127.0.0.1:${port}`, `[::1]:${port}`, address]) await answers("-H", "Host: hello.localhost", `http://${host}/`);
   await answers("--insecure", "-H", "Host: hello.localhost", `https://${address}/`);
@@ -143,7 +146,7 @@ kind: IngressClass
 metadata: { name: nginx }
 spec: { controller: k8s.io/ingress-nginx }`);
   await until("kubun leaves the Ingress", async () => (await addressOf("chart")) === "");
-  expect(await status()).not.toBe("308");
+  await eventually(async () => expect(await status()).not.toBe("308"));
   await cluster.kubectl(["delete", "ingressclass", "nginx"]);
   await answers("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`);
 });

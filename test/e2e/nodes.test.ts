@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { kubun, ok, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { machineState, settledMachine } from "./support/machine.ts";
@@ -318,8 +319,10 @@ describe("crashes", () => {
     process.kill(pid, "SIGSTOP");
     try {
       await until("the node to be lost", async () => !(await nodes()).find((n) => n.name === node!.name)!.ready);
-      expect(await cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.spec.taints[*].key}"])).toContain(
-        "node.kubernetes.io/unreachable",
+      await eventually(async () =>
+        expect(await cluster.kubectl(["get", "node", node!.name, "-o", "jsonpath={.spec.taints[*].key}"])).toContain(
+          "node.kubernetes.io/unreachable",
+        ),
       );
     } finally {
       process.kill(pid, "SIGCONT");

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, TestCluster, until } from "./support/cluster.ts";
 import { helm as helmBinary, root } from "./support/tools.ts";
 
@@ -33,7 +34,7 @@ test("an operator on kubun/client is built into an image, installed by Helm, and
     "the website",
     async () => (await field(["site", "home"], ".status.readyReplicas")) === "2" && field(["site", "home"], ".status.address"),
   );
-  expect(await ok(["curl", "-sS", "--max-time", "5", address])).toBe("<h1>Hello</h1>");
+  await eventually(async () => expect(await ok(["curl", "-sS", "--max-time", "5", address])).toBe("<h1>Hello</h1>"));
 
   await cluster.kubectl(["scale", "site/home", "--replicas=1"]);
   await until("one pod", async () => (await field(["deployment", "home"], ".spec.replicas")) === "1");

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { eventually } from "../../src/testing/until.ts";
 import { run, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 
@@ -340,7 +341,9 @@ describe("services", () => {
     const dns = (await cluster.kubectl(["get", "service", "-n", "kube-system", "kube-dns", "-o", "jsonpath={.spec.clusterIP}"])).trim();
     const dig = async (...args: string[]) => (await run(["dig", "+short", `@${dns}`, ...args])).stdout.trim();
     await until("the endpoint's name", async () => (await dig("udp-headless.default.svc.cluster.local")) === ip);
-    expect(await dig("SRV", "_ping._udp.udp.default.svc.cluster.local")).toBe("0 100 53 udp.default.svc.cluster.local.");
+    await eventually(async () =>
+      expect(await dig("SRV", "_ping._udp.udp.default.svc.cluster.local")).toBe("0 100 53 udp.default.svc.cluster.local."),
+    );
     const clusterIp = (await cluster.kubectl(["get", "service", "udp", "-o", "jsonpath={.spec.clusterIP}"])).trim();
     expect(await dig("-x", clusterIp)).toBe("udp.default.svc.cluster.local.");
     expect(await dig(`${ip.replaceAll(".", "-")}.default.pod.cluster.local`)).toBe(ip);

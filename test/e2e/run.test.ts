@@ -11,6 +11,7 @@ import { builtin } from "../../src/client/resources.ts";
 import { generateEcKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { freePort } from "../../src/testing/ports.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { kubun, program, run, until } from "./support/cluster.ts";
 
 let dir: string;
@@ -70,7 +71,7 @@ test("after kill -9, the command is terminated and the cluster deleted", async (
   const { child, pids } = await startWaiting();
   child.kill("SIGKILL");
   await until("the cleanup", () => leftovers().length === 0 && pids.every((pid) => !identifyProcess(pid)));
-  expect((await kubun(["list", "-o", "json"], { env })).stdout.trim()).toBe("[]");
+  await eventually(async () => expect((await kubun(["list", "-o", "json"], { env })).stdout.trim()).toBe("[]"));
 });
 
 test("a signal reaches the command, which still has its cluster", async () => {

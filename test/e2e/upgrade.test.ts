@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { kubernetesVersions, releaseOf } from "../../src/api/version.ts";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, program, run, TestCluster, until } from "./support/cluster.ts";
 import { FAILOVER, kubectl, problemsOf, untilHealthy } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
@@ -186,7 +187,9 @@ function upgradeTests(released: string, flags: readonly string[]): void {
 
   test("the Service answers, from outside and by its name from a pod of before", async () => {
     expect(await until("the page", page)).toEqual(greetings);
-    expect(await cluster.kubectl(["exec", "bare", "--", "wget", "-qO-", "http://hello"])).toMatch(/^Hello from hello-/);
+    await eventually(async () =>
+      expect(await cluster.kubectl(["exec", "bare", "--", "wget", "-qO-", "http://hello"])).toMatch(/^Hello from hello-/),
+    );
   });
 
   test("earlier files, logs and images are kept", async () => {

@@ -1,7 +1,7 @@
 // Tests the peer metrics.
 import { expect, test } from "bun:test";
 import { parseMetrics } from "../../testing/prometheus.ts";
-import { until } from "../../testing/until.ts";
+import { eventually, until } from "../../testing/until.ts";
 import type { Store } from "../mod.ts";
 import { Members } from "../testing/members.ts";
 import { bytes } from "../testing/served.ts";
@@ -43,8 +43,10 @@ test("bytes, round trips, disconnects and snapshots are counted per peer", async
   await until("it has all", () => restarted.member.state.mvcc.revision === leader.member.state.mvcc.revision);
   const sent = async () => (await value(leader, "etcd_network_snapshot_send_success", to)) ?? 0;
   await until("a snapshot is sent", async () => (await sent()) > 0);
-  expect(await value(leader, "etcd_network_snapshot_send_total_duration_seconds_count", to)).toBe(await sent());
-  expect(await value(leader, "etcd_network_snapshot_send_inflights_total", to)).toBe(0);
+  await eventually(async () =>
+    expect(await value(leader, "etcd_network_snapshot_send_total_duration_seconds_count", to)).toBe(await sent()),
+  );
+  await eventually(async () => expect(await value(leader, "etcd_network_snapshot_send_inflights_total", to)).toBe(0));
   const from = `{From="${own}"}`;
   expect(await value(restarted, "etcd_network_snapshot_receive_success", from)).toBeGreaterThan(0);
   expect(await value(restarted, "etcd_network_snapshot_receive_inflights_total", from)).toBe(0);

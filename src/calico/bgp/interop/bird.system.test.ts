@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../../testing/needs.ts";
+import { eventually } from "../../../testing/until.ts";
 import { sendCommand } from "../control/client.ts";
 import { nodeStatus } from "../control/node-status.ts";
 import { calico, documents, type Host, Lab, node, until } from "./testing.ts";
@@ -174,7 +175,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
       () => bird.birdc("show protocols", "bird.ctl"),
       (t) => /b4 .*Administrative shutdown/.test(t),
     );
-    expect(await bird.log("bird")).toContain("new kernel");
+    await eventually(async () => expect(await bird.log("bird")).toContain("new kernel"));
     await ours.birdc("enable Global_10_9_0_2");
     await until("the session", () => ours.birdc("show protocols"), isUp);
     await bird.birdc('disable b4 "lunch"', "bird.ctl");

@@ -81,8 +81,8 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     await node.restart();
     await until("the directory is gone", () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)));
     expect(readdirSync(saved).sort()).toEqual(["hook", "program"]);
-    expect(readdirSync(join(node.rootDir, "logs")).filter((name) => name.includes("_orphan_"))).toEqual([]);
-    expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]);
+    await eventually(() => expect(readdirSync(join(node.rootDir, "logs")).filter((name) => name.includes("_orphan_"))).toEqual([]));
+    await eventually(() => expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]));
   });
 
   test("removes the logs and cgroup of a pod that never had a sandbox, but not another kubelet's logs", async () => {

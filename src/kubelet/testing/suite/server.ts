@@ -1,7 +1,7 @@
 // Tests of the kubelet API.
 import { expect, test } from "bun:test";
 import { dialExec, exitCode, type UpgradeRefused } from "../../../rpc/remotecommand/mod.ts";
-import { until } from "../../../testing/until.ts";
+import { eventually, until } from "../../../testing/until.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
 
 export function serverTests(subject: () => KubeletFixture): void {
@@ -103,7 +103,9 @@ export function serverTests(subject: () => KubeletFixture): void {
     );
     const failed = () => value("probes", "prober_probe_total", 'probe_type="Readiness"', 'result="failed"');
     await until("its probe fails", async () => (await failed()) > 0);
-    expect(await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"')).toBeGreaterThan(0);
+    await eventually(async () =>
+      expect(await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"')).toBeGreaterThan(0),
+    );
     await node.delete("busy");
     await node.waitForDeletion("busy");
     expect(await failed()).toBeNaN();

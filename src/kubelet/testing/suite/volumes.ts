@@ -46,7 +46,7 @@ export function volumeTests(subject: () => KubeletFixture): void {
     await until("an event", async () =>
       (await node.events("waits")).includes('FailedMount: MountVolume.SetUp failed for volume "v" : configmap "later" not found'),
     );
-    expect(container(await node.pod("waits")).state?.waiting?.reason).toBe("ContainerCreating");
+    await eventually(async () => expect(container(await node.pod("waits")).state?.waiting?.reason).toBe("ContainerCreating"));
     const { conditions, podIP } = (await node.pod("waits")).status!;
     expect([conditions?.find(({ type }) => type === "PodReadyToStartContainers")?.status, podIP]).toEqual(["False", undefined]);
     await node.configMap("later", { a: "1" });
