@@ -239,11 +239,10 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   test("the controllers and the scheduler fail over when their control plane is killed", async () => {
     const manager = await until("a leader", () => leads("kube-controller-manager"));
     const pid = await kill(manager.node);
-    const scheduler = await until("a scheduler", () => leads("kube-scheduler"));
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
-    expect((await until("a controller manager", () => leads("kube-controller-manager"))).pid).not.toBe(pid);
-    expect(scheduler.pid).not.toBe(pid);
+    for (const component of ["kube-controller-manager", "kube-scheduler"])
+      await eventually(async () => expect((await until(`a leading ${component}`, () => leads(component))).pid).not.toBe(pid));
     await well();
   });
 
