@@ -1,8 +1,11 @@
 // One connection to a cluster, for programs such as operators and scripts.
 import { apiVersion, type GroupVersionResource, type KubeObject } from "../api/object.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
+import { checkArgument, checkCollection, checkOptions, type OptionRules } from "./check-arguments.ts";
+import { CheckedResource } from "./checked-resource.ts";
 import { HttpTransport } from "./http.ts";
 import { defaultConfig, type KubeconfigOptions } from "./kubeconfig.ts";
-import { type Collection, Resource } from "./resources.ts";
+import type { Collection, Resource } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
 /** The options of `Client.connect`. */
@@ -20,6 +23,25 @@ export interface ApplyOptions {
 }
 
 /**
+ * Without one of its options, a program would connect to another cluster.
+ * @internal
+ */
+export const connectRules: OptionRules<ConnectOptions> = {
+  types: { kubeconfig: "string", context: "string", server: "string" },
+  critical: ["kubeconfig", "context", "server"],
+};
+
+const applyRules: OptionRules<ApplyOptions> = { types: { owner: "object", subresource: "string" } };
+
+/**
+ * What the clients of one cluster in the library have in common. Their operators share a leader election.
+ * @internal
+ */
+export interface ClientEnvironment {
+  readonly clock: Clock;
+}
+
+/**
  * A connection to a cluster. Create one with `Client.connect`.
  *
  * ```ts
@@ -33,6 +55,8 @@ export class Client implements Disposable {
   readonly name: string;
   /** The namespace of the pod or of the kubeconfig's context. */
   readonly namespace: string;
+  /** @internal */
+  environment: ClientEnvironment = { clock: realClock };
   readonly #close: () => void;
 
   constructor(transport: ApiTransport, name: string, namespace = "default", close: () => void = () => {}) {
@@ -48,14 +72,21 @@ export class Client implements Disposable {
    * @throws Error if the configuration is missing or incomplete
    */
   static async connect(name: string, options: ConnectOptions = {}): Promise<Client> {
+    checkArgument("Client.connect", "name", name, "string");
+    checkOptions("Client.connect", options, connectRules);
     const config = await defaultConfig(options.kubeconfig, options);
     const transport = new HttpTransport(config, { userAgent: name });
     return new Client(transport, name, config.namespace, () => transport.close());
   }
 
-  /** Returns a client for one resource, as in `client.in(pods, "default").list()`. Without a namespace, it covers all namespaces. */
+  /**
+   * Returns a client for one resource, as in `client.in(pods, "default").list()`. Without a namespace, lists and watches cover all
+   * namespaces, and other calls use the object's namespace or the client's.
+   */
   in<T extends KubeObject>(of: GroupVersionResource & { item?: T }, namespace?: string): Resource<T> {
-    return new Resource<T>(this.transport, of, namespace);
+    checkCollection("in", "the first argument", of);
+    if (namespace) checkArgument("in", "namespace", namespace, "string");
+    return new CheckedResource<T>(this.transport, of, namespace, this.namespace);
   }
 
   /**
@@ -63,8 +94,12 @@ export class Client implements Disposable {
    * removed. Other managers' fields are kept.
    * @throws StatusError if the API server rejects the request
    */
-  apply<T extends KubeObject>(of: Collection<T>, object: T, { owner, subresource }: ApplyOptions = {}): Promise<T> {
-    const { name, namespace } = object.metadata;
+  apply<T extends KubeObject>(of: Collection<T>, object: T, options: ApplyOptions = {}): Promise<T> {
+    checkCollection("apply", "the first argument", of);
+    checkArgument("apply", "metadata", object?.metadata, "object");
+    checkOptions("apply", options, applyRules);
+    const { owner, subresource } = options;
+    const { name, namespace = of.namespaced ? this.namespace : undefined } = object.metadata;
     if (!name) throw new TypeError(`a ${of.kind} without metadata.name can't be applied`);
     const metadata = owner ? { ...object.metadata, ownerReferences: [ownerReference(owner)] } : object.metadata;
     const target = { group: of.group, version: of.version, resource: of.resource, name, namespace, subresource };

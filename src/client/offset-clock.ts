@@ -63,6 +63,7 @@ export class OffsetClock implements Clock {
 
   /** Advances the clock by `ms`, firing each due timer in order at its own time. */
   async advance(ms: number): Promise<void> {
+    if (typeof ms !== "number" || ms === Number.POSITIVE_INFINITY) throw new TypeError(`advance takes milliseconds: got ${String(ms)}`);
     if (!(ms >= 0)) throw new RangeError(`time only goes forward: got ${ms} ms`);
     // Serialize the calls, so that concurrent steps add up.
     const advanced = this.#advancing.then(() => this.#advance(ms));

@@ -1,14 +1,13 @@
 // A small controller-runtime: leader election, informers, and a reconcile call whenever an object or its dependents change.
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { Settings } from "../api/options/settings.ts";
-import { hostname } from "../platform/process-info.ts";
-import { randomUUID } from "../platform/uuid.ts";
+import { checkArgument, checkCollection, checkOptions, checkSignal, type OptionRules } from "./check-arguments.ts";
 import type { Client } from "./client.ts";
 import { EventRecorder, type EventType, referenceTo } from "./events.ts";
 import { InformerFactory } from "./informer.ts";
-import { LeaderElector } from "./leaderelection.ts";
 import { type Collection, keyOf } from "./resources.ts";
 import type { electionOptions } from "./settings.ts";
+import { runWhileLeading } from "./shared-election.ts";
 import type { Lister } from "./store.ts";
 import { type Outcome, WorkQueue } from "./workqueue.ts";
 
@@ -52,9 +51,37 @@ export interface Tools<T extends KubeObject> {
   all: Lister<T>;
 }
 
+const operatorRules: OptionRules<Operator<KubeObject>> = {
+  types: {
+    of: "object",
+    owns: "array",
+    watches: "array",
+    namespace: "string",
+    workers: "number",
+    lease: "object",
+    reconcile: "function",
+    finalize: "function",
+  },
+  critical: ["namespace", "finalize"],
+};
+
+function checkOperator<T extends KubeObject>(operator: Operator<T>): void {
+  checkArgument("operate", "operator", operator, "object");
+  // An instance of a class can have fields of its own.
+  if (operator.constructor.name === "Object") checkOptions("operate", operator, operatorRules);
+  checkCollection("operate", "of", operator.of);
+  checkArgument("operate", "reconcile", operator.reconcile, "function");
+  for (const owned of operator.owns ?? []) checkCollection("operate", "each entry of owns", owned);
+  for (const { of, wakes } of operator.watches ?? []) {
+    checkCollection("operate", "watches[].of", of);
+    checkArgument("operate", "watches[].wakes", wakes, "function");
+  }
+}
+
 /**
  * Runs an operator until the signal aborts. Only the leader reconciles.
- * The Lease has the client's name and namespace.
+ * The Lease has the client's name and namespace. Operators for different kinds share it if they have the same client, or clients
+ * of the same `Cluster`, whose clock their timers then follow.
  *
  * ```ts
  * const end = new AbortController();
@@ -78,36 +105,22 @@ export interface Tools<T extends KubeObject> {
  * @throws Error if leadership is lost. The process should then exit and be restarted.
  */
 export async function operate<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
-  const election = new AbortController();
-  let work: Promise<void> | undefined;
-  // Finish the work before releasing the lease, because another instance may then take over.
-  const leaveElection = () => work ?? election.abort();
-  signal.addEventListener("abort", leaveElection, { once: true });
-  if (signal.aborted) leaveElection();
-  const elector = new LeaderElector(client.transport, {
-    namespace: client.namespace,
-    name: client.name,
-    identity: `${hostname()}_${randomUUID()}`,
-    onStartedLeading: (leading) => {
-      work = runAsLeader(client, operator, AbortSignal.any([signal, leading])).finally(() => election.abort());
-    },
-    onStoppedLeading: () => {},
-    ...operator.lease,
-  });
-  try {
-    await elector.run(election.signal);
-    await work;
-  } finally {
-    signal.removeEventListener("abort", leaveElection);
-  }
+  if (!client?.environment) throw new TypeError("operate: the first argument must be a Client, such as cluster.client");
+  checkOperator(operator);
+  checkSignal("operate", signal);
+  if (signal.aborted) return;
+  const { of, namespace, lease } = operator;
+  const subject = `${of.resource}${of.group ? `.${of.group}` : ""} in ${namespace ?? "all namespaces"}`;
+  await runWhileLeading(client, subject, lease, signal, (leading) => runAsLeader(client, operator, leading));
   if (!signal.aborted) throw new Error(`${client.name} lost the leader election`);
 }
 
 /** Watches and reconciles until the signal aborts and running reconciles have finished. */
 async function runAsLeader<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
   const { of, owns = [], watches = [], namespace, workers = 1 } = operator;
-  await using informers = new InformerFactory(client.transport);
-  const events = new EventRecorder(client.transport, { component: client.name });
+  const { clock } = client.environment;
+  await using informers = new InformerFactory(client.transport, { clock });
+  const events = new EventRecorder(client.transport, { component: client.name, clock });
   const objects = informers.for(of, { namespace });
   const toolsFor = (object: T): Tools<T> => ({
     client,
@@ -130,7 +143,7 @@ async function runAsLeader<T extends KubeObject>(client: Client, operator: Opera
         (object.metadata.finalizers ?? []).filter((f) => f !== finalizerOf(of)),
       );
     },
-    { workers },
+    { workers, clock },
   );
   objects.on({ add: (o) => queue.add(keyOf(o)), update: (_, o) => queue.add(keyOf(o)) });
   for (const owned of owns) {

@@ -2,6 +2,8 @@
 import kinds from "../api/gen/kinds.json" with { type: "json" };
 import type { Kinds } from "../api/gen/kinds.ts";
 import { type GroupVersionResource, type KubeList, type KubeObject, nameOfKind } from "../api/object.ts";
+import { closestMatch } from "../api/options/nearest.ts";
+import { checkArgument } from "./check-arguments.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
 
 /** A collection whose items are of type T. */
@@ -27,14 +29,31 @@ export function collection<T = KubeObject>(
   kind: string,
   scope: "Namespaced" | "Cluster" = "Namespaced",
 ): Collection<T> {
+  if (typeof group !== "string") checkArgument("collection", "group", group, "string");
+  for (const [name, value] of Object.entries({ version, resource, kind })) checkArgument("collection", name, value, "string");
+  if (scope !== "Namespaced" && scope !== "Cluster")
+    throw new TypeError(`collection: scope must be "Namespaced" or "Cluster": got ${scope}`);
   return { group, version, resource, kind, namespaced: scope === "Namespaced" };
 }
 
 const byName = new Map(kinds.map((k) => [nameOfKind(k), k]));
 
-/** The collection of a built-in kind, such as "apps/v1/Deployment". */
+function unknownKindError(name: string): TypeError {
+  const last = name.split("/").at(-1)!.toLowerCase();
+  const sameKind = kinds.filter(({ kind, plural }) => kind.toLowerCase() === last || plural === last).map(nameOfKind);
+  const suggestions = sameKind.length > 0 ? sameKind : [closestMatch(name, [...byName.keys()]) ?? []].flat();
+  const hint = suggestions.length > 0 ? `did you mean ${suggestions.join(" or ")}?` : "for a custom resource, use collection()";
+  return new TypeError(`${JSON.stringify(name)} is not a built-in kind (${hint})`);
+}
+
+/**
+ * The collection of a built-in kind, such as "apps/v1/Deployment".
+ * @throws TypeError for any other name
+ */
 export function builtin<N extends keyof Kinds>(name: N): Collection<Kinds[N]> {
-  const { group, version, plural, kind, namespaced } = byName.get(name)!;
+  const found = byName.get(name);
+  if (!found) throw unknownKindError(String(name));
+  const { group, version, plural, kind, namespaced } = found;
   return { group, version, resource: plural, kind, namespaced };
 }
 

@@ -8,7 +8,8 @@ import { FlowLogs } from "../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { ObjectHistory } from "../rpc/gen/kubun/cluster/v1/history_pb.ts";
 import { Clock, Faults } from "../rpc/gen/kubun/test/v1/test_pb.ts";
 import type { Client } from "../rpc/model/types.ts";
-import type { ConnectOptions } from "./client.ts";
+import { checkOptions } from "./check-arguments.ts";
+import { type ConnectOptions, connectRules } from "./client.ts";
 import type { RestConfig } from "./http.ts";
 import { defaultConfig } from "./kubeconfig.ts";
 
@@ -48,6 +49,7 @@ const MAX_RESPONSE_SIZE = 256 * 1024 * 1024;
  * @throws Error if the configuration is missing, or has a proxy or path prefix
  */
 export async function connectServices(options: ConnectOptions = {}): Promise<Services> {
+  checkOptions("connectServices", options, connectRules);
   return servicesOf(await defaultConfig(options.kubeconfig, options));
 }
 

@@ -15,6 +15,15 @@ export interface WaitOptions {
   signal?: AbortSignal;
 }
 
+/** Tells a user why a wait takes long. */
+export interface Explainer {
+  causesOf(object: KubeObject): Promise<string[]>;
+  warn(message: string): void;
+}
+
+/** Milliseconds. The test runners of Bun, Vitest and Jest end a test after 5 s, and would hide the error. */
+const WARN_AFTER = 3000;
+
 /** A predicate on an object. It is not called while the object does not exist. */
 export type Condition<T> = (object: T) => boolean;
 
@@ -44,6 +53,7 @@ export async function waitFor<T extends KubeObject>(
   name: string,
   condition: Condition<T>,
   { namespace = of.namespaced ? "default" : undefined, timeout = 30_000, signal }: WaitOptions = {},
+  explainer?: Explainer,
 ): Promise<T> {
   const { group, version, resource } = of;
   const target = { group, version, resource, ...(namespace ? { namespace } : {}) };
@@ -51,6 +61,19 @@ export async function waitFor<T extends KubeObject>(
   const stop = signal ? AbortSignal.any([end.signal, signal]) : end.signal;
   const timer = setTimeout(() => end.abort(), Math.min(timeout, MAX_TIMER_DELAY));
   let last: T | undefined;
+  const explain = async (waited: number): Promise<string> => {
+    const start = `waited ${waited / 1000} s for ${of.kind} ${namespace ? `${namespace}/` : ""}${name}, which`;
+    if (!last) return `${start} does not exist`;
+    const summary = `${start} does not meet the condition: ${statusSummary(last)}`;
+    // The summary is still worth showing if the causes cannot be read.
+    const causes = await explainer?.causesOf(last).catch(() => []);
+    return [summary, ...(causes ?? [])].join("\n  ");
+  };
+  const warn = async (): Promise<void> => {
+    const message = await explain(WARN_AFTER);
+    if (!stop.aborted) explainer?.warn(message);
+  };
+  const warningTimer = explainer && setTimeout(warn, WARN_AFTER);
   try {
     while (!stop.aborted) {
       // Without a resourceVersion, a watch starts with the current state.
@@ -67,13 +90,11 @@ export async function waitFor<T extends KubeObject>(
     }
   } finally {
     clearTimeout(timer);
+    clearTimeout(warningTimer);
     end.abort();
   }
   signal?.throwIfAborted();
-  const description = `${of.kind} ${namespace ? `${namespace}/` : ""}${name}`;
-  throw new Error(
-    `waited ${timeout / 1000} s for ${description}, which ${last ? `does not meet the condition: ${statusSummary(last)}` : "does not exist"}`,
-  );
+  throw new Error(await explain(timeout));
 }
 
 /** Summarizes an object's status in one line. */

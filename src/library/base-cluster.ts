@@ -1,12 +1,15 @@
 import type { Kinds } from "../api/gen/kinds.ts";
 import type { KubeObject } from "../api/object.ts";
-import { Client } from "../client/client.ts";
+import { causesOf } from "../client/causes.ts";
+import { checkArgument, checkCollection, checkOptions } from "../client/check-arguments.ts";
+import { Client, type ClientEnvironment } from "../client/client.ts";
 import { applyManifests, type Manifests } from "../client/manifests.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import { builtin, type Collection, type Resource } from "../client/resources.ts";
-import { type Condition, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
+import { type Condition, type Explainer, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
 import type { BaseBackend } from "./backend.ts";
 import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
+import { waitOptionRules } from "./options.ts";
 
 /** A built-in kind such as "apps/v1/Deployment", or the result of `collection`. */
 export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
@@ -27,11 +30,13 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   /** @internal */
   readonly backend: B;
   readonly #faults = new Faults();
+  readonly #environment: ClientEnvironment;
   #stopped: Promise<void> | undefined;
 
   protected constructor(backend: B) {
     this.backend = backend;
     this.clock = backend.clock;
+    this.#environment = { clock: backend.clock };
     this.faults = faultRules(backend);
     this.client = this.clientOf("kubernetes-admin", "system:masters");
   }
@@ -44,7 +49,11 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
 
   /** A client that acts as the given user, for testing RBAC permissions. */
   clientOf(user: string, ...groups: string[]): Client {
-    return new Client(this.#faults.wrap(this.backend.transport(user, ...groups)), FIELD_MANAGER);
+    checkArgument("clientOf", "user", user, "string");
+    for (const group of groups) checkArgument("clientOf", "each group", group, "string");
+    const client = new Client(this.#faults.wrap(this.backend.transport(user, ...groups)), FIELD_MANAGER);
+    client.environment = this.#environment;
+    return client;
   }
 
   /**
@@ -53,7 +62,8 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
    * @param namespace for objects that have none
    * @throws StatusError if the server rejects an object, and TypeError for an invalid manifest
    */
-  apply(manifests: Manifests, namespace?: string): Promise<KubeObject[]> {
+  async apply(manifests: Manifests, namespace?: string): Promise<KubeObject[]> {
+    if (namespace) checkArgument("apply", "namespace", namespace, "string");
     return applyManifests(this.client.transport, manifests, { fieldManager: FIELD_MANAGER, namespace });
   }
 
@@ -65,16 +75,27 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   /**
    * Resolves with an object once it exists and meets a condition.
    * @param condition a status condition that must be True, such as "Available", or a predicate
-   * @throws Error with the object's status after the timeout, by default 30 s
+   * @throws Error after the timeout, by default 30 s, with the object's status and the problems of its pods. After 3 s, it prints
+   * the same as a warning, because a test runner's timeout can come first.
    */
-  waitFor<K extends KindOrCollection>(
+  async waitFor<K extends KindOrCollection>(
     kind: K,
     name: string,
     condition: string | Condition<ObjectOf<K>>,
     options?: WaitOptions,
   ): Promise<ObjectOf<K>> {
+    const of = collectionOf(kind);
+    checkCollection("waitFor", "kind", of);
+    checkArgument("waitFor", "name", name, "string");
+    if (typeof condition !== "string" && typeof condition !== "function")
+      throw new TypeError('waitFor: the third argument must be a condition type, such as "Ready", or a function');
+    checkOptions("waitFor", options, waitOptionRules);
+    const explainer: Explainer = {
+      causesOf: (object) => causesOf(this.backend.transport("kubun:wait-for", "system:masters"), of, object, this.clock.now()),
+      warn: (message) => console.warn(`kubun: still waiting; ${message}`),
+    };
     const predicate = typeof condition === "string" ? hasCondition(condition) : (condition as Condition<KubeObject>);
-    return waitFor(this.client.transport, collectionOf(kind), name, predicate, options) as Promise<ObjectOf<K>>;
+    return waitFor(this.client.transport, of, name, predicate, options, explainer) as Promise<ObjectOf<K>>;
   }
 
   /** Stops a node's heartbeats, so that its lease expires. Throws StatusError if the node does not exist. */
@@ -103,6 +124,7 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
    * ```
    */
   inject(fault: Fault): Disposable {
+    checkArgument("inject", "fault", fault, "function");
     return this.#faults.add(fault);
   }
 

@@ -13,8 +13,9 @@ import type { Call } from "./child-protocol.ts";
 class MirroredClock extends OffsetClock {
   readonly #advanceChild: (ms: number) => Promise<void>;
 
-  constructor(advanceChild: (ms: number) => Promise<void>) {
-    super();
+  /** @param pendingRequests so that a timeout of this process does not overtake the child's response */
+  constructor(advanceChild: (ms: number) => Promise<void>, pendingRequests: () => Promise<unknown> | undefined) {
+    super(pendingRequests);
     this.#advanceChild = advanceChild;
   }
 
@@ -68,7 +69,12 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
 }
 
 class ChildBackend implements Backend {
-  readonly clock = new MirroredClock((ms) => this.#call("advance", ms));
+  readonly clock = new MirroredClock(
+    (ms) => this.#call("advance", ms),
+    // Wait for a round trip, and not for the requests themselves, which an injected latency may hold until the clock advances.
+    () => (this.#requestsInFlight > 0 ? this.listFaults() : undefined),
+  );
+  #requestsInFlight = 0;
   readonly #connection: Connection;
   readonly #cluster: number;
   readonly #release: () => void;
@@ -83,12 +89,21 @@ class ChildBackend implements Backend {
     return this.#connection.call({ cluster: this.#cluster, method, args });
   }
 
+  async #request<T>(call: Call): Promise<T> {
+    this.#requestsInFlight++;
+    try {
+      return await this.#connection.call<T>(call);
+    } finally {
+      this.#requestsInFlight--;
+    }
+  }
+
   transport(user: string, ...groups: string[]): ApiTransport {
     const callOf = (method: keyof ApiTransport, args: unknown[]): Call => ({ cluster: this.#cluster, as: [user, ...groups], method, args });
     const forward =
       (method: keyof ApiTransport) =>
       <T>(...args: unknown[]) =>
-        this.#connection.call<T>(callOf(method, args));
+        this.#request<T>(callOf(method, args));
     return {
       get: forward("get"),
       list: forward("list"),

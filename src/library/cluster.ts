@@ -1,6 +1,8 @@
+import { checkArgument, checkOptions } from "../client/check-arguments.ts";
 import { isBun, isDeno } from "../platform/runtime/runtime.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { BaseCluster } from "./base-cluster.ts";
+import { clusterOptionRules } from "./options.ts";
 
 /**
  * A cluster in this process: the API, its store, the controllers and the
@@ -38,11 +40,15 @@ export class Cluster extends BaseCluster<Backend> {
 
   /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
   static async start(given: ClusterOptions | { from: Cluster } = {}): Promise<Cluster> {
+    checkArgument("Cluster.start", "options", given, "object");
     if (given.from instanceof Cluster) {
       const other = Object.keys(given).find((key) => key !== "from");
       if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
       return given.from.clone();
     }
+    if ((given as { storage?: unknown }).storage)
+      throw new TypeError('Cluster.start: storage needs the Cluster of "kubun/web"; this one keeps its data only in memory');
+    checkOptions("Cluster.start", given, clusterOptionRules);
     const options = given as ClusterOptions;
     const { startBackend } = await (isBun || isDeno ? import("./in-process.ts") : import("./child-backend.ts"));
     return new Cluster(await startBackend(options));

@@ -2,6 +2,7 @@ import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
 import type { ApiServer } from "../apiserver/mod.ts";
+import { checkArgument } from "../client/check-arguments.ts";
 import { Buffer } from "../platform/buffer.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { apiServerApp } from "./hono-app.ts";
@@ -54,6 +55,8 @@ function encode(object: KubeObject): Buffer {
  * @param objects the `items` of `kubectl get KINDS -A -o json`
  */
 export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {
+  checkArgument("view", "objects", objects, "array");
+  for (const object of objects) checkArgument("view", "each object's metadata.name", object?.metadata?.name, "string");
   const crds = objects.filter(isCrd);
   const stored = new Map(objects.map((object) => [keyOf(object, crds), encode(object)]));
   const app = apiServerApp(() => start(stored), { token: false, user: () => viewer });

@@ -1,10 +1,12 @@
 // The backend of `kubun/web`: it serves Fetch API requests, and can keep its state in a ClusterStorage.
 import { serviceUnavailable } from "../api/status.ts";
 import type { FetchOptions } from "../apiserver/fetch-handler.ts";
+import { checkOptions, type OptionRules } from "../client/check-arguments.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { MemoryStore } from "../store/memory.ts";
 import type { ClusterStorage } from "../store/persistence/storage.ts";
 import type { BaseBackend, ClusterOptions } from "./backend.ts";
+import { clusterOptionRules } from "./options.ts";
 import { checkNodeOptions, PortableBackend, type StartOptions } from "./portable-backend.ts";
 import { specOf } from "./spec.ts";
 import { openStoredCluster } from "./stored-cluster.ts";
@@ -17,6 +19,8 @@ export interface WebClusterOptions extends Omit<ClusterOptions, (typeof unsuppor
   /** Keeps the cluster's objects, keys and time across restarts. By default they are only in memory. */
   storage?: ClusterStorage | undefined;
 }
+
+const optionRules: OptionRules<WebClusterOptions> = { types: { ...clusterOptionRules.types, storage: "object" }, critical: ["storage"] };
 
 export interface WebBackend extends BaseBackend<WebBackend> {
   /**
@@ -51,6 +55,9 @@ class FetchBackend extends PortableBackend implements WebBackend {
 
 /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
 export async function startWebBackend(options: WebClusterOptions): Promise<WebBackend> {
+  checkOptions("Cluster.start", options, optionRules);
+  if (options.storage && typeof options.storage.open !== "function")
+    throw new TypeError("Cluster.start: storage must be the result of indexedDbStorage or durableObjectStorage, or a ClusterStorage");
   const unsupported = unsupportedOptions.find((name) => (options as ClusterOptions)[name] !== undefined);
   if (unsupported) throw new RangeError(`kubun/web does not support ${unsupported}: import Cluster from "kubun" on Bun, Deno or Node.js`);
   checkNodeOptions(options);

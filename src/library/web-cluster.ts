@@ -1,4 +1,5 @@
 import type { Hono } from "hono";
+import { checkOptions, type OptionRules } from "../client/check-arguments.ts";
 import { BaseCluster } from "./base-cluster.ts";
 import { type AppOptions, apiServerApp } from "./hono-app.ts";
 import { startWebBackend, type WebBackend, type WebClusterOptions } from "./web-backend.ts";
@@ -32,6 +33,9 @@ export class Cluster extends BaseCluster<WebBackend> {
   }
 }
 
+// With `token: false` and a misspelled `user`, every client would be the admin.
+const appRules: OptionRules<AppOptions> = { types: { token: ["string", "boolean"], user: "function" }, critical: ["token", "user"] };
+
 /**
  * Returns a Hono app that serves a cluster's Kubernetes API and gRPC-Web services. Export it from a worker, or mount it with
  * `app.route("/k8s", createApp(cluster, { token }))`.
@@ -39,5 +43,8 @@ export class Cluster extends BaseCluster<WebBackend> {
  * @throws TypeError without a valid `token` option
  */
 export function createApp(cluster: Cluster | (() => Promise<Cluster>), options: AppOptions): Hono {
+  if (typeof cluster !== "function" && !cluster?.backend)
+    throw new TypeError("createApp: the first argument must be a started Cluster, or a function that starts one");
+  checkOptions("createApp", options, options?.token === false ? { ...appRules, isClosed: true } : appRules);
   return apiServerApp(async () => (await (typeof cluster === "function" ? cluster() : cluster)).backend, options);
 }

@@ -82,4 +82,8 @@ class IndexedDbStorage implements ClusterStorage {
 }
 
 /** Keeps a cluster in the IndexedDB database with this name. To delete the cluster, stop it and call `indexedDB.deleteDatabase(name)`. */
-export const indexedDbStorage = (name = "kubun"): ClusterStorage => new IndexedDbStorage(name);
+export function indexedDbStorage(name = "kubun"): ClusterStorage {
+  // IndexedDB would call every such database "[object Object]".
+  if (typeof name === "object") throw new TypeError('indexedDbStorage takes the name of a database, as in indexedDbStorage("demo")');
+  return new IndexedDbStorage(name);
+}

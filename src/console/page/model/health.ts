@@ -4,6 +4,7 @@ import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { summarizePod } from "../../../api/printers/pod.ts";
+import { BACKOFF_RESET_MS } from "../../../api/rules/container-failures.ts";
 import { backend } from "./backend.ts";
 import { parseDuration, pluralize, type Tone, toneOf } from "./text.ts";
 
@@ -33,9 +34,6 @@ export const conditionOf = (object: KubeObject, type: string, status = "True"): 
 export const isFinished = ({ status }: core.Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
 
 export const needsAttention = ({ tone }: Health): boolean => tone === "bad" || tone === "busy";
-
-/** Milliseconds that a container must run before the kubelet resets its restart backoff. */
-export const BACKOFF_RESET_MS = 600_000;
 
 /** A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it has no readiness probe. */
 function podTone(status: string, isReady: boolean, sinceRestart: number): Tone {

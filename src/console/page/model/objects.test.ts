@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { BACKOFF_RESET_MS, containerFailures } from "../../../api/rules/container-failures.ts";
 import { ansiParser, palette } from "./ansi.ts";
 import { categoriesOf } from "./categories.ts";
 import { drainStep } from "./drain-plan.ts";
-import { containerFailures } from "./failures.ts";
-import { BACKOFF_RESET_MS, healthOf, podHealth, podRowTone } from "./health.ts";
+import { healthOf, podHealth, podRowTone } from "./health.ts";
 import { type Kind, titleOf } from "./kind.ts";
 import { revisionsOf } from "./rollout.ts";
 

@@ -1,10 +1,10 @@
 /** @jsxImportSource preact */
 // Why a pod is failing: exit code, last log lines, the scheduler's verdict, warnings.
 import type * as core from "../../../api/gen/core/v1.ts";
+import { type ContainerFailure, containerFailures } from "../../../api/rules/container-failures.ts";
 import { readLog } from "../client/log.ts";
 import { useLoaded } from "../client/objects.ts";
 import { backend } from "../model/backend.ts";
-import { type ContainerFailure, containerFailures } from "../model/failures.ts";
 import { conditionOf, needsAttention, podHealth } from "../model/health.ts";
 import type { LogLine } from "../model/lines.ts";
 import { EventTable, useEvents } from "../ui/events.tsx";

@@ -1,8 +1,8 @@
 /** @jsxImportSource preact */
 import type * as core from "../../../api/gen/core/v1.ts";
+import { containerFailures } from "../../../api/rules/container-failures.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { backend } from "../model/backend.ts";
-import { containerFailures } from "../model/failures.ts";
 import { mebibytes, millicores } from "../model/text.ts";
 import { keyValueChips, objectLink, TableCard, timeAgo } from "../ui/parts.tsx";
 import { Containers } from "./containers.tsx";

@@ -1,7 +1,9 @@
 // Why a pod's containers fail, from its status.
-import type * as core from "../../../api/gen/core/v1.ts";
-import { initAndRegularContainers } from "../../../api/rules/pods.ts";
-import { BACKOFF_RESET_MS } from "./health.ts";
+import type * as core from "../gen/core/v1.ts";
+import { initAndRegularContainers } from "./pods.ts";
+
+/** Milliseconds that a container must run before the kubelet resets its restart backoff. */
+export const BACKOFF_RESET_MS = 600_000;
 
 export interface ContainerFailure {
   container: string;
