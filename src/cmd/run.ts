@@ -8,6 +8,7 @@ import { storedCluster } from "../cluster/model/remedy.ts";
 import { encodeValues } from "../cluster/model/spec-values.ts";
 import { becomeUser, userEnvironment } from "../cluster/model/sudo-user.ts";
 import { kubernetesVersionLabel } from "../cluster/model/title.ts";
+import { readUnstartablePods } from "../cluster/model/unstartable-pods.ts";
 import { findProgram, forwardedSignals, runForwardingSignals } from "../cluster/processes/foreground.ts";
 import { resolveSpec } from "../cluster/spec/resolve.ts";
 import { runKeeper } from "../cluster/temporary/keeper.ts";
@@ -15,6 +16,15 @@ import { Keeper } from "../cluster/temporary/keeper-client.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
 import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";
+
+function reportUnstartablePods(dataDir: string, isStrict: boolean): void {
+  const pods = readUnstartablePods(dataDir);
+  if (pods.length === 0) return;
+  const heading = isStrict
+    ? "these pods could not start:"
+    : "a real node would not have started these pods (to hold them back, add --strict-nodes):";
+  process.stderr.write(`kubun: ${[heading, ...pods].join("\n  ")}\n`);
+}
 
 export default command({
   name: "run",
@@ -24,6 +34,7 @@ export default command({
 By default the cluster has one simulated node, and needs neither root nor Linux.`,
   examples: [
     ["kubun run -- pytest", "Run tests against a control plane with a simulated node"],
+    ["kubun run --strict-nodes -- helm install app ./chart --wait", "Fail if a kubelet would reject the chart's pods"],
     ["kubun run --keep-on-failure artifacts -- go test ./...", "Save logs, events and objects if the tests fail"],
     ["kubun run --as-user --nodes 1 -- make e2e", "Use a node that runs containers; under sudo, make still runs as you"],
     ["kubun run --from prepared -- cargo test", "Use a copy of the cluster prepared"],
@@ -60,9 +71,13 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     for (const signal of forwardedSignals) process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
     const started = await Promise.race([keeper.started, interrupted.promise]);
     if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
-    process.stderr.write(`kubun: the temporary cluster runs ${kubernetesVersionLabel(storedCluster({ path: started.dataDir }))}\n`);
+    const cluster = storedCluster({ path: started.dataDir });
+    process.stderr.write(`kubun: the temporary cluster runs ${kubernetesVersionLabel(cluster)}\n`);
+    if (cluster?.runtime === "none" && cluster.simulatedNodes)
+      process.stderr.write("kubun: its nodes are simulated, so no container runs\n");
     const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
     const code = await runForwardingSignals(path, file, rest, env, (pid) => keeper.trackCommand(pid));
+    reportUnstartablePods(started.dataDir, cluster?.strictNodes === true);
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
     return code || (isClean ? 0 : 1);
   },

@@ -136,7 +136,7 @@ describe("by default", () => {
   });
 
   test.each([
-    ["crashloop", '"crashloop": must be one of crash-loop, fail, out-of-memory, unready, exit=CODE'],
+    ["crashloop", '"crashloop": must be one of crash-loop, fail, out-of-memory, pull-error, unready, exit=CODE'],
     ["run-for=5", '"run-for=5": must be a duration'],
   ])("the annotation %s keeps its pod from starting", async (text, message) => {
     const name = text.replace("=", "");
@@ -164,6 +164,34 @@ describe("on a strict node", () => {
     expect(app(blocked)?.state?.waiting?.message).toBe("couldn't find key a in Secret default/keys");
     await cluster.apply({ ...secret, stringData: { a: "1" } });
     await pod("needy", "Ready");
+  });
+
+  test.each([":1.16.0", "web:", "No Such Image"])("the image %p gives InvalidImageName", async (image) => {
+    const name = `invalid-${image.length}`;
+    await create(name, { containers: [{ ...container, image }] });
+    await pod(name, waitsFor("InvalidImageName"));
+    expect((await eventOf(name, "InspectFailed")).message).toStartWith(`Failed to apply default image tag "${image}"`);
+  });
+
+  test("a host name that is too long gives FailedCreatePodSandBox", async () => {
+    await create("long", { hostname: "h".repeat(60), subdomain: "s", setHostnameAsFQDN: true });
+    expect((await eventOf("long", "FailedCreatePodSandBox")).message).toContain("is too long (64 characters is the max");
+  });
+
+  test("a container has the kubelet's Events", async () => {
+    await create("events");
+    await pod("events", "Ready");
+    await cluster.in("v1/Pod").delete("events");
+    for (const reason of ["Pulled", "Created", "Started", "Killing"])
+      expect((await eventOf("events", reason)).involvedObject.fieldPath).toBe("spec.containers{app}");
+  });
+
+  test("pull-error gives ErrImagePull and then ImagePullBackOff, until the pod has another image", async () => {
+    await simulate("unpullable", "pull-error=:1");
+    expect((await eventOf("unpullable", "Failed")).message).toStartWith('Failed to pull image "app:1"');
+    await pod("unpullable", waitsFor("ImagePullBackOff"));
+    await patch("unpullable", { spec: { containers: [{ name: "app", image: "app:2" }] } });
+    await pod("unpullable", "Ready");
   });
 
   test("a pod that bypasses the scheduler is rejected if it does not fit", async () => {

@@ -1,5 +1,6 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { allContainers } from "../api/rules/pods.ts";
+import { hugePagesOf, pageSize } from "./huge-pages.ts";
 
 /** Returns the volumes that containers refer to. An ephemeral container can add more. */
 export function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
@@ -10,4 +11,15 @@ export function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
     ]),
   );
   return (spec.volumes ?? []).filter(({ name }) => names.has(name));
+}
+
+/** Returns why a pod cannot have an emptyDir of this medium, or undefined if it can. */
+export function emptyDirMediumError({ spec }: coreV1.Pod, medium = ""): string | undefined {
+  if (medium === "" || medium === "Memory") return undefined;
+  if (!/^HugePages($|-)/.test(medium)) return `emptyDir medium ${JSON.stringify(medium)} is not supported`;
+  const sizes = hugePagesOf(spec).map(pageSize);
+  if (sizes.length === 0) return `medium ${medium}: hugePages storage requested, but there is no resource request for huge pages`;
+  if (medium === "HugePages")
+    return sizes.length > 1 ? `medium: ${medium} can't be used if container requests multiple huge page sizes` : undefined;
+  return sizes.includes(pageSize(medium)) ? undefined : `medium ${medium}: no container of the pod requests huge pages of that size`;
 }

@@ -7,6 +7,7 @@ import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { nodes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { isStrict } from "./kubelet/behavior.ts";
 import { inParallel } from "./parallel.ts";
 import { nodeStatus } from "./stage/node-defaults.ts";
 
@@ -22,7 +23,8 @@ export interface NodeTemplate {
   zones: number;
   /** "key=value:effect" */
   taints: readonly string[];
-  isStrict: boolean;
+  /** If undefined, new nodes are not strict, and existing ones stay as they are. */
+  isStrict: boolean | undefined;
   /** Returns the InternalIP of the next node, if nodes get one. */
   nextAddress(): string | undefined;
 }
@@ -37,7 +39,7 @@ function parseTaint(text: string): core.Taint {
 }
 
 function newNode(index: number, template: NodeTemplate, now: string): core.Node {
-  const { capacity, zones, taints, version, isStrict } = template;
+  const { capacity, zones, taints, version } = template;
   const name = `${PREFIX}${index}`;
   const network = FIRST_NETWORK + index;
   const podCIDR = `${network >>> 16}.${(network >>> 8) & 255}.${network & 255}.0/24`;
@@ -54,7 +56,7 @@ function newNode(index: number, template: NodeTemplate, now: string): core.Node 
   const annotations = {
     [FAKE_NODE_ANNOTATION]: "fake",
     "node.alpha.kubernetes.io/ttl": "0",
-    ...(isStrict && { [simulationAnnotationKey("simulate")]: "strict" }),
+    ...(template.isStrict && { [simulationAnnotationKey("simulate")]: "strict" }),
   };
   const node: core.Node = {
     apiVersion: "v1",
@@ -76,18 +78,25 @@ export async function ensureNodes(
 ): Promise<void> {
   const existingIndexes = new Set<number>();
   const surplus: string[] = [];
-  for (const { metadata } of existingNodes) {
+  const outdated: string[] = [];
+  for (const node of existingNodes) {
+    const { metadata } = node;
     const name = metadata.name!;
     if (metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined || !/^simulated-\d+$/.test(name)) continue;
     const index = Number(name.slice(PREFIX.length));
     if (index < count) existingIndexes.add(index);
     else surplus.push(name);
+    if (index < count && template.isStrict !== undefined && template.isStrict !== isStrict(node)) outdated.push(name);
   }
   const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !existingIndexes.has(i));
   await inParallel(missing, async (i) => {
     await api.create(nodes, newNode(i, template, now)).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
     });
+  });
+  const annotations = { [simulationAnnotationKey("simulate")]: template.isStrict ? "strict" : null };
+  await inParallel(outdated, async (name) => {
+    await api.patch({ ...nodes, name }, "merge", { metadata: { annotations } });
   });
   await inParallel(surplus, async (name) => {
     await api.delete({ ...nodes, name }).catch((error: unknown) => {

@@ -20,7 +20,7 @@ import { crds, installKwokCrds } from "./crd.ts";
 import { type IngressFilter, SimulatedIngresses } from "./ingresses.ts";
 import { collectionOf } from "./kinds.ts";
 import { isStrict } from "./kubelet/behavior.ts";
-import { SimulatedKubelet } from "./kubelet/controller.ts";
+import { SimulatedKubelet, type StartCheckListener } from "./kubelet/controller.ts";
 import { NodeLeases } from "./leases.ts";
 import { ensureNodes } from "./nodes.ts";
 import { MAX_REQUESTS } from "./parallel.ts";
@@ -34,8 +34,11 @@ import { SimulatedVolumes } from "./volumes.ts";
 
 export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>>, Features {
   transport: ApiTransport;
-  /** Makes the created nodes strict: they run kubelet admission, and do not start pods that reference missing objects. */
+  /** Whether the nodes simulated-N reject the pods that a kubelet would. If undefined, existing nodes stay as they are. */
   strict?: boolean | undefined;
+  onStartCheck?: StartCheckListener | undefined;
+  /** Default "cluster.local". */
+  clusterDomain?: string | undefined;
   /** Selects the Ingresses that get an address. If absent, none does. */
   ingressFilter?: IngressFilter | undefined;
   /** Custom stages. They replace the default stages of their kind. */
@@ -140,7 +143,7 @@ export class Simulation implements Component {
       zones: nodeZones,
       taints: nodeTaints,
       version: this.#options.kubernetesVersion,
-      isStrict: this.#options.strict ?? false,
+      isStrict: this.#options.strict,
       nextAddress: () => (this.#hasNoRealNodes ? this.#nodeAddresses.allocate() : undefined),
     };
     await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, nodeTemplate, timestamp(this.#clock.now()));
@@ -244,6 +247,8 @@ export class Simulation implements Component {
         nodeIp: (node) => this.#nodeIp(node),
         allocateIP: () => this.#podAddresses.allocate(),
         gates: gatesOf(this.#options),
+        clusterDomain: this.#options.clusterDomain ?? "cluster.local",
+        onStartCheck: this.#options.onStartCheck,
         workers: MAX_REQUESTS,
       });
       this.#podController = kubelet;

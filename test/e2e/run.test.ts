@@ -67,6 +67,34 @@ test("a command gets a cluster, its input, faults and the clock; its failure is 
   expect(read("objects/secrets.yaml")).toContain("key: REDACTED");
 });
 
+test("run names the pods that a kubelet would reject, also deleted ones, and --strict-nodes does not start them", async () => {
+  const needsSecret = (name: string): string =>
+    `--overrides='{"spec": {"containers": [{"name": "a", "image": "a", "envFrom": [{"secretRef": {"name": "${name}"}}]}]}}'`;
+  const lenient = `
+    kubectl run invalid --image=:1.16.0
+    kubectl run late --image=a ${needsSecret("late")}
+    kubectl run never --image=a ${needsSecret("never")}
+    kubectl wait pod --all --for=condition=Ready --timeout=2m
+    kubectl create secret generic late
+    until test "$(grep -c default/late $KUBUN_CLUSTER/log/unstartable-pods.jsonl)" = 2; do sleep 0.1; done
+    kubectl delete pod --all`;
+  const { code, stderr } = await kubun(["run", "--", "sh", "-ec", lenient], { cwd: dir, env });
+  expect(code, stderr).toBe(0);
+  expect(stderr.trimEnd().split("\n").slice(1)).toEqual([
+    "kubun: its nodes are simulated, so no container runs",
+    "kubun: a real node would not have started these pods (to hold them back, add --strict-nodes):",
+    expect.stringContaining("  default/invalid: container invalid: InvalidImageName: "),
+    '  default/never: container a: CreateContainerConfigError: secret "never" not found',
+  ]);
+
+  const strict = `
+    kubectl run invalid --image=:1.16.0
+    kubectl wait pod invalid --for=jsonpath='{.status.containerStatuses[0].state.waiting.reason}'=InvalidImageName --timeout=2m`;
+  const held = await kubun(["run", "--strict-nodes", "--", "sh", "-ec", strict], { cwd: dir, env });
+  expect(held.code, held.stderr).toBe(0);
+  expect(held.stderr).toContain("kubun: these pods could not start:\n  default/invalid: ");
+});
+
 test("after kill -9, the command is terminated and the cluster deleted", async () => {
   const { child, pids } = await startWaiting();
   child.kill("SIGKILL");

@@ -107,7 +107,9 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
       /^jo users\n\/var\/lib\/jo mine a b\nnode\/laptop\n.*\nexit 7\n$/m,
     );
     expect(await user("test -s keep/e2e/*/logs/kubun.log; find ~ ! -user jo")).toBe("");
-    expect(await user("sudo kubun run -- id -un")).toMatch(/^kubun: the temporary cluster runs .*\nroot\n$/);
+    expect(await user("sudo kubun run -- id -un")).toMatch(
+      /^kubun: the temporary cluster runs .*\nkubun: its nodes are simulated, so no container runs\nroot\n$/,
+    );
     expect(await clusters()).toEqual({ api: "stopped", unnamed: "running" });
   });
 });

@@ -55,3 +55,10 @@ export const disruptionTarget = (pod: coreV1.Pod, reason: string, message: strin
   lastTransitionTime: timestamp(now),
   ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
 });
+
+/** The `fieldPath` by which an Event refers to a container. */
+export function containerFieldPath(pod: coreV1.Pod, name: string): string {
+  if (pod.spec.containers.some((c) => c.name === name)) return `spec.containers{${name}}`;
+  if (pod.spec.initContainers?.some((c) => c.name === name)) return `spec.initContainers{${name}}`;
+  return `spec.ephemeralContainers{${name}}`;
+}

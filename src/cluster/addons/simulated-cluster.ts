@@ -19,6 +19,7 @@ export const createClasses = (spec: ClusterSpec, api: ApiTransport): Promise<unk
 export const createSimulation = (spec: ClusterSpec, options: SimulationOptions): Simulation =>
   new Simulation({
     ...featuresOf(spec),
+    clusterDomain: spec.clusterDomain,
     ingressFilter: isAddonEnabled(spec, "gateway") ? (classes) => ingressFilter([ownClass, ...classes]) : undefined,
     ...options,
   });

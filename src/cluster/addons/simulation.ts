@@ -1,10 +1,12 @@
 // The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are scheduled to them.
+import { recordUnstartablePods } from "../model/unstartable-pods.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { createClasses, createSimulation } from "./simulated-cluster.ts";
 
 const STEP = "simulated nodes";
 
-export async function startSimulation({ cluster, plane, api, progress, addComponent, runSetupTask }: ControlPlaneContext): Promise<void> {
+export async function startSimulation(context: ControlPlaneContext): Promise<void> {
+  const { dir, cluster, previous, plane, api, progress, addComponent, runSetupTask } = context;
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await runSetupTask(STEP, async () => {
@@ -13,6 +15,9 @@ export async function startSimulation({ cluster, plane, api, progress, addCompon
       transport: api,
       clock: plane.clock,
       simulatedNodes: cluster.simulatedNodes,
+      // Without the setting, now or before, the annotations of the nodes are the user's.
+      strict: cluster.strictNodes || previous.strictNodes ? cluster.strictNodes === true : undefined,
+      onStartCheck: cluster.testing ? recordUnstartablePods(dir.path) : undefined,
       installCrds: true,
       nodeTaints: cluster.runtime === "none" ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
     });

@@ -14,7 +14,10 @@ const rules: readonly Rule<Facts>[] = [
     evaluate: ({ root, rootless, sudoCommand }) => {
       if (root) return ok("this user is root");
       if (rootless?.length === 0) return ok("this user can run a node without root");
-      return missing("a node needs root, or what is listed as rootless; 'kubun up --control-plane-only' does not", sudoCommand);
+      return missing(
+        "a node needs root, or what is listed as rootless; 'kubun up --control-plane-only --simulated-nodes 1' does not",
+        sudoCommand,
+      );
     },
   },
   ...nodeRules,

@@ -36,7 +36,7 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   if (problems.length === 0) return;
   const list = renderChecks(problems);
   throw needsRoot(
-    `a node needs root for containers and their networks; --control-plane-only does not.\nTo run it without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
+    `a node needs root for containers and their networks. For pods that are only simulated, add --control-plane-only --simulated-nodes 1.\nTo run a node without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
   );
 }
 

@@ -103,6 +103,11 @@ export const topologySettings = {
     ...simulationOptions.simulatedNodes,
     help: "number of simulated nodes, whose pods report Running without containers (an existing cluster keeps its number by default)",
   }),
+  strictNodes: machineSetting(
+    "nodes.strict",
+    "restart",
+    bool(false, "simulated nodes do not start a pod that a kubelet would reject, such as for a missing Secret or an invalid image name"),
+  ),
   runtime: machineSetting(
     "nodes.runtime",
     "explicit",

@@ -3,9 +3,10 @@
 
 import { formatDuration } from "../../api/codec/time.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { InvalidReference, parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
+import { parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Backoff } from "../../pod/backoff.ts";
+import { imageNameError } from "../../pod/image-name.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
@@ -48,16 +49,8 @@ const MAX_BACKOFF = 300_000;
 
 /** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
 export function applyDefaultImageTag(image: string): string {
-  try {
-    parseReference(image);
-  } catch (error) {
-    if (!(error instanceof InvalidReference)) throw error;
-    const name = JSON.stringify(image);
-    throw new WaitError(
-      "InvalidImageName",
-      `Failed to apply default image tag ${name}: couldn't parse image name ${name}: ${error.reason}`,
-    );
-  }
+  const error = imageNameError(image);
+  if (error) throw new WaitError("InvalidImageName", error);
   return withDefaultTag(image);
 }
 

@@ -2,6 +2,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as nodeV1 from "../../api/gen/node/v1.ts";
+import { containerFieldPath } from "../../api/rules/pods.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -71,7 +72,7 @@ const podKind = { group: "", version: "v1", kind: "Pod" };
 
 /** Writes events about a pod, or about one of its containers. */
 export function recorder(ctx: Pick<PodContext, "events">, pod: coreV1.Pod, container?: coreV1.Container): RecordEvent {
-  const field = container && fieldPath(pod, container.name);
+  const field = container && containerFieldPath(pod, container.name);
   return (type, reason, message, annotations) =>
     ctx.events.event(
       referenceTo(pod as Parameters<typeof referenceTo>[0], podKind, field),
@@ -80,10 +81,4 @@ export function recorder(ctx: Pick<PodContext, "events">, pod: coreV1.Pod, conta
       message,
       annotations ? { annotations } : undefined,
     );
-}
-
-function fieldPath(pod: coreV1.Pod, name: string): string {
-  if (pod.spec.containers.some((c) => c.name === name)) return `spec.containers{${name}}`;
-  if (pod.spec.initContainers?.some((c) => c.name === name)) return `spec.initContainers{${name}}`;
-  return `spec.ephemeralContainers{${name}}`;
 }

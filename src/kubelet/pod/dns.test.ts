@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
+import { kernelHostname } from "../../pod/hostname.ts";
 import { makePod } from "../../pod/testing.ts";
-import { inheritedDns, kernelHostname, parseResolvConf, podDns, withinDnsLimits } from "./dns.ts";
+import { inheritedDns, parseResolvConf, podDns, withinDnsLimits } from "./dns.ts";
 import { hostsFile } from "./hosts-file.ts";
 
 const host = parseResolvConf("# c\nnameserver 192.0.2.53\nsearch corp.example. lan\noptions edns0\n");

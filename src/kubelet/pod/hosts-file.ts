@@ -1,5 +1,5 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { podHostname } from "./dns.ts";
+import { podHostname } from "../../pod/hostname.ts";
 
 /**
  * The text of a pod's /etc/hosts. A hostNetwork pod gets the node's /etc/hosts

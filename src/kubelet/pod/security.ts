@@ -5,8 +5,8 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
-import { ConfigError } from "../../pod/config-error.ts";
 import { type ImageUser, verifyNonRoot } from "../../pod/non-root.ts";
+import { verifyProcMount } from "../../pod/proc-mount.ts";
 import {
   type LinuxContainerSecurityContextSchema,
   type LinuxSandboxSecurityContextSchema,
@@ -118,9 +118,7 @@ export function containerSecurity(
   const runAsUser = containerContext?.runAsUser ?? podContext?.runAsUser;
   const runAsGroup = containerContext?.runAsGroup ?? podContext?.runAsGroup;
   verifyNonRoot(pod, container, runAsUser, image);
-  // Without a user namespace, root could reconfigure the host through /proc.
-  if (containerContext?.procMount === "Unmasked" && !containerContext.privileged && pod.spec.hostUsers !== false)
-    throw new ConfigError("`hostUsers` must be false to use `Unmasked`");
+  verifyProcMount(pod, container);
   // Privileged containers need no special case: runtimes ignore maskedPaths for them.
   const unmasked = containerContext?.procMount === "Unmasked";
   const profile = apparmor(containerContext?.appArmorProfile ?? podContext?.appArmorProfile);

@@ -8,6 +8,7 @@ import { Errno, SystemError } from "../../platform/ffi.ts";
 import { MountFlag, mount } from "../../platform/linux/mount.ts";
 import { hugePagesOf, pageSize } from "../../pod/huge-pages.ts";
 import { podTotals } from "../../pod/resources.ts";
+import { emptyDirMediumError } from "../../pod/volumes.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 
 /** Returns a tmpfs size in bytes: the smallest of sizeLimit, the pod's memory limit and allocatable memory. */
@@ -50,18 +51,14 @@ function mountTmpfs(path: string, flags: number, options: string): void {
   }
 }
 
-/** Returns the page size in bytes for a medium such as "HugePages-2Mi". For plain "HugePages", it is the one size that the pod requests. */
-export function hugePageSize({ spec }: coreV1.Pod, medium: string): number {
-  const sizes = hugePagesOf(spec).map(pageSize);
-  if (sizes.length === 0)
-    throw new VolumeError(`medium ${medium}: hugePages storage requested, but there is no resource request for huge pages`);
-  if (medium === "HugePages") {
-    if (sizes.length > 1) throw new VolumeError(`medium: ${medium} can't be used if container requests multiple huge page sizes`);
-    return sizes[0]!;
-  }
-  const size = pageSize(medium);
-  if (!sizes.includes(size)) throw new VolumeError(`medium ${medium}: no container of the pod requests huge pages of that size`);
-  return size;
+/**
+ * Returns the page size in bytes for a medium such as "HugePages-2Mi". For plain "HugePages", it is the one size that the pod requests.
+ * @throws VolumeError for any other medium
+ */
+export function hugePageSize(pod: coreV1.Pod, medium: string): number {
+  const error = emptyDirMediumError(pod, medium);
+  if (error) throw new VolumeError(error);
+  return pageSize(medium === "HugePages" ? hugePagesOf(pod.spec)[0]! : medium);
 }
 
 /** Set up only once, to preserve containers' changes to ownership and permissions. */
@@ -78,13 +75,12 @@ export const emptyDir: MountPlugin<"emptyDir"> = {
         group,
         size: memorySize(pod, source, host.allocatable().memory),
       });
-    if (/^HugePages($|-)/.test(source.medium ?? "")) {
-      const options = `pagesize=${hugePageSize(pod, source.medium!)},mode=${mode.toString(8)},gid=${group ?? 0}`;
+    if (source.medium) {
+      const options = `pagesize=${hugePageSize(pod, source.medium)},mode=${mode.toString(8)},gid=${group ?? 0}`;
       await mkdir(path, { recursive: true });
       if (!(await isMount(path))) mount("nodev", path, "hugetlbfs", 0, options);
       return;
     }
-    if (source.medium) throw new VolumeError(`emptyDir medium ${JSON.stringify(source.medium)} is not supported`);
     const existing = await stat(path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
     });

@@ -9,7 +9,7 @@ import { mkdirInside, withPathInside } from "../../platform/linux/secure-join.ts
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { ConfigError } from "../../pod/config-error.ts";
-import { expand } from "../../pod/expand.ts";
+import { subPathOf } from "../../pod/sub-path.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import type { MountConfig } from "../model/runtime-config.ts";
@@ -63,15 +63,6 @@ const exists = (path: string) =>
 
 const absolute = (path: string) => (path.startsWith("/") ? path : resolve("/", path));
 
-/** PATH_MAX. */
-const MAX_SUB_PATH = 4096;
-
-function checkSubPath(subPath: string): void {
-  if (subPath.length > MAX_SUB_PATH) throw new ConfigError(`subPath must be no more than ${MAX_SUB_PATH} characters`);
-  if (subPath.startsWith("/")) throw new ConfigError(`error SubPath \`${subPath}\` must not be an absolute path`);
-  if (subPath.split("/").includes("..")) throw new ConfigError(`unable to provision SubPath \`${subPath}\`: must not contain '..'`);
-}
-
 /**
  * Returns the directory to which a subPath is confined, and the subPath relative to it. For example, the subPath "pods" of /var/log
  * resolves to the node's own log directory.
@@ -83,7 +74,6 @@ function subPathRoot({ path, specPath }: Volume, subPath: string, paths: NodePat
 
 /** Bind-mounts a volume's subPath, so that no symbolic link in it can lead outside the volume. Returns the mount point. */
 async function subPathMount(input: MountInput, volume: string, requested: string, index: number): Promise<string> {
-  checkSubPath(requested);
   const [root, subPath] = subPathRoot(input.volume(volume), requested, input.paths);
   await withRedactedError(input, volume, "reach subPath", () => checkMountResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
@@ -136,13 +126,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
     if (!pod.spec.volumes?.some((v) => v.name === m.name))
       throw new ConfigError(`cannot find volume ${JSON.stringify(m.name)} to mount into container ${JSON.stringify(container.name)}`);
-    const subPath = m.subPathExpr
-      ? expand(m.subPathExpr, (name) => {
-          const value = input.env.get(name);
-          if (value === undefined) throw new ConfigError(`failed to expand subPathExpr: missing value for ${JSON.stringify(name)}`);
-          return value;
-        })
-      : (m.subPath ?? "");
+    const subPath = subPathOf(m, input.env);
     const common = {
       containerPath: absolute(m.mountPath),
       propagation: propagation[m.mountPropagation ?? "None"] ?? MountPropagation.PROPAGATION_PRIVATE,
@@ -150,7 +134,6 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     };
     const image = input.images?.get(m.name);
     if (image) {
-      checkSubPath(subPath);
       mounts.push({ ...common, hostPath: "", readonly: true, image, imageSubPath: subPath });
       continue;
     }

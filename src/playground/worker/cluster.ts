@@ -65,7 +65,7 @@ export class PlaygroundCluster implements Commands {
   }
 
   async #startCluster(storage: ClusterStorage | undefined): Promise<void> {
-    this.#cluster = await Cluster.start({ nodes: INITIAL_NODES, simulated: true, storage });
+    this.#cluster = await Cluster.start({ nodes: INITIAL_NODES, simulated: true, strict: true, storage });
     // Only the page can reach this app, so it needs no token.
     this.#app = createApp(this.#cluster, { token: false });
   }

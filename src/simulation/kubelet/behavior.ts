@@ -1,6 +1,6 @@
 // How a simulated container behaves: the annotations kubun.dev/simulate and simulate.kubun.dev/CONTAINER.
 import type * as core from "../../api/gen/core/v1.ts";
-import { duration, integer, type Option } from "../../api/options/option.ts";
+import { duration, integer, type Option, text } from "../../api/options/option.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 
@@ -16,6 +16,8 @@ export interface Behavior {
   /** Limits the exit settings to the container's first N runs. For example, `exit=1,times=2` crashes twice and then runs normally. */
   readonly times?: number;
   readonly isUnready?: boolean;
+  /** The pull of an image whose name ends with this text fails. */
+  readonly unpullableSuffix?: string;
   /** Why the annotation is not valid. */
   readonly error?: string;
 }
@@ -24,11 +26,13 @@ const keywords: ReadonlyMap<string, Behavior> = new Map([
   ["crash-loop", { exit: 1 }],
   ["fail", { exit: 1, failsPod: true }],
   ["out-of-memory", { exit: 137, isOutOfMemory: true }],
+  ["pull-error", { unpullableSuffix: "" }],
   ["unready", { isUnready: true }],
 ]);
 
-const settings: ReadonlyMap<string, [field: keyof Behavior, Option<number>]> = new Map([
+const settings = new Map<string, [field: keyof Behavior, Option<number> | Option<string>]>([
   ["exit", ["exit", integer("CODE", 0, "", [0, 255])]],
+  ["pull-error", ["unpullableSuffix", text("SUFFIX", "", "")]],
   ["run-for", ["runFor", duration(0, "")]],
   ["start-after", ["startAfter", duration(0, "")]],
   ["times", ["times", integer("N", 0, "", [0, 1_000_000])]],
@@ -44,9 +48,9 @@ function parseItem(item: string): Behavior {
   return keywords.get(item)!;
 }
 
-function parse(annotation: string, text: string): Behavior {
+function parse(annotation: string, value: string): Behavior {
   let behavior: Behavior = {};
-  for (const item of text.split(",").map((part) => part.trim())) {
+  for (const item of value.split(",").map((part) => part.trim())) {
     try {
       if (item !== "") behavior = { ...behavior, ...parseItem(item) };
     } catch (error) {
@@ -86,5 +90,5 @@ export function runsToCompletion(pod: core.Pod, container: core.Container): bool
   return pod.spec.initContainers?.includes(container) === true && !isSidecar(container);
 }
 
-/** A node annotated kubun.dev/simulate=strict runs kubelet admission, and does not start pods that reference missing objects. */
+/** A node annotated kubun.dev/simulate=strict rejects the pods that a kubelet would, and records a kubelet's Events. */
 export const isStrict = (node: core.Node): boolean => node.metadata.annotations?.[simulationAnnotationKey("simulate")] === "strict";

@@ -4,7 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
-import { isTerminal } from "../../api/rules/pods.ts";
+import { containerFieldPath, isTerminal } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer, InformerFactory } from "../../client/informer.ts";
@@ -12,11 +12,15 @@ import { configMaps, keyOf, persistentVolumeClaims, pods, secrets } from "../../
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
+import { admissionFailure } from "../../pod/admission.ts";
 import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
-import { withReportedResources } from "./admission.ts";
+import { admissionContextOf, withReportedResources } from "./admission.ts";
 import { isStrict } from "./behavior.ts";
-import { type StartErrors, startErrorsOf } from "./references.ts";
+import { firstStartError, type ReferencedObjects, type StartErrors, startErrorsOf } from "./references.ts";
 import { syncPod } from "./sync.ts";
+
+/** Receives, after each check of a pod, why a kubelet would not start it, or undefined if it would. */
+export type StartCheckListener = (pod: core.Pod, error: string | undefined) => void;
 
 export interface KubeletOptions {
   informers: InformerFactory;
@@ -26,6 +30,9 @@ export interface KubeletOptions {
   nodeIp(node: string): string;
   allocateIP(): string;
   gates: FeatureGates;
+  clusterDomain: string;
+  /** With this, the pods of all nodes are checked, although only strict nodes hold them back. */
+  onStartCheck?: StartCheckListener | undefined;
   workers: number;
   recorder: EventSink;
   clock: Clock;
@@ -47,6 +54,10 @@ class WaitingPods {
     if (this.#keys.get(scope)?.delete(key) && this.#keys.get(scope)!.size === 0) this.#keys.delete(scope);
   }
 
+  has(scope: string, key: string): boolean {
+    return this.#keys.get(scope)?.has(key) ?? false;
+  }
+
   keysFor(scope = ""): Iterable<string> {
     return this.#keys.get(scope) ?? [];
   }
@@ -61,7 +72,7 @@ export class SimulatedKubelet {
   readonly #blocked = new WaitingPods();
   /** By node, the pods whose resize does not fit yet. */
   readonly #deferred = new WaitingPods();
-  /** Resolves when the objects that pods refer to are cached. Only strict nodes need them. */
+  /** Resolves when the objects that pods refer to are cached. Only strict nodes and `onStartCheck` need them. */
   #referencesSynced: Promise<unknown> | undefined;
   readonly #stopped = Promise.withResolvers<void>();
 
@@ -144,7 +155,7 @@ export class SimulatedKubelet {
     const { informers, podsOn, nodeIp, allocateIP, gates, recorder, clock } = this.#options;
     const { name, namespace, uid, resourceVersion } = pod.metadata;
     const nodeName = node.metadata.name!;
-    const startErrors = isStrict(node) ? await this.#startErrors(pod) : undefined;
+    const startErrors = await this.#check(pod, node);
     const otherActivePods = () =>
       podsOn(nodeName)
         .filter((other) => other.metadata.uid !== uid && other.status?.startTime && !isTerminal(other))
@@ -164,8 +175,21 @@ export class SimulatedKubelet {
     const body = { metadata: { resourceVersion }, status: patch };
     const written =
       patch && (await informers.transport.patch<core.Pod>({ ...pods, namespace, name: name!, subresource: "status" }, "strategic", body));
-    for (const { type, reason, message } of events) recorder.event(referenceTo(pod, pods), type, reason, message);
+    for (const { type, reason, message, container } of events)
+      recorder.event(referenceTo(pod, pods, container && containerFieldPath(pod, container)), type, reason, message);
     return written && nextSyncDelay === 0 ? this.#syncStatus(written, node) : nextSyncDelay;
+  }
+
+  /** Returns the errors that hold the pod back on this node. */
+  async #check(pod: core.Pod, node: core.Node): Promise<StartErrors | undefined> {
+    const { onStartCheck, gates } = this.#options;
+    // Once a pod has passed, it no longer matters whether its ConfigMaps exist.
+    const hasPassed = pod.status?.startTime && !this.#blocked.has(pod.metadata.namespace!, keyOf(pod));
+    const listener = hasPassed || pod.metadata.deletionTimestamp ? undefined : onStartCheck;
+    if (!listener && !isStrict(node)) return undefined;
+    const errors = await this.#startErrors(pod);
+    listener?.(pod, admissionFailure(pod, [], admissionContextOf(node, gates))?.message ?? firstStartError(errors));
+    return isStrict(node) ? errors : undefined;
   }
 
   async #startErrors(pod: core.Pod): Promise<StartErrors> {
@@ -183,12 +207,13 @@ export class SimulatedKubelet {
     const namespace = pod.metadata.namespace!;
     // Register the pod before the lookups, so that an object that arrives meanwhile is not missed.
     this.#blocked.add(namespace, keyOf(pod));
-    const startErrors = await startErrorsOf(pod, {
+    const objects: ReferencedObjects = {
       configmap: (name) => configMapInformer.lister.get(`${namespace}/${name}`),
       secret: (name) => secretInformer.lister.get(`${namespace}/${name}`),
       claim: (name) => claimInformer.lister.get(`${namespace}/${name}`),
-    });
-    if (startErrors.mountErrors.length + startErrors.configErrors.size === 0) this.#blocked.delete(namespace, keyOf(pod));
+    };
+    const startErrors = await startErrorsOf(pod, objects, this.#options.clusterDomain);
+    if (firstStartError(startErrors) === undefined) this.#blocked.delete(namespace, keyOf(pod));
     return startErrors;
   }
 

@@ -1,13 +1,18 @@
-// Finds the errors that prevent a pod from starting on a strict simulated node: a missing ConfigMap, Secret or key, or an unbound PVC.
+// Finds the errors for which a kubelet would not start a pod, as far as they show in its spec and in the objects that it names.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { allContainers } from "../../api/rules/pods.ts";
 import { notFound } from "../../api/status.ts";
 import { ConfigError } from "../../pod/config-error.ts";
+import type { WaitReason } from "../../pod/container-status.ts";
 import { makeEnvironmentVariables } from "../../pod/env.ts";
+import { kernelHostname } from "../../pod/hostname.ts";
+import { imageNameError } from "../../pod/image-name.ts";
 import { verifyNonRoot } from "../../pod/non-root.ts";
-import { usedVolumes } from "../../pod/volumes.ts";
+import { verifyProcMount } from "../../pod/proc-mount.ts";
+import { subPathOf } from "../../pod/sub-path.ts";
+import { emptyDirMediumError, usedVolumes } from "../../pod/volumes.ts";
 
 /** The objects in the pod's namespace. */
 export interface ReferencedObjects {
@@ -19,8 +24,10 @@ export interface ReferencedObjects {
 export interface StartErrors {
   /** The messages of FailedMount events. */
   readonly mountErrors: readonly string[];
-  /** By container, the message of its CreateContainerConfigError. */
-  readonly configErrors: ReadonlyMap<string, string>;
+  /** The message of a FailedCreatePodSandBox event. */
+  readonly sandboxError: string | undefined;
+  /** By container, why it waits. */
+  readonly containerErrors: ReadonlyMap<string, WaitReason>;
 }
 
 type KeyProjection = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
@@ -40,9 +47,13 @@ function missingFrom(
 function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjects): string | undefined {
   const claim = pvcNameOf(pod, volume);
   if (claim !== undefined) {
-    const phase = objects.claim(claim)?.status?.phase;
-    return phase === "Bound" ? undefined : `PVC ${pod.metadata.namespace}/${claim} is not bound`;
+    const found = objects.claim(claim);
+    const description = `PVC ${pod.metadata.namespace}/${claim}`;
+    const isOwner = found?.metadata.ownerReferences?.some(({ controller, uid }) => controller && uid === pod.metadata.uid);
+    if (found && volume.ephemeral && !isOwner) return `${description} was not created for pod ${pod.metadata.name} (pod is not owner)`;
+    return found?.status?.phase === "Bound" ? undefined : `${description} is not bound`;
   }
+  if (volume.emptyDir) return emptyDirMediumError(pod, volume.emptyDir.medium);
   const directSource = { configMap: volume.configMap, secret: volume.secret && { ...volume.secret, name: volume.secret.secretName } };
   return [directSource, ...(volume.projected?.sources ?? [])]
     .map(({ configMap, secret }) =>
@@ -53,10 +64,10 @@ function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjec
 
 async function configError(pod: core.Pod, container: core.Container, objects: ReferencedObjects): Promise<string | undefined> {
   const absent = (resource: string, name: string) => Promise.reject(notFound({ resource }, name));
-  // Skip fileKeyRef variables, because simulated containers never write env files.
-  const env = container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef);
+  // Simulated containers never write env files.
+  const env = container.env?.map((variable) => (variable.valueFrom?.fileKeyRef ? { name: variable.name, value: "" } : variable));
   try {
-    await makeEnvironmentVariables(
+    const variables = await makeEnvironmentVariables(
       pod,
       { ...container, env },
       {
@@ -68,8 +79,10 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
         services: {},
       },
     );
+    for (const mount of container.volumeMounts ?? []) subPathOf(mount, variables);
     // No image is pulled, so the image's USER is unknown and only runAsUser can be checked.
     verifyNonRoot(pod, container, container.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser, {});
+    verifyProcMount(pod, container);
     return undefined;
   } catch (error) {
     if (error instanceof ConfigError) return error.message;
@@ -77,15 +90,39 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
   }
 }
 
-export async function startErrorsOf(pod: core.Pod, objects: ReferencedObjects): Promise<StartErrors> {
+async function containerError(pod: core.Pod, container: core.Container, objects: ReferencedObjects): Promise<WaitReason | undefined> {
+  const mounted = new Set(container.volumeMounts?.map(({ name }) => name));
+  const mountedImages = (pod.spec.volumes ?? []).flatMap(({ name, image }) => (image && mounted.has(name) ? [image.reference] : []));
+  const invalidName = [container.image, ...mountedImages].map((image = "") => imageNameError(image)).find(Boolean);
+  if (invalidName) return { reason: "InvalidImageName", message: invalidName };
+  const message = await configError(pod, container, objects);
+  return message === undefined ? undefined : { reason: "CreateContainerConfigError", message };
+}
+
+function sandboxErrorOf(pod: core.Pod, clusterDomain: string): string | undefined {
+  try {
+    kernelHostname(pod, clusterDomain, "");
+    return undefined;
+  } catch (error) {
+    return `Failed to create pod sandbox: ${(error as Error).message}`;
+  }
+}
+
+/** The error that a kubelet would meet first, in one line. */
+export function firstStartError({ mountErrors, sandboxError, containerErrors }: StartErrors): string | undefined {
+  const ofContainers = [...containerErrors].map(([name, { reason, message }]) => `container ${name}: ${reason}: ${message}`);
+  return mountErrors[0] ?? sandboxError ?? ofContainers[0];
+}
+
+export async function startErrorsOf(pod: core.Pod, objects: ReferencedObjects, clusterDomain: string): Promise<StartErrors> {
   const mountErrors = usedVolumes(pod).flatMap((volume) => {
     const error = mountError(pod, volume, objects);
     return error ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`] : [];
   });
-  const configErrors = new Map<string, string>();
+  const containerErrors = new Map<string, WaitReason>();
   for (const container of allContainers(pod.spec)) {
-    const error = await configError(pod, container, objects);
-    if (error) configErrors.set(container.name, error);
+    const error = await containerError(pod, container, objects);
+    if (error) containerErrors.set(container.name, error);
   }
-  return { mountErrors, configErrors };
+  return { mountErrors, sandboxError: sandboxErrorOf(pod, clusterDomain), containerErrors };
 }

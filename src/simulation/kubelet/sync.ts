@@ -20,7 +20,7 @@ import { podStatus } from "../../pod/status.ts";
 import { admissionContextOf, withReportedResources } from "./admission.ts";
 import { type Behavior, behaviorOf, isStrict, runsToCompletion, withJobRestartPolicy } from "./behavior.ts";
 import type { StartErrors } from "./references.ts";
-import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime } from "./runtime.ts";
+import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime, statusesOf } from "./runtime.ts";
 
 export interface SyncInput {
   readonly node: core.Node;
@@ -38,6 +38,8 @@ export interface PodEvent {
   readonly type: EventType;
   readonly reason: string;
   readonly message: string;
+  /** The container that the event is about. */
+  readonly container?: string | undefined;
 }
 
 export interface SyncResult {
@@ -64,6 +66,8 @@ class PodSync {
   readonly #events = new Map<string, PodEvent>();
   /** The containers that this sync has started. */
   readonly #justStarted = new Set<RuntimeContainer>();
+  /** The containers' statuses before this sync. */
+  readonly #reportedStatuses: readonly core.ContainerStatus[];
   /** The pod, with its allocated resources and its newest status. */
   #pod: core.Pod;
   #pendingResize: PendingResize | undefined;
@@ -72,6 +76,7 @@ class PodSync {
 
   constructor(pod: core.Pod, input: SyncInput) {
     this.#input = input;
+    this.#reportedStatuses = statusesOf(pod);
     const allocated = withReportedResources(pod, input.gates);
     this.#rt = restoredRuntime(allocated);
     this.#pod = allocated === pod ? pod : this.#allocateResize(pod, allocated);
@@ -95,8 +100,13 @@ class PodSync {
     return { status: this.#pod.status!, events: [...this.#events.values()], nextSyncDelay: this.#nextSyncDelay };
   }
 
-  #event(type: EventType, reason: string, message: string): void {
-    this.#events.set(message, { type, reason, message });
+  #event(type: EventType, reason: string, message: string, container?: string): void {
+    this.#events.set(`${container} ${message}`, { type, reason, message, container });
+  }
+
+  /** Only strict nodes record these, because they would be most of the writes in a large cluster. */
+  #routineEvent(reason: string, message: string, container: string): void {
+    if (isStrict(this.#input.node)) this.#event("Normal", reason, message, container);
   }
 
   /** Whether `time` has been reached. If not, schedules the next sync for no later than `time`. */
@@ -172,8 +182,13 @@ class PodSync {
     Object.assign(instance, { state: "exited", exitCode, reason, finishedAt: this.#input.now });
   }
 
+  #kill(instance: RuntimeContainer, message = `Stopping container ${instance.name}`): void {
+    this.#routineEvent("Killing", message, instance.name);
+    this.#exit(instance, SIGTERM_EXIT_CODE);
+  }
+
   #stopAll(): void {
-    for (const instance of this.#rt.containers) if (isLive(instance)) this.#exit(instance, SIGTERM_EXIT_CODE);
+    for (const instance of this.#rt.containers) if (isLive(instance)) this.#kill(instance);
     for (const sandbox of this.#rt.sandboxes) sandbox.ready = false;
   }
 
@@ -208,7 +223,7 @@ class PodSync {
       return isUp;
     }
     this.#resources.addRestarts(actions, pod, rt);
-    for (const { container } of actions.containersToKill) this.#exit(container, SIGTERM_EXIT_CODE);
+    for (const { container, message } of actions.containersToKill) this.#kill(container, message);
     const resizes = this.#resources.unappliedResizes(pod, rt);
     for (const { container, spec } of resizes) this.#resources.markApplied(pod, container, spec);
     return this.#start(actions) || actions.containersToKill.length + resizes.length > 0;
@@ -226,6 +241,10 @@ class PodSync {
     if (createSandbox) {
       for (const message of startErrors?.mountErrors ?? []) this.#event("Warning", "FailedMount", message);
       if (startErrors?.mountErrors.length) return false;
+      if (startErrors?.sandboxError) {
+        this.#event("Warning", "FailedCreatePodSandBox", startErrors.sandboxError);
+        return false;
+      }
       this.#stopAll();
       rt.sandboxes = [newSandbox(pod, pod.spec.hostNetwork ? [] : [allocateIP()])];
     }
@@ -238,6 +257,10 @@ class PodSync {
         continue;
       }
       const instance = newContainer(pod, rt, spec, now);
+      const pulled = `Container image ${JSON.stringify(spec.image)} already present on machine and can be accessed by the pod`;
+      this.#routineEvent("Pulled", pulled, spec.name);
+      this.#routineEvent("Created", "Container created", spec.name);
+      this.#routineEvent("Started", "Container started", spec.name);
       this.#justStarted.add(instance);
       this.#reasons.delete(spec.name);
       rt.containers.unshift(instance);
@@ -256,15 +279,40 @@ class PodSync {
       this.#event("Warning", "BackOff", wait.eventMessage);
       return wait;
     }
+    const startError = startErrors?.containerErrors.get(spec.name);
+    if (startError?.reason === "InvalidImageName") {
+      this.#event("Warning", "InspectFailed", startError.message, spec.name);
+      return startError;
+    }
+    const pullFailure = this.#pullFailure(spec);
+    if (pullFailure) return pullFailure;
     const target = (spec as core.EphemeralContainer).targetContainerName;
     const noTarget = target && !findContainer(this.#rt, target) ? `unable to find target container ${target}` : undefined;
-    const { startAfter = 0, error = noTarget ?? startErrors?.configErrors.get(spec.name) } = behaviorOf(pod, spec);
+    const { startAfter = 0, error = noTarget ?? startError?.message } = behaviorOf(pod, spec);
     if (error) {
       this.#event("Warning", "Failed", `Error: ${error}`);
       return { reason: "CreateContainerConfigError", message: error };
     }
     if (startAfter === 0 || this.#isDue((Date.parse(pod.status?.startTime ?? "") || now) + startAfter)) return undefined;
     return { reason: pod.spec.initContainers?.length ? "PodInitializing" : "ContainerCreating", message: "" };
+  }
+
+  /** As under a kubelet, the reason is ErrImagePull at first, and then ImagePullBackOff. */
+  #pullFailure(spec: core.Container): WaitReason | undefined {
+    const { name, image = "" } = spec;
+    const { unpullableSuffix } = behaviorOf(this.#pod, spec);
+    if (unpullableSuffix === undefined || !image.endsWith(unpullableSuffix)) return undefined;
+    const quoted = JSON.stringify(image);
+    const error = `failed to resolve reference ${quoted}: not found`;
+    const reported = this.#reportedStatuses.find((status) => status.name === name)?.state?.waiting?.reason;
+    if (reported === "ErrImagePull" || reported === "ImagePullBackOff") {
+      if (reported === "ErrImagePull") this.#event("Normal", "BackOff", `Back-off pulling image ${quoted}`, name);
+      return { reason: "ImagePullBackOff", message: `Back-off pulling image ${quoted}: ErrImagePull: ${error}` };
+    }
+    this.#event("Normal", "Pulling", `Pulling image ${quoted}`, name);
+    this.#event("Warning", "Failed", `Failed to pull image ${quoted}: ${error}`, name);
+    this.#nextSyncDelay = 0;
+    return { reason: "ErrImagePull", message: error };
   }
 
   /** The backoff that a kubelet would have if every restart so far had followed a crash. */

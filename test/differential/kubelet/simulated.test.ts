@@ -68,6 +68,29 @@ function withoutMachine(generated: Case): Case {
   return { ...generated, pod, change, outage, fault: undefined, devices: undefined };
 }
 
+function mountEmptyDir(pod: core.Pod, emptyDir: core.EmptyDirVolumeSource, mount: Partial<core.VolumeMount> = {}): void {
+  const container = pod.spec.containers[0]!;
+  pod.spec.volumes = [...(pod.spec.volumes ?? []), { name: "invalid", emptyDir }];
+  container.volumeMounts = [...(container.volumeMounts ?? []), { name: "invalid", mountPath: "/invalid", ...mount }];
+}
+
+/** Changes that the API server accepts, and for which a kubelet does not start the pod. */
+const mistakes: readonly ((pod: core.Pod) => void)[] = [
+  ({ spec }) => Object.assign(spec.containers[0]!, { image: ":1.16.0" }),
+  ({ spec }) => Object.assign(spec.containers.at(-1)!, { image: "Example.com/App:1" }),
+  (pod) => mountEmptyDir(pod, {}, { subPathExpr: "$(UNDEFINED)" }),
+  (pod) => mountEmptyDir(pod, { medium: "HugePages" }),
+  ({ spec }) => {
+    const hostname = { hostname: "h".repeat(60), subdomain: "s", setHostnameAsFQDN: true, hostnameOverride: undefined };
+    Object.assign(spec, hostname);
+  },
+];
+
+function withMistake(generated: Case, index: number): Case {
+  mistakes[index % mistakes.length]!(generated.pod);
+  return { ...generated, change: undefined, outage: { type: "nothing" } };
+}
+
 function observe(pod: core.Pod): Observation {
   const values = new Map<string, string>();
   flatten({ ...pod.status, conditionOrder: pod.status?.conditions?.map(({ type }) => type) }, "status", "", values);
@@ -196,7 +219,10 @@ test.skipIf(lacks("root")).each([DEFAULT_VERSION, kubernetesVersions.at(-1)!])(
     const findings = new Findings();
     // Each version gets other pods.
     const first = kubernetesVersion === DEFAULT_VERSION ? 0 : 500;
-    const all = Array.from({ length: count }, (_, i) => withoutMachine(generateCase(seed, first + i, kubernetesVersion)));
+    const generate = (index: number): Case => withoutMachine(generateCase(seed, index, kubernetesVersion));
+    const valid = Array.from({ length: count }, (_, i) => generate(first + i));
+    const invalid = Array.from({ length: Math.ceil(count / 2) }, (_, i) => withMistake(generate(1000 + first + i), i));
+    const all = [...valid, ...invalid];
     while (all.length > 0)
       for (const [next, found] of await comparison.run(all.splice(0, PODS_AT_ONCE)))
         findings.add(`${next.pod.metadata.name} of seed ${seed}`, next, found);
