@@ -15,6 +15,8 @@ const peers: readonly SystemPackage[] = [
 
 export const benchPackages = [...nodePackages, cniPlugins, ...peers];
 
+export const firefox: SystemPackage = { name: "firefox-esr", why: "a second browser for the playground", files: ["firefox-esr"] };
+
 export const testPackages: readonly SystemPackage[] = [
   ...benchPackages,
   containerd,

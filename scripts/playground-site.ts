@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { getMimeType } from "hono/utils/mime";
+import { renderManual } from "./manual-site.ts";
 import { buildWeb } from "./web-build.ts";
 
 /** The text of each file, by its path in the site's directory. */
@@ -27,7 +28,7 @@ async function buildWorker(): Promise<SiteFiles> {
 const bundle = async (entrypoint: string, options: Partial<Bun.BuildConfig>): Promise<SiteFiles> =>
   filesOf(await Bun.build({ ...options, entrypoints: [join(sourceDir, entrypoint)], target: "browser", minify: true }));
 
-/** Every path except index.html and service-worker.js contains a hash, so that no cache can mix the files of two builds. */
+/** Every path except index.html, service-worker.js and the manual contains a hash, so that no cache can mix the files of two builds. */
 export async function buildPlayground(): Promise<SiteFiles> {
   const worker = await buildWorker();
   const workerDir = `cluster-${hashOf(worker)}`;
@@ -40,7 +41,7 @@ export async function buildPlayground(): Promise<SiteFiles> {
     // Browsers update their cache only if the service worker changes, so it must also change with index.html.
     banner: `// Build ${hashOf(page)}`,
   });
-  return new Map([...files, ...serviceWorker]);
+  return new Map([...files, ...serviceWorker, ...renderManual()]);
 }
 
 export interface ServeOptions {

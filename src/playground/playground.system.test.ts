@@ -2,10 +2,12 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { buildPlayground, type SiteFiles, serveSite } from "../../scripts/playground-site.ts";
-import { type User, userOf } from "../console/testing/user.ts";
+import { clickExpression, type User, userOf } from "../console/testing/user.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
+import { FIREFOX, openFirefox } from "../testing/firefox.ts";
 import { exhaustive, lacks } from "../testing/needs.ts";
 import crdYaml from "./samples/crd.yaml" with { type: "text" };
+import deploymentYaml from "./samples/deployment.yaml" with { type: "text" };
 
 const BASE_PATH = "/tools/kubun/";
 const CTRL = 2;
@@ -18,8 +20,23 @@ const podTexts = (pattern: RegExp, node?: string): string =>
   `[...document.querySelectorAll('${node ? `[aria-label="${node}"]` : ""} .pod-list a')]
     .map((link) => link.textContent).filter((text) => ${pattern}.test(text))`;
 
-const waitForPods = (page: BrowserPage, count: number, pattern: RegExp, node?: string): Promise<void> =>
+const waitForPods = (page: Pick<BrowserPage, "until">, count: number, pattern: RegExp, node?: string): Promise<void> =>
   page.until(`${podTexts(pattern, node)}.length === ${count}`);
+
+async function walkThroughBasics(page: Pick<BrowserPage, "until">): Promise<void> {
+  const click = (name: string): Promise<void> => page.until(clickExpression(name));
+  await page.until(`document.body.innerText.includes("kubectl rollout undo deployment/demo")`);
+  await click("Deploy an app");
+  await waitForPods(page, 1, /demo.*Running/);
+  await click("Expose it");
+  await click("Scale it");
+  await waitForPods(page, 4, /demo.*Running/);
+  await click("Set a bad image");
+  await waitForPods(page, 2, /demo.*ImagePullBackOff/);
+  await click("Roll it back");
+  await waitForPods(page, 0, /demo.*Pull/);
+  await waitForPods(page, 4, /demo.*Running/);
+}
 
 async function reload(page: BrowserPage): Promise<void> {
   await page.evaluate("window.isOld = true; location.reload()");
@@ -67,7 +84,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click(link);
     await page.until("document.querySelector('.cm-content')");
   };
-  const createFromYaml = async (yaml: string): Promise<void> => {
+  const createFromYaml = async (yaml: string, button = "Create"): Promise<void> => {
     await page.evaluate("document.querySelector('.cm-content').focus()");
     await page.press("a", CTRL);
     await page.evaluate(`{
@@ -75,7 +92,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
       clipboardData.setData("text/plain", ${JSON.stringify(yaml)});
       document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
     }`);
-    await user.click("Create");
+    await user.click(button);
   };
   const minutesAhead = async (): Promise<number> => {
     await page.until("document.querySelector('.cluster-controls > button:enabled')");
@@ -85,8 +102,25 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
   test("starts the sample application, and requests only its own files", async () => {
     await waitForPods(page, SAMPLE_PODS, /Running/);
     await page.waitForText("Works offline");
-    expect(new Set(requestedPaths)).toEqual(new Set(files.keys()));
+    expect(new Set(requestedPaths)).toEqual(new Set([...files.keys()].filter((path) => !path.startsWith("manual/"))));
     await saveScreenshots(page, "start");
+  });
+
+  test("links to the manual, whose links lead to its own pages", async () => {
+    const links = await page.evaluate<string[]>(`[...document.querySelectorAll(".introduction p a")].map((a) => a.getAttribute("href"))`);
+    expect(links.map((path) => files.has(path))).toEqual([true, true]);
+    expect(files.get("manual/docs/README.html")).toContain('href="tutorial.html"');
+    expect(files.has("manual/docs/tutorial.html")).toBe(true);
+  });
+
+  test("deploys, exposes, scales, updates to a bad image and rolls back without YAML, and shows the kubectl commands", async () => {
+    await walkThroughBasics(page);
+    await user.navigate("#/services/default/demo");
+    await page.waitForText("8080");
+    await user.navigate("#/deployments.apps/default/demo");
+    await user.clickAndConfirm("Delete");
+    await user.navigate("#/playground");
+    await waitForPods(page, SAMPLE_PODS, /./);
   });
 
   test("offline, creates a Deployment and a CRD whose CEL rule is enforced", async () => {
@@ -95,6 +129,10 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await openEditor("Create from YAML");
     await user.click("Create");
     await page.waitForText("3/3 ready");
+    await openEditor("Create from YAML");
+    await createFromYaml(deploymentYaml.replace("  name: hello\nspec:", "  name: hello\n  labels: { pasted: twice }\nspec:"), "Apply");
+    await page.until("location.hash.endsWith('/hello')");
+    await page.waitForText("twice");
     await openEditor("Try a CRD");
     await user.click("Create");
     await page.until("document.querySelector('.problems')?.textContent.includes('min must not exceed max')");
@@ -149,6 +187,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await user.click(await page.evaluate(`${podTexts(/hello/)}[0]`));
     await page.waitForText("Scheduled on");
     await saveScreenshots(page, "scheduling");
+    await page.waitForText("Simulated: no container runs");
     await user.click("Logs");
     await page.waitForText("Hello from your browser");
     await user.click("Terminal");
@@ -209,6 +248,13 @@ webhooks:
     await reload(page);
     await page.waitForText("New build");
     await openEditor("Try a CRD");
+  });
+
+  test.skipIf(lacks(exhaustive, FIREFOX))("in test:all, the basic steps work in Firefox", async () => {
+    await using ownHost = serveSite(files);
+    await using firefox = await openFirefox(ownHost.url.href);
+    await waitForPods(firefox, SAMPLE_PODS, /Running/);
+    await walkThroughBasics(firefox);
   });
 
   test.skipIf(lacks(exhaustive))("in test:all, runs in memory on plain HTTP, which has no service workers and no Web Locks", async () => {

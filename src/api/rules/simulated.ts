@@ -18,6 +18,13 @@ export function lacksKubelet(node: core.Node): boolean {
   return address === undefined ? hasFakeAnnotation(node) : isSimulatedAddress(address);
 }
 
+/** The runtime's name in the container IDs of a simulated pod. */
+export const SIMULATED_RUNTIME = "simulated";
+
+export const isSimulatedPod = ({ status }: core.Pod): boolean =>
+  isSimulatedAddress(status?.hostIP ?? "") ||
+  (status?.containerStatuses ?? []).some(({ containerID }) => containerID?.startsWith(`${SIMULATED_RUNTIME}:`));
+
 /** `simulate` says how containers behave, and `logs` what they print. */
 type Topic = "simulate" | "logs";
 

@@ -18,16 +18,17 @@ export interface User {
 
 const RENDERED = "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))";
 
+/** An expression that clicks the button or link with this name, and is falsy while there is none. */
+export const clickExpression = (name: string): string =>
+  `(() => {
+    const all = [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("button:enabled, a")];
+    const found = all.find((one) => (one.ariaLabel ?? one.textContent) === ${JSON.stringify(name)});
+    found?.click();
+    return found;
+  })()`;
+
 export function userOf(page: BrowserPage): User {
-  const click = (name: string) =>
-    page.until(
-      `(() => {
-        const all = [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("button:enabled, a")];
-        const found = all.find((one) => (one.ariaLabel ?? one.textContent) === ${JSON.stringify(name)});
-        found?.click();
-        return found;
-      })()`,
-    );
+  const click = (name: string) => page.until(clickExpression(name));
   return {
     async waitForLoad() {
       // Chromium aborts its requests when the machine gets a new address, as it does when a pod starts.

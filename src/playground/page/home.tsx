@@ -12,6 +12,7 @@ import { linkTo, useRoute, withQuery } from "../../console/page/ui/route.ts";
 import { CreateView } from "../../console/page/views/new-view.tsx";
 import crdYaml from "../samples/crd.yaml" with { type: "text" };
 import deploymentYaml from "../samples/deployment.yaml" with { type: "text" };
+import { Basics } from "./basics.tsx";
 import { type OfflineSupport, offlineSupport } from "./browser-support.ts";
 import { HOME_LINK, HOME_ROUTE } from "./controls.tsx";
 import { clusterState, isTemporary } from "./lifecycle.ts";
@@ -52,7 +53,8 @@ function Introduction() {
       </div>
       <p class="soft">
         kubun is Kubernetes in TypeScript. Its API server, controllers and scheduler run here, with simulated nodes and containers. Nothing
-        leaves the page.
+        leaves the page. To run real containers, <a href="manual/README.html">install kubun</a>, or read{" "}
+        <a href="manual/docs/README.html">its manual</a>.
       </p>
       {storageProblem !== undefined && (
         <p class="notice">
@@ -83,6 +85,7 @@ function Dashboard() {
   return (
     <div class="view">
       <Introduction />
+      <Basics />
       <Tour nodes={nodes} pods={pods} />
       <NodeBoard nodes={nodes} pods={pods} />
       <RecentEvents />

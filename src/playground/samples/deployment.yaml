@@ -1,4 +1,4 @@
-# Edit this, or paste any manifests. Containers are simulated, so every image works.
+# Edit this, or paste any manifests. Containers are simulated, so every valid image name works.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -11,7 +11,7 @@ spec:
     metadata:
       labels: { app: hello }
       annotations:
-        # Also try crash-loop, out-of-memory or unready.
+        # Also try crash-loop, out-of-memory, pull-error or unready.
         kubun.dev/simulate: start-after=2s
         kubun.dev/logs: Hello from your browser
     spec:

@@ -1,6 +1,7 @@
 // The playground's cluster, built on `kubun/web`.
 import type { Hono } from "hono";
 import type * as core from "../../api/gen/core/v1.ts";
+import { simulationAnnotationKey } from "../../api/rules/simulated.ts";
 import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { Cluster, type ClusterStorage, createApp, indexedDbStorage, StorageInUseError } from "../../library/web.ts";
 import type { Commands, StartOptions, StartResult } from "../model/protocol.ts";
@@ -22,7 +23,7 @@ const newNode = (name: string): core.Node => ({
   metadata: {
     name,
     labels: { "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64" },
-    annotations: { [FAKE_NODE_ANNOTATION]: "fake" },
+    annotations: { [FAKE_NODE_ANNOTATION]: "fake", [simulationAnnotationKey("simulate")]: "strict" },
   },
   spec: {},
   status: { capacity: { cpu: "32", memory: "256Gi", pods: "110" } },

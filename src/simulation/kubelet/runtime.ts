@@ -3,13 +3,13 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { allContainers } from "../../api/rules/pods.ts";
+import { SIMULATED_RUNTIME } from "../../api/rules/simulated.ts";
 import { hexDigest } from "../../platform/hash.ts";
 import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
 import { containerHash } from "../../pod/labels.ts";
 import { nextRestartCount } from "../../pod/restarts.ts";
 import { emptyRuntimePod, type RuntimeContainer, type RuntimePod, type RuntimeSandbox } from "../../pod/runtime-pod.ts";
 
-export const RUNTIME_NAME = "simulated";
 const SANDBOX_ID = "sandbox";
 /** A container hash that the kubelet treats as matching any spec, so the container is not restarted. */
 const UP_TO_DATE = "";
@@ -67,7 +67,7 @@ function restoredContainer(pod: core.Pod, spec: core.Container, status: core.Con
   const instance = runningContainer(pod, spec, restartCount, Date.parse(started.startedAt ?? "") || 0);
   // In the clone of a real cluster, the status has the image name as normalized by the real runtime, which may differ from the spec.
   const isSameImage =
-    image === spec.image || (state.running && containerID && !containerID.startsWith(RUNTIME_NAME) && isGenerationObserved(pod));
+    image === spec.image || (state.running && containerID && !containerID.startsWith(SIMULATED_RUNTIME) && isGenerationObserved(pod));
   return {
     ...instance,
     id: containerID?.replace(/^.*:\/\//, "") ?? instance.id,

@@ -5,6 +5,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { allContainers, isTerminal } from "../../api/rules/pods.ts";
 import { shouldRestartAfterExit } from "../../api/rules/restarts.ts";
+import { SIMULATED_RUNTIME } from "../../api/rules/simulated.ts";
 import type { EventType } from "../../client/events.ts";
 import { computePodActions, type PodActions } from "../../pod/actions.ts";
 import { ActuatedResources } from "../../pod/actuated.ts";
@@ -20,7 +21,7 @@ import { podStatus } from "../../pod/status.ts";
 import { admissionContextOf, withReportedResources } from "./admission.ts";
 import { type Behavior, behaviorOf, isStrict, runsToCompletion, withJobRestartPolicy } from "./behavior.ts";
 import type { StartErrors } from "./references.ts";
-import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime, statusesOf } from "./runtime.ts";
+import { newContainer, newSandbox, restoredRuntime, statusesOf } from "./runtime.ts";
 
 export interface SyncInput {
   readonly node: core.Node;
@@ -164,7 +165,7 @@ class PodSync {
       gates,
       now,
       probeResults,
-      runtimeName: RUNTIME_NAME,
+      runtimeName: SIMULATED_RUNTIME,
       hostIPs: [hostIP],
       reasons: this.#reasons,
       started: probeResults.started,

@@ -1,4 +1,4 @@
-// `kubectl create -f` for a text with any number of objects. Import it lazily, as it needs the YAML parser.
+// `kubectl create -f` and `kubectl apply --server-side` for a text with any number of objects. Import it lazily, as it needs the YAML parser.
 import type { KubeObject } from "../../../api/object.ts";
 import { type Kind, kindOf, pathOf } from "../model/kind.ts";
 import { type Manifest, type Problem, parseManifests, problemsOf } from "../model/manifests.ts";
@@ -18,6 +18,9 @@ export interface CreateResult {
   problems: readonly Problem[];
 }
 
+/** As with `kubectl apply`, the text wins over what others have set. */
+const APPLY_QUERY = "fieldManager=kubun-console&force=true";
+
 /** Milliseconds before each discovery attempt for a kind whose CRD was just created. */
 const discoveryDelays = [100, 400, 1000, 3000];
 
@@ -29,14 +32,32 @@ const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes
 
 const sourceOf = ({ text }: Manifest): string => text.trim();
 
-async function post(manifest: Manifest, kinds: readonly Kind[], defaultNamespace: string, dryRun: boolean): Promise<CreatedObject> {
+async function send(
+  manifest: Manifest,
+  { kinds, namespace: defaultNamespace, verb, dryRun }: Omit<CreateOptions, "created">,
+): Promise<CreatedObject> {
   const { apiVersion, kind: name, namespace, text: body } = manifest;
   if (!apiVersion || !name) throw new ApiError(400, "apiVersion and kind must be set");
   const kind = kindOf(kinds, manifest);
   if (!kind) throw new ApiError(404, `the cluster has no kind ${name} in ${apiVersion}`);
-  const path = pathOf({ ...kind, version: apiVersion.split("/").at(-1)! }, namespace || defaultNamespace);
+  const served = { ...kind, version: apiVersion.split("/").at(-1)! };
   const query = `fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
-  const { metadata } = await getJson<KubeObject>(`${path}?${query}`, { method: "POST", type: "application/yaml", body });
+  const create = (): Promise<KubeObject> =>
+    getJson(`${pathOf(served, namespace || defaultNamespace)}?${query}`, { method: "POST", type: "application/yaml", body });
+  const apply = (): Promise<KubeObject> =>
+    getJson(`${pathOf(served, namespace || defaultNamespace, manifest.name)}?${query}&${APPLY_QUERY}`, {
+      method: "PATCH",
+      type: "application/apply-patch+yaml",
+      body,
+    });
+  const write = (): Promise<KubeObject> => {
+    // An object with generateName can only be created.
+    if (verb === "create" || !manifest.name) return create();
+    if (!dryRun) return apply();
+    // The errors of a create name their fields, so that the editor can show their lines.
+    return create().catch((error: ApiError) => (error.code === 409 || error.code === 403 ? apply() : Promise.reject(error)));
+  };
+  const { metadata } = await write();
   return { kind, namespace: metadata.namespace, name: metadata.name!, source: sourceOf(manifest) };
 }
 
@@ -50,6 +71,8 @@ export interface CreateOptions {
   kinds: readonly Kind[];
   /** The default namespace for objects that have none. */
   namespace: string;
+  /** "apply" also updates the objects that exist. */
+  verb: "create" | "apply";
   dryRun: boolean;
   /** The objects that an earlier attempt created from this text. They are not sent again. */
   created: readonly CreatedObject[];
@@ -58,7 +81,7 @@ export interface CreateOptions {
 /** Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created if any object is invalid. */
 export async function createAll(
   text: string,
-  { kinds: cachedKinds, namespace, dryRun, created: alreadyCreated }: CreateOptions,
+  { kinds: cachedKinds, namespace, verb, dryRun, created: alreadyCreated }: CreateOptions,
 ): Promise<CreateResult> {
   const { manifests: all, problems } = parseManifests(text);
   if (all.length === 0 && problems.length === 0) problems.push({ line: 1, message: "there is no object to create" });
@@ -73,7 +96,7 @@ export async function createAll(
     return before.length > 0 && !isContentError(error);
   };
   for (const manifest of manifests)
-    await post(manifest, kinds, namespace, true).catch((error: ApiError) => {
+    await send(manifest, { kinds, namespace, verb, dryRun: true }).catch((error: ApiError) => {
       if (dryRun || !mayDepend(manifest, error)) problems.push(...problemsOf(manifest, error));
     });
   if (dryRun || problems.length > 0) return { created, problems };
@@ -81,7 +104,7 @@ export async function createAll(
   for (const manifest of manifests) {
     try {
       discovered = await waitForKind(discovered, manifest);
-      created.push(await post(manifest, discovered, namespace, false));
+      created.push(await send(manifest, { kinds: discovered, namespace, verb, dryRun: false }));
     } catch (error) {
       problems.push(...problemsOf(manifest, error as ApiError));
     }

@@ -1,6 +1,7 @@
 // Tables of objects with the columns that kubectl shows, kept up to date by a watch.
 
 import { backend } from "../model/backend.ts";
+import type { Filterable } from "../model/filter.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
 import { ApiError, getJson, jsonLines, pause, stream } from "./api.ts";
 
@@ -12,7 +13,7 @@ export interface Column {
   priority: number;
 }
 
-export interface Row {
+export interface Row extends Filterable {
   uid: string;
   name: string;
   namespace: string;
@@ -21,8 +22,6 @@ export interface Row {
   /** When the row was received, in milliseconds since the epoch. */
   receivedAt: number;
   cells: readonly unknown[];
-  /** The text that a filter searches. */
-  filterText: string;
 }
 
 export interface Table {
@@ -63,9 +62,6 @@ const RETRY_DELAY = 2000;
 const namespaceColumn: Column = { name: "Namespace", type: "string", description: "The namespace of the object.", priority: 0 };
 const insertSecond = <T>(all: readonly T[], one: T): T[] => [...all.slice(0, 1), one, ...all.slice(1)];
 
-/** Returns a term that a filter can match, such as "node=worker-1". */
-const filterTerm = (name: string, value: unknown) => `${name.replaceAll(" ", "-")}=${value}`;
-
 function rowOf(
   { cells: serverCells, object: { metadata } }: NonNullable<TableResponse["rows"]>[number],
   showNamespace: boolean,
@@ -73,8 +69,7 @@ function rowOf(
 ): Row {
   const { uid = "", name = "", namespace = "", creationTimestamp = "", labels = {} } = metadata;
   const cells = showNamespace ? insertSecond(serverCells, namespace) : serverCells;
-  const terms = [...Object.entries(labels), ...columns.map(({ name: column }, i) => [column, cells[i]] as const)];
-  const filterText = [...cells, ...terms.map(([key, value]) => filterTerm(key, value))].join("\n").toLowerCase();
+  const namedCells = columns.map(({ name: column }, i) => [column.replaceAll(" ", "-").toLowerCase(), String(cells[i]).toLowerCase()]);
   return {
     uid: uid || `${namespace}/${name}`,
     name,
@@ -82,7 +77,9 @@ function rowOf(
     createdAt: Date.parse(creationTimestamp),
     receivedAt: backend.now(),
     cells,
-    filterText,
+    labels,
+    cellsByColumn: Object.fromEntries(namedCells),
+    filterText: [...cells, ...Object.entries(labels).flat()].join("\n").toLowerCase(),
   };
 }
 

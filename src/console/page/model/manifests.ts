@@ -11,6 +11,7 @@ export interface Manifest {
   apiVersion: string;
   kind: string;
   namespace: string;
+  name: string;
   /** The document's YAML, padded with leading empty lines so that the server's line numbers match the editor's. */
   text: string;
   /** The line of a field such as "spec.containers[0].name", or of its nearest ancestor if the field is missing. */
@@ -44,6 +45,7 @@ function manifestsOf(node: YAMLMap, source: string, tree: SyntaxTree): Manifest[
       apiVersion: text("apiVersion"),
       kind: text("kind"),
       namespace: isMap(node.get("metadata")) ? text("metadata", "namespace") : "",
+      name: isMap(node.get("metadata")) ? text("metadata", "name") : "",
       text: padding + source.slice(start, end),
       lineOf: (path) => tree.lineAt(offsetOf(node, `.${path}`, start)),
     },

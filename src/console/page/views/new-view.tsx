@@ -1,7 +1,7 @@
 /** @jsxImportSource preact */
 // The view that creates objects from YAML.
 import { useState } from "preact/hooks";
-import type { CreateResult } from "../client/create.ts";
+import type { CreateOptions, CreateResult } from "../client/create.ts";
 import { useKinds } from "../client/discover.ts";
 import { useSharedState } from "../client/shared.ts";
 import type { Kind } from "../model/kind.ts";
@@ -30,6 +30,7 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
   const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? initialText);
   const [{ created, problems }, setOutcome] = useState(emptyOutcome);
   const [state, setState] = useState<"running" | "checked">();
+  const [lastVerb, setLastVerb] = useState<CreateOptions["verb"]>();
   const hasDraft = useSharedState(drafts).has(draftKey);
 
   const edit = (value: string) => {
@@ -42,10 +43,11 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
     setText(initialText);
     setOutcome(emptyOutcome);
   };
-  const post = async (dryRun: boolean) => {
+  const submit = async (verb: CreateOptions["verb"], dryRun: boolean) => {
+    setLastVerb(verb);
     setState("running");
     const outcome = await import("../client/create.ts")
-      .then(({ createAll }) => createAll(text, { kinds, namespace: targetNamespace, dryRun, created }))
+      .then(({ createAll }) => createAll(text, { kinds, namespace: targetNamespace, verb, dryRun, created }))
       .catch(({ message }: Error): CreateResult => ({ created, problems: [{ line: 1, message }] }));
     setOutcome(outcome);
     setState(dryRun && outcome.problems.length === 0 ? "checked" : undefined);
@@ -76,18 +78,27 @@ export function CreateView({ kind, namespace, template }: { kind: Kind; namespac
           <button type="button" disabled={!hasDraft} onClick={discard}>
             Discard
           </button>
-          <button type="button" disabled={state === "running"} onClick={() => post(true)}>
+          <button type="button" disabled={state === "running"} onClick={() => submit("apply", true)}>
             Dry run
           </button>
-          <button type="button" class="main" disabled={state === "running"} onClick={() => post(false)}>
+          <button type="button" disabled={state === "running"} onClick={() => submit("create", false)}>
             Create
+          </button>
+          <button
+            type="button"
+            class="main"
+            title="Create the objects, or update those that exist"
+            disabled={state === "running"}
+            onClick={() => submit("apply", false)}
+          >
+            Apply
           </button>
         </div>
       </div>
       {state === "checked" && <p role="status">The dry run succeeded.</p>}
       {created.length > 0 && (
         <p role="status">
-          Created{" "}
+          {lastVerb === "apply" ? "Applied" : "Created"}{" "}
           {created.map((one, i) => [
             i > 0 && ", ",
             <a href={linkTo(one.kind.id, one.namespace, one.name)}>{`${one.kind.kind} ${one.name}`}</a>,

@@ -2,6 +2,7 @@
 // The page of an object.
 import type { FunctionComponent } from "preact";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { isSimulatedPod } from "../../../api/rules/simulated.ts";
 import { Actions } from "../actions/actions.tsx";
 import { followShortcut, workloadKinds } from "../actions/shortcuts.ts";
 import { useObject } from "../client/objects.ts";
@@ -59,6 +60,8 @@ const tabs: readonly Tab[] = [
 export const parentLink = (kind: Kind, selectedNamespace: string, objectNamespace: string | undefined): string =>
   listLink(kind, selectedNamespace && (objectNamespace ?? ""));
 
+const simulatedBadge = { label: "Simulated: no container runs", tone: undefined };
+
 export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespace?: string; name: string; tab: string }) {
   const { object, isDeleted, problem } = useObject(kind, namespace, name);
   const selectedNamespace = useNamespace();
@@ -84,6 +87,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
           <div class="bar">
             <h1>{name}</h1>
             {object && !isDeleted && <Badge of={healthOf(kind.id, object, now)} />}
+            {object && kind.id === "pods" && isSimulatedPod(object as core.Pod) && <Badge of={simulatedBadge} />}
           </div>
         </div>
         {object && !isDeleted && <Actions kind={kind} object={object} />}

@@ -5,7 +5,6 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type * as networking from "../../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { containerFailures } from "../../../api/rules/container-failures.ts";
 import { type ApiError, getJson } from "../client/api.ts";
 import { useKinds } from "../client/discover.ts";
 import { list, useLoaded, usePolled } from "../client/objects.ts";
@@ -13,6 +12,7 @@ import { backend } from "../model/backend.ts";
 import { INGRESSES, ingressHealthChecker } from "../model/endpoints.ts";
 import { type Health, healthOf, needsAttention } from "../model/health.ts";
 import { type Kind, pathOf, titleOf } from "../model/kind.ts";
+import { type Evidence, reasonOf } from "../model/reasons.ts";
 import { EventTable, newestFirst } from "../ui/events.tsx";
 import { lazy } from "../ui/lazy.tsx";
 import { Badge, Card, TableCard } from "../ui/parts.tsx";
@@ -66,11 +66,6 @@ async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promi
   }
 }
 
-function causeOf(kind: Kind, object: KubeObject, { detail }: Health): string | undefined {
-  const [failure] = kind.id === "pods" ? containerFailures(object as core.Pod, backend.now()) : [];
-  return failure ? `Container ${failure.container} ${failure.description}` : detail;
-}
-
 function Tile({ of: { kind, objects, unhealthy }, namespace }: { of: KindList; namespace: string }) {
   const tone = unhealthy.some(({ health }) => health.tone === "bad") ? "bad" : "busy";
   return (
@@ -118,8 +113,11 @@ export function Overview() {
   const { value: version } = useLoaded((signal) => getJson<{ gitVersion: string }>("/version", { signal }), []);
   const objectsOf = <T,>(id: string) => (lists.find(({ kind }) => kind.id === id)?.objects ?? []) as T[];
   const machines = useMachines(objectsOf<core.Node>("nodes"));
-  const warnings = newestFirst(objectsOf<core.Event>("events")).slice(0, MAX_WARNINGS);
+  const allWarnings = newestFirst(objectsOf<core.Event>("events"));
+  const warnings = allWarnings.slice(0, MAX_WARNINGS);
   const unhealthy = lists.flatMap(({ kind, unhealthy }) => unhealthy.map((one) => ({ kind, ...one })));
+  const unhealthyPods = unhealthy.filter(({ kind }) => kind.id === "pods").map(({ object }) => object as core.Pod);
+  const evidence: Evidence = { pods: unhealthyPods, warnings: allWarnings, now: backend.now() };
   return (
     <div class="view">
       <div class="bar">
@@ -147,7 +145,7 @@ export function Overview() {
             ],
             <Badge of={health} />,
             object.metadata.namespace,
-            causeOf(kind, object, health),
+            reasonOf(kind.id, object, health, evidence),
           ])}
       />
       <LastHour />

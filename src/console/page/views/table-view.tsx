@@ -6,6 +6,7 @@ import type { Usage } from "../../../api/rules/machines.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { usePermissions } from "../client/permissions.ts";
 import { type Column, type Row, type Table, watchTable } from "../client/watch-table.ts";
+import { filterRows } from "../model/filter.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { mebibytes, millicores } from "../model/text.ts";
 import { useNow } from "../ui/now.ts";
@@ -29,12 +30,6 @@ function sorted(rows: Row[], columns: readonly Column[], { column, descending }:
   }
   const byName = (a: Row, b: Row) => compare(a.namespace, b.namespace) || compare(a.name, b.name);
   return rows.sort((a, b) => sign * compare(String(a.cells[column] ?? ""), String(b.cells[column] ?? "")) || byName(a, b));
-}
-
-/** The rows that have every word of the filter. */
-function filtered(rows: Iterable<Row>, filter: string): Row[] {
-  const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
-  return [...rows].filter(({ filterText }) => words.every((word) => filterText.includes(word)));
 }
 
 const usageColumns: readonly Column[] = [
@@ -77,10 +72,11 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
     ),
     descending: sort.startsWith("-"),
   };
-  const rows = useMemo(() => {
-    const matching = filtered(table.rows.values(), filter);
-    return sorted(usage ? matching.map((row) => withUsage(row, usage)) : matching, columns, sorting);
-  }, [table, usage, filter, sort]);
+  const { rows: matching, problem: filterProblem } = useMemo(() => filterRows([...table.rows.values()], filter), [table, filter]);
+  const rows = useMemo(
+    () => sorted(usage ? matching.map((row) => withUsage(row, usage)) : [...matching], columns, sorting),
+    [matching, usage, sort],
+  );
   const total = table.rows.size;
   const [visibleColumns, setVisibleColumns] = useColumns(kind, columns);
   const createForbidden = usePermissions(kind, [create], namespace)(create);
@@ -119,7 +115,8 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
       <Alert of={table.problem} />
       {rows.length === 0 && !table.loading && !table.problem && (
         <p class="card empty">
-          No {titleOf(kind)} {total > 0 ? "match the filter" : namespace ? `in namespace ${namespace}` : "in this cluster"}.
+          {(total > 0 && filterProblem) ||
+            `No ${titleOf(kind)} ${total > 0 ? "match the filter" : namespace ? `in namespace ${namespace}` : "in this cluster"}.`}
         </p>
       )}
       {rows.length > 0 &&
