@@ -1,9 +1,9 @@
-// A cluster in a Cloudflare Durable Object, with its API at /k8s. From this directory:
+// A cluster in a Cloudflare Durable Object, with its API at /k8s. In a clone, run `npm install` first. From this directory:
 //
 //   npx wrangler dev --local-protocol=https --var TOKEN:my-token
 //   kubectl --kubeconfig /dev/null --server=https://localhost:8787/k8s --token=my-token --insecure-skip-tls-verify get nodes
 import { Hono } from "hono";
-import { Cluster, createApp, type DurableObjectStorageApi, durableObjectStorage } from "kubun/web";
+import { createApp, DurableCluster, type DurableObjectAlarmApi, type DurableObjectStorageApi } from "kubun/web";
 
 interface Env {
   TOKEN: string;
@@ -12,14 +12,19 @@ interface Env {
 
 export class ClusterObject {
   readonly #app = new Hono();
+  readonly #cluster: DurableCluster;
 
-  constructor(state: { storage: DurableObjectStorageApi }, env: Env) {
-    const start = () => Cluster.start({ nodes: 3, simulated: true, storage: durableObjectStorage(state.storage) });
-    this.#app.route("/k8s", createApp(start, { token: env.TOKEN }));
+  constructor(state: { storage: DurableObjectStorageApi & DurableObjectAlarmApi }, env: Env) {
+    this.#cluster = new DurableCluster(state.storage, { nodes: 3, simulated: true, strict: true });
+    this.#app.route("/k8s", createApp(this.#cluster, { token: env.TOKEN }));
   }
 
   async fetch(request: Request): Promise<Response> {
     return this.#app.fetch(request);
+  }
+
+  alarm(): Promise<void> {
+    return this.#cluster.alarm();
   }
 }
 

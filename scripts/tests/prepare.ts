@@ -20,9 +20,10 @@ import {
   pythonClient,
   root,
   workerd,
+  wrangler,
 } from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
-import { machinePackages, testPackages } from "../debian.ts";
+import { firefox, machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
 
 async function installFromCondaForge(condaPackage: string, dir: string): Promise<void> {
@@ -59,6 +60,7 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
 
   // scripts/machine has no network, and has installed what it can.
   if (!process.env.KUBUN_MACHINE) installPackages(testPackages);
+  if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("src/playground/"))) installPackages([firefox]);
   if (jobs.some(({ tier }) => tier === "machine")) installPackages(machinePackages);
   if (!Bun.which("kubectl")) process.env.PATH = `${process.env.PATH}:${dirname(kubectl135())}`;
   const differential = jobs.flatMap(({ files }) => files.filter((file) => file.startsWith("test/differential/")));
@@ -67,8 +69,8 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
   if (differential.some(isProxyTest)) await fetchProgram("traefik", "traefik");
   if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
   if (process.env.KUBUN_WEB || jobs.some(({ env }) => env.KUBUN_WEB)) onDeno();
-  const buildsNodeImage = jobs.some(({ files }) => files[0]!.endsWith("/node-image.test.ts"));
-  if (buildsNodeImage && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
+  const needsNodeJs = jobs.some(({ files }) => /e2e\/(node-image|web)\.test/.test(files[0]!));
+  if (needsNodeJs && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
   helm();
@@ -76,6 +78,7 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
   if (e2e.includes("test/e2e/clients.test.ts")) pythonClient();
   if (e2e.some((file) => /\/(services|first-run)\.test/.test(file))) openRcFiles();
   if (e2e.some((file) => /\/(edge|web)\.test/.test(file))) workerd();
+  if (e2e.includes("test/e2e/web.test.ts")) wrangler();
   if (e2e.includes("test/e2e/grpc-clients.test.ts")) {
     grpcWeb();
     await fetchProgram("grpcurl", "grpcurl");

@@ -1,10 +1,11 @@
 // A real clock with an offset, which a test can advance.
-import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
+import { type Clock, realClock, type Timer, type TimerOptions } from "../platform/time/clock.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 
 interface PendingTimer {
   readonly due: number;
   readonly run: () => void;
+  readonly isDeadline: boolean;
   timer: Timer;
 }
 
@@ -45,8 +46,22 @@ export class OffsetClock implements Clock {
     return performance.now() + this.#offset;
   }
 
-  after(ms: number, run: () => void): Timer {
-    const pending: PendingTimer = { due: this.elapsed() + Math.max(0, ms), run, timer: realClock.after(ms, () => this.#fire(pending)) };
+  /**
+   * The milliseconds until the first timer with `isDeadline` is due, or undefined if there is none.
+   * @internal
+   */
+  get nextDeadlineDelay(): number | undefined {
+    const first = this.#next(({ isDeadline }) => isDeadline);
+    return first && first.due - this.elapsed();
+  }
+
+  after(ms: number, run: () => void, options?: TimerOptions): Timer {
+    const pending: PendingTimer = {
+      due: this.elapsed() + Math.max(0, ms),
+      run,
+      isDeadline: options?.isDeadline === true,
+      timer: realClock.after(ms, () => this.#fire(pending)),
+    };
     this.#pendingTimers.add(pending);
     return {
       cancel: () => {
@@ -98,9 +113,9 @@ export class OffsetClock implements Clock {
     }
   }
 
-  #next(): PendingTimer | undefined {
+  #next(isWanted: (pending: PendingTimer) => boolean = () => true): PendingTimer | undefined {
     let first: PendingTimer | undefined;
-    for (const pending of this.#pendingTimers) if (!first || pending.due < first.due) first = pending;
+    for (const pending of this.#pendingTimers) if (isWanted(pending) && (!first || pending.due < first.due)) first = pending;
     return first;
   }
 }

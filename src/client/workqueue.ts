@@ -88,10 +88,15 @@ export interface QueueOptions {
   clock?: Clock;
   metrics?: QueueMetrics;
   log?: Logger;
+  /** Whether delayed keys are only periodic checks, for which a cluster that sleeps need not wake. */
+  isPeriodic?: boolean;
 }
 
 /** The result of a reconcile: nothing, or the milliseconds after which to reconcile again. */
 export type Outcome = { requeueAfter?: number } | void;
+
+/** Why a key is delayed: a reconcile's `requeueAfter`, a call of `addAfter`, or a retry or other delay that is no deadline. */
+type DelayCause = "outcome" | "caller" | "retry";
 
 export class WorkQueue {
   readonly name: string;
@@ -101,11 +106,12 @@ export class WorkQueue {
   readonly #clock: Clock;
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
+  readonly #isPeriodic: boolean;
   /** The keys that need processing: queued keys, and keys that were added again while they were being processed. */
   readonly #dirty = new Set<string>();
   readonly #active = new Set<string>();
   readonly #enqueuedAt = new Map<string, number>();
-  readonly #delayed = new Map<string, { due: number; timer: Timer }>();
+  readonly #delayed = new Map<string, { due: number; timer: Timer; cause: DelayCause }>();
   #queue: string[] = [];
   #scheduled = false;
   #running = false;
@@ -121,6 +127,7 @@ export class WorkQueue {
     this.#limiter = options.limiter ?? defaultLimiter(this.#clock);
     this.#metrics = options.metrics ?? {};
     this.#log = options.log ?? logger(name);
+    this.#isPeriodic = options.isPeriodic ?? false;
   }
 
   /** The number of queued keys, excluding active and delayed keys. */
@@ -147,6 +154,10 @@ export class WorkQueue {
 
   /** Adds the key after `ms`. The earliest of several such calls wins. */
   addAfter(key: string, ms: number): void {
+    this.#addAfter(key, ms, "caller");
+  }
+
+  #addAfter(key: string, ms: number, cause: DelayCause): void {
     if (this.#stopped) return;
     if (ms <= 0) {
       this.add(key);
@@ -154,19 +165,31 @@ export class WorkQueue {
     }
     const due = this.#clock.elapsed() + ms;
     const waiting = this.#delayed.get(key);
-    if (waiting && waiting.due <= due) return;
-    waiting?.timer.cancel();
-    const timer = this.#clock.after(ms, () => {
+    if (!waiting || due < waiting.due) this.#delay(key, due, cause);
+    else if (waiting.cause === "retry" && cause !== "retry") this.#delay(key, waiting.due, cause);
+  }
+
+  #delay(key: string, due: number, cause: DelayCause): void {
+    this.#delayed.get(key)?.timer.cancel();
+    const add = (): void => {
       this.#delayed.delete(key);
       this.add(key);
-    });
-    this.#delayed.set(key, { due, timer });
+    };
+    const timer = this.#clock.after(due - this.#clock.elapsed(), add, { isDeadline: !this.#isPeriodic && cause !== "retry" });
+    this.#delayed.set(key, { due, timer, cause });
+  }
+
+  #onOutcome(key: string, requeueAfter: number | undefined): void {
+    const waiting = this.#delayed.get(key);
+    if (requeueAfter !== undefined) this.#addAfter(key, requeueAfter, "outcome");
+    // The key is still added, as in client-go, but nothing is due then any longer, as after a rollout has met its deadline.
+    else if (waiting?.cause === "outcome") this.#delay(key, waiting.due, "retry");
   }
 
   /** Adds the key after the rate limiter's delay. */
   addRateLimited(key: string): void {
     this.#metrics.retry?.(this.name);
-    this.addAfter(key, this.#limiter.when(key));
+    this.#addAfter(key, this.#limiter.when(key), "retry");
   }
 
   forget(key: string): void {
@@ -220,7 +243,7 @@ export class WorkQueue {
     try {
       const outcome = await this.#reconcile(key);
       this.#limiter.forget(key);
-      if (outcome?.requeueAfter !== undefined) this.addAfter(key, outcome.requeueAfter);
+      this.#onOutcome(key, outcome?.requeueAfter);
     } catch (error) {
       // These errors are routine: another client wrote first, and its watch event will follow.
       const quiet = isConflict(error) || isNotFound(error) || isNamespaceTerminating(error);

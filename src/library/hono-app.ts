@@ -51,7 +51,10 @@ async function authenticate(context: Context, { token, user }: AppOptions): Prom
     if (token === false && !user) return adminUser;
     throw unauthorized();
   }
-  return token !== false && (await timingSafeEqual(presented, token)) ? adminUser : undefined;
+  if (token !== false && (await timingSafeEqual(presented, token))) return adminUser;
+  // Service account and bootstrap tokens have dots. Any other token must not start the cluster.
+  if (!presented.includes(".")) throw unauthorized();
+  return undefined;
 }
 
 /** Splits the request's URL at the end of the mount path. It counts segments, because Hono's paths are decoded and the target must not be. */

@@ -4,9 +4,11 @@ import { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import { cidrsOf } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
-import { MemoryStore } from "../store/memory.ts";
+import { createPublicKey } from "../platform/crypto/x509/keys.ts";
+import { type Commit, MemoryStore } from "../store/memory.ts";
 import { Committer } from "../store/persistence/committer.ts";
-import { decodeRecords } from "../store/persistence/records.ts";
+import { checkQuota, objectWritesOf } from "../store/persistence/quota.ts";
+import { decodeMetadata, decodeRecords } from "../store/persistence/records.ts";
 import type { ClusterStorage } from "../store/persistence/storage.ts";
 import { newPki } from "./control-plane.ts";
 import type { StartOptions } from "./portable-backend.ts";
@@ -25,6 +27,13 @@ interface Metadata {
 export interface StoredCluster extends Pick<StartOptions, "spec" | "store" | "clock" | "pki"> {
   /** Finishes the pending writes, and closes the storage. Idempotent. */
   close(): Promise<void>;
+}
+
+export interface StorageLimits {
+  /** The size of all objects at which the cluster refuses to store more. */
+  quotaBytes: number;
+  /** Called with the key of each object that is about to be written. */
+  onChange(key: string): void;
 }
 
 /** A clock that waits for the storage between timers, and whose `advance` resolves once the storage has the new time. */
@@ -62,8 +71,18 @@ function restartSpec(options: SpecOptions, stored: StoredSettings): ClusterSpec 
   return spec;
 }
 
+/** Whether a JWT has not expired, and has the signature of the cluster whose head record this is. */
+export async function isSignedByStoredKey(token: string, head: Uint8Array): Promise<boolean> {
+  const { pki } = decodeMetadata(head) as Metadata;
+  const { jwtVerify } = await import("jose/jwt/verify");
+  return jwtVerify(token, createPublicKey(pki.serviceAccountKeys!.publicKey)).then(
+    () => true,
+    () => false,
+  );
+}
+
 /** Writes nothing, and leaves the storage closed if it rejects. */
-export async function openStoredCluster(storage: ClusterStorage, options: SpecOptions): Promise<StoredCluster> {
+export async function openStoredCluster(storage: ClusterStorage, options: SpecOptions, limits?: StorageLimits): Promise<StoredCluster> {
   const records = await storage.open();
   try {
     const { state, metadata } = decodeRecords(records);
@@ -73,7 +92,15 @@ export async function openStoredCluster(storage: ClusterStorage, options: SpecOp
     const pki = stored?.pki ?? newPki();
     const committer = new Committer(storage, state, (): Metadata => ({ settings, pki, clockOffset: clock.offset }));
     const clock: OffsetClock = new StoredClock(committer, stored?.clockOffset ?? 0);
-    const store = new MemoryStore(undefined, state, (command, apply) => committer.commit(command, apply));
+    const commit: Commit = async (command, apply) => {
+      if (limits) {
+        const writes = objectWritesOf(command);
+        checkQuota(writes, committer.usage, limits.quotaBytes);
+        for (const { key } of writes) limits.onChange(key);
+      }
+      return committer.commit(command, apply);
+    };
+    const store = new MemoryStore(undefined, state, commit);
     return { spec, store, clock, pki, close: () => committer.close() };
   } catch (error) {
     await storage.close();

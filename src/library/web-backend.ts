@@ -9,7 +9,7 @@ import type { BaseBackend, ClusterOptions } from "./backend.ts";
 import { clusterOptionRules } from "./options.ts";
 import { checkNodeOptions, PortableBackend, type StartOptions } from "./portable-backend.ts";
 import { specOf } from "./spec.ts";
-import { openStoredCluster } from "./stored-cluster.ts";
+import { openStoredCluster, type StorageLimits } from "./stored-cluster.ts";
 
 /** The library's options that can refer to files. */
 const unsupportedOptions = ["from", "apiServerArgs", "controllerManagerArgs", "schedulerArgs", "schedulerConfig"] as const;
@@ -54,7 +54,7 @@ class FetchBackend extends PortableBackend implements WebBackend {
 }
 
 /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
-export async function startWebBackend(options: WebClusterOptions): Promise<WebBackend> {
+export async function startWebBackend(options: WebClusterOptions, limits?: StorageLimits): Promise<WebBackend> {
   checkOptions("Cluster.start", options, optionRules);
   if (options.storage && typeof options.storage.open !== "function")
     throw new TypeError("Cluster.start: storage must be the result of indexedDbStorage or durableObjectStorage, or a ClusterStorage");
@@ -65,7 +65,7 @@ export async function startWebBackend(options: WebClusterOptions): Promise<WebBa
   const simulation = { simulatedNodes: nodes, stages, strict };
   if (!storage)
     return new FetchBackend({ ...simulation, spec: specOf(specOptions), store: new MemoryStore(), clock: new OffsetClock() }).start();
-  const { close, ...stored } = await openStoredCluster(storage, specOptions);
+  const { close, ...stored } = await openStoredCluster(storage, specOptions, limits);
   try {
     return await new FetchBackend({ ...simulation, ...stored }, close).start();
   } catch (error) {

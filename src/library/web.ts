@@ -9,7 +9,9 @@ export { type DurableObjectStorageApi, durableObjectStorage } from "../store/per
 export { indexedDbStorage } from "../store/persistence/indexed-db.ts";
 export { type ClusterStorage, StorageInUseError } from "../store/persistence/storage.ts";
 export type { KindOrCollection, ObjectOf } from "./base-cluster.ts";
+export { DurableCluster, type DurableObjectAlarmApi } from "./durable-cluster.ts";
 export type { Fault, FaultRules, FaultyRequest } from "./faults.ts";
 export type { AppOptions, AppUser } from "./hono-app.ts";
+export { createApp } from "./web-app.ts";
 export type { WebClusterOptions as ClusterOptions } from "./web-backend.ts";
-export { Cluster, createApp } from "./web-cluster.ts";
+export { Cluster } from "./web-cluster.ts";

@@ -68,8 +68,11 @@ class FetchExchange implements Exchange {
     if (this.#isFinished) return;
     const headers = new Headers();
     for (let i = 2; i < fields.length; i += 2) headers.append(fields[i]!, fields[i + 1]!);
-    // A runtime or CDN that compresses a stream would hold back its events.
-    if (!end && !headers.has("content-length")) headers.append("cache-control", "no-transform");
+    // A runtime or CDN that compresses a stream would hold back its events. `wrangler dev` ignores no-transform.
+    if (!end && !headers.has("content-length")) {
+      headers.append("cache-control", "no-transform");
+      if (!headers.has("content-encoding")) headers.set("content-encoding", "identity");
+    }
     this.#response.resolve(new Response(end ? null : this.#openResponseBody(), { status: Number(fields[1]), headers }));
     if (end) this.#finish();
   }

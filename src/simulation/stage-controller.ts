@@ -47,7 +47,14 @@ export class StageController {
   constructor(options: StageControllerOptions) {
     this.#options = options;
     const { collection, informer, clock, log } = options;
-    this.#queue = new WorkQueue(`stages of ${collection.resource}`, (key) => this.#sync(key), { workers: MAX_REQUESTS, clock, log });
+    // The stages of nodes are their heartbeats.
+    const isPeriodic = collection.resource === "nodes";
+    this.#queue = new WorkQueue(`stages of ${collection.resource}`, (key) => this.#sync(key), {
+      workers: MAX_REQUESTS,
+      clock,
+      log,
+      isPeriodic,
+    });
     const enqueue = (object: KubeObject) => this.enqueue(object);
     this.#removeHandlers = informer.on({
       add: enqueue,

@@ -65,7 +65,7 @@ export class SimulatedVolumes {
   constructor(options: VolumesOptions) {
     this.#options = options;
     const { clock, log } = options;
-    this.#claimQueue = new WorkQueue("simulated PVCs", (key) => this.#syncClaim(key), { clock, log });
+    this.#claimQueue = new WorkQueue("simulated PVCs", (key) => this.#syncClaim(key), { clock, log, isPeriodic: true });
     this.#volumeQueue = new WorkQueue("simulated PVs", (name) => this.#syncVolume(name), { clock, log });
   }
 

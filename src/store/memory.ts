@@ -1,5 +1,6 @@
 // An in-memory store for the library. It uses the same state machine, without Raft or a WAL.
 import type { StoreClient } from "../client/etcd.ts";
+import { MAX_HISTORY_BYTES } from "../platform/history-limit.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
 import { DirectClient, type DirectHost } from "./direct.ts";
 import { LeaseExpirer } from "./lease/clock.ts";
@@ -27,6 +28,8 @@ class MemoryHost implements DirectHost {
   readonly #commit: Commit | undefined;
   #running = true;
   #publishing = false;
+  /** The revision up to which the history is dropped next, and the bytes that had been written at that revision. */
+  #historyMark = { revision: 0, putBytes: 0 };
 
   constructor(clock: Clock, state: StateMachine, commit: Commit | undefined) {
     this.#commit = commit;
@@ -76,8 +79,21 @@ class MemoryHost implements DirectHost {
     this.#publishing = true;
     queueMicrotask(() => {
       this.#publishing = false;
-      if (this.#running) this.watches.publish();
+      if (!this.#running) return;
+      this.watches.publish();
+      this.#limitHistory();
     });
+  }
+
+  /** Drops the older half of the history when it reaches its limit. The newer half stays for watchers that are behind. */
+  #limitHistory(): void {
+    const { mvcc } = this.state;
+    const { revision, putBytes } = this.#historyMark;
+    if (mvcc.counts.putBytes - putBytes < MAX_HISTORY_BYTES / 2) return;
+    this.#historyMark = { revision: mvcc.revision, putBytes: mvcc.counts.putBytes };
+    if (revision <= mvcc.compactRevision) return;
+    mvcc.compact(revision);
+    mvcc.prune();
   }
 }
 

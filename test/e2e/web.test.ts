@@ -1,14 +1,15 @@
-// kubun/web, as package.json exports it, in workerd and in Deno, with kubectl and Helm as clients.
-import { afterAll, beforeAll, expect, test } from "bun:test";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+// kubun/web, as package.json exports it, in workerd, `wrangler dev` and Deno, with kubectl and Helm as clients.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { buildWeb } from "../../scripts/web-build.ts";
 import { testPki } from "../../src/testing/certificates.ts";
+import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { ok, until } from "./support/cluster.ts";
-import { helm, kubectl135, root } from "./support/tools.ts";
-import { serveInDeno, serveInWorkerd } from "./support/web-runtimes.ts";
+import { helm, kubectl135, nodeJsDirectory, root, wrangler } from "./support/tools.ts";
+import { serveInDeno, serveInWorkerd, workerdMemory } from "./support/web-runtimes.ts";
 
 const TOKEN = "admin-token";
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
@@ -44,6 +45,8 @@ beforeAll(async () => {
     "current-context": "web",
   };
   writeFileSync(env.KUBECONFIG, JSON.stringify(kubeconfig), { mode: 0o600 });
+  cpSync(join(root, "examples/web/worker.ts"), join(dir, "worker.ts"));
+  await ok([process.execPath, "build", "worker.ts", "--conditions=workerd", "--external=*.wasm", "--outfile=worker.js"], { cwd: dir });
 });
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -117,8 +120,6 @@ test("in Deno with only the network permission, kubectl and Helm work below a pa
 });
 
 test("in a Durable Object, kubectl and Helm work, and every acknowledged write survives a kill", async () => {
-  cpSync(join(root, "examples/web/worker.ts"), join(dir, "worker.ts"));
-  await ok([process.execPath, "build", "worker.ts", "--conditions=workerd", "--external=*.wasm", "--outfile=worker.js"], { cwd: dir });
   await using killed = serveInWorkerd(TOKEN, serving);
   const token = await useCluster();
   await expect(kubectl("exec", "deployment/hello", "--", "true")).rejects.toThrow("kubun/web");
@@ -142,4 +143,89 @@ test("in a Durable Object, kubectl and Helm work, and every acknowledged write s
   expect(items.flatMap((item) => item.data?.quotes ?? [])).toEqual([data.quotes, "none"]);
   expect(await kubectl("--token", token, "get", "pods")).toContain("hello-");
   expect(await installChart("upgrade", "--set=replicas=4")).toContain("REVISION: 2");
+});
+
+/** Copies what wrangler reads in a clone, so that the test leaves nothing in the real one. Returns the example's directory. */
+function copyClone(): string {
+  const clone = join(dir, "clone");
+  for (const path of ["package.json", "tsconfig.json", "examples/web"]) cpSync(join(root, path), join(clone, path), { recursive: true });
+  cpSync(join(dir, "node_modules/kubun/dist"), join(clone, "dist"), { recursive: true });
+  symlinkSync(join(root, "src"), join(clone, "src"));
+  mkdirSync(join(clone, "node_modules/.bin"), { recursive: true });
+  symlinkSync(wrangler(), join(clone, "node_modules/.bin/wrangler"));
+  return join(clone, "examples/web");
+}
+
+test.skipIf(lacks(join(nodeJsDirectory, "bin/node")))(
+  "the example's own wrangler command serves watches, for kubectl and Helm",
+  async () => {
+    const cwd = copyClone();
+    const [serve, getNodes] = [...readFileSync(join(cwd, "worker.ts"), "utf8").matchAll(/^\/\/ {3}(.*)$/gm)].map(([, line]) => line!);
+    const offline = {
+      WRANGLER_SEND_METRICS: "false",
+      WRANGLER_HIDE_BANNER: "true",
+      CLOUDFLARE_CF_FETCH_ENABLED: "false",
+      npm_config_offline: "true",
+    };
+    const shell = { HOME: dir, PATH: [join(nodeJsDirectory, "bin"), dirname(kubectl135()), process.env.PATH].join(":") };
+    // In a PID namespace, killing the first process ends all of wrangler's. Each test file has its own network, so the port is free.
+    await using _ = Bun.spawn(["unshare", "--pid", "--fork", "--kill-child=SIGKILL", "sh", "-c", serve!], {
+      cwd,
+      env: { ...shell, ...offline },
+      stdio: ["ignore", "inherit", "inherit"],
+      killSignal: "SIGKILL",
+    });
+    const sh = (script: string): Promise<string> => ok(["sh", "-c", script], { env: shell });
+    expect(await until("wrangler", () => sh(getNodes!))).toMatch(/^simulated-2 +Ready/m);
+    const helmFlags = "--kube-apiserver=https://localhost:8787/k8s --kube-token=my-token --kube-insecure-skip-tls-verify";
+    expect(await sh(`${helm()} --kubeconfig /dev/null ${helmFlags} install demo examples/chart --wait --timeout=100s`)).toContain(
+      "deployed",
+    );
+    const watch = getNodes!.replace("get nodes", "get --raw '/api/v1/pods?watch=1&timeoutSeconds=600'");
+    expect(await sh(`mkfifo ${dir}/events; ${watch} >${dir}/events & head -n1 ${dir}/events; kill $!`)).toContain('"type":"ADDED"');
+  },
+);
+
+describe.skipIf(lacks(exhaustive))("in test:all, within Cloudflare's limits", () => {
+  const MINUTE = 60_000;
+
+  test(
+    "5,000 changes of a 500 kB object take less than 100 MB",
+    async () => {
+      const inspectorPort = freePorts(1)[0]!;
+      await using _ = serveInWorkerd(TOKEN, { ...serving, inspectorPort });
+      await expectReady();
+      await request(`${CONFIG_MAPS}/large`, "DELETE");
+      const metadata = { name: "changing" };
+      const data = { text: "a".repeat(500_000) };
+      await request(CONFIG_MAPS, "POST", { metadata, data });
+      let peak = 0;
+      for (let i = 1; i <= 5000; i++) {
+        const response = await request(`${CONFIG_MAPS}/changing`, "PUT", { metadata: { ...metadata, labels: { i: `${i}` } }, data });
+        expect([response.status, (await response.bytes()).length > 500_000]).toEqual([200, true]);
+        if (i % 250 === 0) peak = Math.max(peak, await workerdMemory(inspectorPort));
+      }
+      console.log(`Peak memory: ${Math.round(peak / 1e6)} MB`);
+      expect(peak).toBeLessThan(100e6);
+    },
+    20 * MINUTE,
+  );
+
+  test(
+    "an idle cluster writes nothing for ten minutes, also after a watcher has left, and then runs its CronJob without a visitor",
+    async () => {
+      await using _ = serveInWorkerd(TOKEN, serving);
+      await expectReady();
+      const due = new Date(Date.now() + 13 * MINUTE);
+      await kubectl("create", "cronjob", "later", "--image=job:1", `--schedule=${due.getUTCMinutes()} * * * *`);
+      await kubectl("patch", "cronjob", "later", '--patch={"spec": {"timeZone": "UTC"}}');
+      await kubectl("wait", "node", "simulated-0", "--for=condition=Never", "--timeout=2s").catch(() => undefined);
+      const files = (): string[] => [...new Bun.Glob("clusters/*").scanSync({ cwd: dir, absolute: true })];
+      const lastWrite = (): number => Math.max(...files().map((file) => statSync(file).mtimeMs));
+      await until("ten minutes without a write", () => Date.now() - lastWrite() > 10 * MINUTE, { productDelay: 11 * MINUTE });
+      const hasJob = (): boolean => files().some((file) => readFileSync(file).includes("/registry/jobs/default/later-"));
+      await until("the Job in the storage", hasJob, { productDelay: 3 * MINUTE });
+    },
+    20 * MINUTE,
+  );
 });

@@ -214,6 +214,7 @@ export class Collections {
         event.kv.modRevision,
         event.type === "put" ? this.#decode(watchCache, key, this.#withOriginalBuffer(path, event.kv)) : undefined,
         now,
+        event.kv.value.length,
       );
     }
   }

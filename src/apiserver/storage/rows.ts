@@ -6,6 +6,8 @@ export interface HistoryEvent extends WatchCacheEvent {
   /** The previous and the next change of the same key, if they are in the retained history. */
   older?: HistoryEvent;
   newer?: HistoryEvent;
+  /** The stored size of the new version. */
+  readonly bytes: number;
 }
 
 /** A key's state and history. A deleted object's row is kept while the cache can still serve lists at revisions before the deletion. */

@@ -4,6 +4,7 @@
 import { internalError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { MAX_HISTORY_BYTES } from "../../platform/history-limit.ts";
 import { decryptionErrorOf } from "./codec.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
 import { Indexer, type IndexFunc, type IndexTerm } from "./indexes.ts";
@@ -18,7 +19,7 @@ const MAX_HISTORY = 50_000;
 const ENCODING_SWEEP_INTERVAL_MS = 120_000;
 
 /** A placeholder for evicted slots of the ring. */
-const evictedSlot: HistoryEvent = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), recordTime: 0 };
+const evictedSlot: HistoryEvent = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), recordTime: 0, bytes: 0 };
 
 /** A key range at a revision, by default the latest. */
 export interface CacheRange extends KeySpan {
@@ -48,6 +49,7 @@ export class WatchCache {
   readonly #listeners = new Listeners();
   #size = 0;
   #ring: HistoryEvent[] = [];
+  #historyBytes = 0;
   #head = 0;
   /** Every change after this revision is in the ring. */
   #oldestRevision = 0;
@@ -157,21 +159,21 @@ export class WatchCache {
   }
 
   /** Puts a key, or deletes it if there is no object, and notifies the matching listeners. */
-  apply(key: string, revision: number, object: Entry["object"] | undefined, recordTime: number): WatchCacheEvent | undefined {
+  apply(key: string, revision: number, object: Entry["object"] | undefined, recordTime: number, bytes = 0): WatchCacheEvent | undefined {
     const row = this.#rows.get(key);
     const before = row?.entry;
     let change: HistoryEvent;
     if (object) {
       // All revisions of an object share one key string.
       const entry = new Entry(row?.key ?? key, revision, object);
-      change = { revision, type: before ? "MODIFIED" : "ADDED", entry, before, recordTime, older: undefined, newer: undefined };
+      change = { revision, type: before ? "MODIFIED" : "ADDED", entry, before, recordTime, bytes, older: undefined, newer: undefined };
       this.#record(this.#put(entry), change);
     } else {
       if (!row || !before) return undefined;
       this.#generation++;
       const last = { ...before.object, metadata: Object.freeze({ ...before.object.metadata, resourceVersion: String(revision) }) };
       const entry = new Entry(key, revision, Object.freeze(last));
-      change = { revision, type: "DELETED", entry, before, recordTime, older: undefined, newer: undefined };
+      change = { revision, type: "DELETED", entry, before, recordTime, bytes, older: undefined, newer: undefined };
       row.entry = undefined;
       this.#size--;
       this.#deleted.add(row);
@@ -227,6 +229,7 @@ export class WatchCache {
     if (row.lastChange) row.lastChange.newer = change;
     row.lastChange = change;
     this.#ring.push(change);
+    this.#historyBytes += change.bytes;
   }
 
   /** Evicts old changes from the history. */
@@ -234,7 +237,7 @@ export class WatchCache {
     this.#now = now;
     const ring = this.#ring;
     let head = this.#head;
-    while (ring.length - head > MIN_HISTORY && (now - ring[head]!.recordTime > HISTORY_RETENTION_MS || ring.length - head > MAX_HISTORY)) {
+    while (this.#isOverLimit(ring.length - head, now - (ring[head]?.recordTime ?? now))) {
       this.#oldestRevision = ring[head]!.revision;
       this.#evictChange(ring[head]!);
       // The array is only compacted occasionally, so overwrite the slot now to let its objects be garbage collected.
@@ -247,6 +250,12 @@ export class WatchCache {
     this.#head = head;
   }
 
+  /** @param age of the oldest change, in milliseconds */
+  #isOverLimit(changes: number, age: number): boolean {
+    if (changes > 1 && this.#historyBytes > MAX_HISTORY_BYTES) return true;
+    return changes > MIN_HISTORY && (age > HISTORY_RETENTION_MS || changes > MAX_HISTORY);
+  }
+
   /** Discards the whole history after a change was missed. Clients that watch from before `revision` have to relist. */
   dropHistory(revision: number): void {
     for (const change of this.#ring.slice(this.#head)) this.#evictChange(change);
@@ -257,6 +266,7 @@ export class WatchCache {
 
   /** Takes the oldest change out of the history of its key. */
   #evictChange(change: HistoryEvent): void {
+    this.#historyBytes -= change.bytes;
     const row = this.#rows.get(change.entry.key)!;
     if (change.newer) change.newer.older = undefined;
     else row.lastChange = undefined;

@@ -69,7 +69,7 @@ class GarbageCollector implements Controller {
     this.#deletions = new WorkQueue(
       "garbage_collector_attempt_to_delete",
       (uid) => this.#handleLookupErrors(uid, () => this.#attemptToDeleteItem(uid)),
-      options,
+      { ...options, isPeriodic: true },
     );
     this.#orphanings = new WorkQueue(
       "garbage_collector_attempt_to_orphan",

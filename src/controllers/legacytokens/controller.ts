@@ -44,7 +44,7 @@ export function legacyTokenCleaner(ctx: ControllerContext, cleanUpPeriod: number
       }
       return { requeueAfter: INTERVAL };
     },
-    queueOptions(ctx, 1),
+    { ...queueOptions(ctx, 1), isPeriodic: true },
   );
   return {
     start() {

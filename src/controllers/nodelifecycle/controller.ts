@@ -102,7 +102,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
       }
       return { requeueAfter: settings.nodeMonitorPeriod };
     },
-    queueOptions(ctx, 8),
+    { ...queueOptions(ctx, 8), isPeriodic: true },
   );
 
   const recordEvent = (node: coreV1.Node, reason: string, message: string) =>

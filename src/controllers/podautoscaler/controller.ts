@@ -83,7 +83,7 @@ class PodAutoscaler implements Controller {
     this.#pods = ctx.informers.for(pods);
     this.#metrics = new RestMetricsClient(ctx.transport, (reference) => this.#collection(reference));
     const options = queueOptions(ctx, settings.concurrentHorizontalPodAutoscalerSyncs);
-    this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), options);
+    this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), { ...options, isPeriodic: true });
     this.#autoscalers.on({
       add: (a) => this.#queue.add(keyOf(a)),
       // The controller's own status updates must not trigger an early sync.

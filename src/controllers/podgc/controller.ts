@@ -42,7 +42,7 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
       );
       return { requeueAfter: GC_CHECK_PERIOD };
     },
-    { clock: ctx.clock, log: ctx.log, metrics: ctx.metrics },
+    { clock: ctx.clock, log: ctx.log, metrics: ctx.metrics, isPeriodic: true },
   );
 
   async function markFailedAndDeletePod(context: ControllerContext, { pod, reason }: PodToDelete): Promise<void> {

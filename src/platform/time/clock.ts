@@ -7,6 +7,8 @@ export interface Timer {
 export interface TimerOptions {
   /** Whether the pending timer keeps the process alive. Default true. */
   readonly ref?: boolean;
+  /** Whether something is due then, such as a CronJob, as opposed to a retry or a periodic check. A cluster that sleeps wakes for it. */
+  readonly isDeadline?: boolean;
 }
 
 /** For background work, which must not keep the process alive. */

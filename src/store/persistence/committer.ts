@@ -8,6 +8,7 @@ import type { Command } from "../model/command.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { buildStateMachine, currentVersions } from "../state/build.ts";
 import type { StateMachine } from "../state/machine.ts";
+import type { Usage } from "./quota.ts";
 import { encodeHead, encodeKey, encodeLease, HEAD_RECORD, keyRecordName, leaseRecordName } from "./records.ts";
 import type { ClusterStorage } from "./storage.ts";
 
@@ -50,6 +51,12 @@ export class Committer {
   /** Resolves when no write is in progress. Undefined if none is now. */
   get pendingWrites(): Promise<void> | undefined {
     return this.#writing;
+  }
+
+  get usage(): Usage {
+    // The staging copy has no history.
+    const { mvcc } = this.#staging;
+    return { bytes: mvcc.size, bytesOf: (key) => mvcc.get(key)?.valueLength };
   }
 
   /** Calls `apply` once the storage has the command's changes. Rejects with a StoreError if the storage fails. */

@@ -1,6 +1,7 @@
 // Keeps a cluster in the storage of a Cloudflare Durable Object. Each record is split into chunks, with the keys "kubun/NAME#INDEX".
 
 import { Buffer } from "../../platform/buffer.ts";
+import { HEAD_RECORD } from "./records.ts";
 import { type ClusterStorage, StorageInUseError } from "./storage.ts";
 
 const PREFIX = "kubun/";
@@ -24,13 +25,17 @@ const openStorages = new WeakSet<DurableObjectStorageApi>();
 
 const chunkKey = (name: string, index: number): string => `${PREFIX}${name}#${index}`;
 
-async function readRecords(storage: DurableObjectStorageApi): Promise<Map<string, Uint8Array>> {
-  const chunks = (await storage.list({ prefix: PREFIX })) as Map<string, Uint8Array>;
+async function readRecords(storage: DurableObjectStorageApi, prefix = PREFIX): Promise<Map<string, Uint8Array>> {
+  const chunks = (await storage.list({ prefix })) as Map<string, Uint8Array>;
   const records = new Map<string, Uint8Array>();
   for (const [name, keys] of Map.groupBy(chunks.keys(), (key) => key.slice(PREFIX.length, key.lastIndexOf("#"))))
     records.set(name, Buffer.concat(keys.flatMap((_, index) => chunks.get(chunkKey(name, index)) ?? [])));
   return records;
 }
+
+/** Reads only the head record, without opening the storage. An empty storage has none. */
+export const readHeadRecord = async (storage: DurableObjectStorageApi): Promise<Uint8Array | undefined> =>
+  (await readRecords(storage, `${PREFIX}${HEAD_RECORD}#`)).get(HEAD_RECORD);
 
 async function writeRecord(transaction: Transaction, name: string, value: Uint8Array = new Uint8Array(0)): Promise<void> {
   let index = 0;

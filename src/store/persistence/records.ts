@@ -75,6 +75,8 @@ function decodeLease(name: string, record: Uint8Array): Pick<Lease, "id" | "ttl"
   return { id: BigInt(name.slice(LEASE_PREFIX.length)), ttl: Math.ceil((expiresAt - Date.now()) / 1000) };
 }
 
+export const decodeMetadata = (head: Uint8Array): unknown => decode<HeadFields>(HEAD_RECORD, head).metadata;
+
 /**
  * Rebuilds a store's state, compacted at its last revision. The metadata of an empty storage is undefined.
  * @throws Error if a record is damaged, or the format is newer

@@ -1,6 +1,7 @@
 // Runs programs that import kubun/web in workerd and in Deno, over HTTPS, because kubectl sends tokens over nothing else.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import wranglerConfig from "../../../examples/web/wrangler.json" with { type: "json" };
 import type { KeyPair } from "../../../src/platform/crypto/certificate.ts";
 import { onDeno, workerd } from "./tools.ts";
 
@@ -9,6 +10,8 @@ export interface ServeOptions {
   dir: string;
   port: number;
   tls: KeyPair;
+  /** The port of workerd's DevTools inspector. */
+  inspectorPort?: number;
 }
 
 /** Disposing the result kills the server with SIGKILL. */
@@ -34,7 +37,7 @@ export function serveInDeno(module: string, { dir, port, tls: { cert, key } }: S
 }
 
 /** Serves worker.js and its ClusterObject without Node.js compatibility. The object's storage is in `dir`. */
-export function serveInWorkerd(token: string, { dir, port, tls }: ServeOptions): AsyncDisposable {
+export function serveInWorkerd(token: string, { dir, port, tls, inspectorPort }: ServeOptions): AsyncDisposable {
   writeFileSync(
     join(dir, "config.capnp"),
     `using Workerd = import "/workerd/workerd.capnp";
@@ -55,10 +58,27 @@ export function serveInWorkerd(token: string, { dir, port, tls }: ServeOptions):
         (name = "scheduler.wasm", wasm = embed "node_modules/kubun/dist/workerd/scheduler.wasm"),
       ],
       compatibilityDate = "2025-09-01",
+      compatibilityFlags = ${JSON.stringify(wranglerConfig.compatibility_flags)},
       bindings = [(name = "TOKEN", text = "${token}"), (name = "CLUSTERS", durableObjectNamespace = "ClusterObject")],
       durableObjectNamespaces = [(className = "ClusterObject", uniqueKey = "clusters", enableSql = true)],
       durableObjectStorage = (localDisk = "disk"),
     );`,
   );
-  return spawnServer([workerd(), "serve", "--verbose", "config.capnp"], dir);
+  const inspector = inspectorPort ? [`--inspector-addr=127.0.0.1:${inspectorPort}`] : [];
+  return spawnServer([workerd(), "serve", "--verbose", ...inspector, "config.capnp"], dir);
+}
+
+/** The bytes of workerd's heap and array buffers that the worker uses after a garbage collection. */
+export async function workerdMemory(inspectorPort: number): Promise<number> {
+  const socket = new WebSocket(`ws://127.0.0.1:${inspectorPort}/main`);
+  const { promise, resolve, reject } = Promise.withResolvers<number>();
+  socket.onopen = () => socket.send(JSON.stringify({ id: 1, method: "HeapProfiler.collectGarbage" }));
+  socket.onerror = reject;
+  socket.onmessage = ({ data }) => {
+    const { id, result, error } = JSON.parse(data);
+    if (error) reject(new Error(error.message));
+    else if (id === 1) socket.send(JSON.stringify({ id: 2, method: "Runtime.getHeapUsage" }));
+    else if (id === 2) resolve(result.usedSize + result.backingStorageSize);
+  };
+  return promise.finally(() => socket.close());
 }

@@ -1,0 +1,152 @@
+// A cluster in a Cloudflare Durable Object, which is billed for the time that it is awake and for the rows that it writes.
+import { unauthorized } from "../api/status.ts";
+import { bearerTokenOf } from "../apiserver/auth/authenticator.ts";
+import type { FetchOptions } from "../apiserver/fetch-handler.ts";
+import { logger } from "../platform/log.ts";
+import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
+import { type DurableObjectStorageApi, durableObjectStorage, readHeadRecord } from "../store/persistence/durable-object.ts";
+import { onResponseEnd } from "./response-end.ts";
+import { isSignedByStoredKey } from "./stored-cluster.ts";
+import type { WebClusterOptions } from "./web-backend.ts";
+import { Cluster } from "./web-cluster.ts";
+
+/** The part of a Durable Object's `state.storage` that a DurableCluster uses. */
+export interface DurableObjectAlarmApi {
+  setAlarm(time: number): Promise<void>;
+  deleteAlarm(): Promise<void>;
+}
+
+/** Milliseconds without a request, a change or a deadline, after which the cluster stops. */
+const IDLE_PERIOD = 10_000;
+/** Milliseconds by which an alarm precedes a deadline, so that the cluster has started by then. */
+const START_TIME = 2000;
+/** While the cluster runs, an alarm is set this many milliseconds ahead. It restarts a cluster that a crash or a deployment ended. */
+const WATCHDOG_PERIOD = 60_000;
+/** Parsed objects take up to ten times their stored size, and an isolate has 128 MB. */
+const QUOTA_BYTES = 6 * 2 ** 20;
+
+/**
+ * A cluster that runs only while it has work. It starts at a request, and stops after ten idle seconds. The object's alarm starts it for
+ * the next CronJob or other deadline, so the object must pass that on, and set no alarm itself.
+ *
+ * ```ts
+ * import { createApp, DurableCluster } from "kubun/web";
+ *
+ * export class ClusterObject {
+ *   constructor(state, env) {
+ *     this.cluster = new DurableCluster(state.storage, { nodes: 3, simulated: true });
+ *     this.app = createApp(this.cluster, { token: env.TOKEN });
+ *   }
+ *   fetch(request) {
+ *     return this.app.fetch(request);
+ *   }
+ *   alarm() {
+ *     return this.cluster.alarm();
+ *   }
+ * }
+ * ```
+ */
+export class DurableCluster {
+  /**
+   * Measures the idle period.
+   * @internal
+   */
+  clock: Clock = realClock;
+  readonly #storage: DurableObjectStorageApi & DurableObjectAlarmApi;
+  readonly #options: WebClusterOptions;
+  #running: Promise<Cluster> | undefined;
+  /** Resolves when the previous cluster has stopped and set its alarm. */
+  #asleep: Promise<void> = Promise.resolve();
+  #users = 0;
+  #idleTimer: Timer | undefined;
+
+  /** @param storage the object's `state.storage` */
+  constructor(storage: DurableObjectStorageApi & DurableObjectAlarmApi, options: Omit<WebClusterOptions, "storage"> = {}) {
+    this.#storage = storage;
+    this.#options = { ...options, storage: durableObjectStorage(storage) };
+  }
+
+  /** Starts the cluster if it sleeps, and keeps it running until `work` is done. Do not keep the cluster for later. */
+  async use<T>(work: (cluster: Cluster) => T | Promise<T>): Promise<T> {
+    const release = this.#keepAwake();
+    try {
+      return await work(await this.#wake());
+    } finally {
+      release();
+    }
+  }
+
+  /** Call this from the object's `alarm` method. */
+  alarm(): Promise<void> {
+    const isAwake = this.#running !== undefined;
+    return this.use(() => (isAwake ? this.#setWatchdog() : undefined));
+  }
+
+  /** @internal */
+  async fetch(request: Request, options: FetchOptions): Promise<Response> {
+    if (!options.user && !(await this.#isOwnToken(request))) throw unauthorized();
+    return this.use(async ({ backend }) => onResponseEnd(await backend.fetch(request, options), request.signal, this.#keepAwake()));
+  }
+
+  /** Checks a service account token's signature without the cluster, so that a stranger can neither start it nor keep it running. */
+  async #isOwnToken(request: Request): Promise<boolean> {
+    const token = bearerTokenOf(request.headers.get("authorization") ?? undefined);
+    const head = await readHeadRecord(this.#storage);
+    return token !== undefined && head !== undefined && isSignedByStoredKey(token, head);
+  }
+
+  /** Returns a function that ends this use. */
+  #keepAwake(): () => void {
+    this.#users++;
+    return () => {
+      this.#users--;
+      this.#restartIdlePeriod();
+    };
+  }
+
+  #wake(): Promise<Cluster> {
+    this.#running ??= this.#start().catch((error: unknown) => {
+      this.#running = undefined;
+      throw error;
+    });
+    return this.#running;
+  }
+
+  async #start(): Promise<Cluster> {
+    await this.#asleep;
+    await this.#setWatchdog();
+    return Cluster.startWith(this.#options, { quotaBytes: QUOTA_BYTES, onChange: (key) => this.#onChange(key) });
+  }
+
+  #setWatchdog(): Promise<void> {
+    return this.#storage.setAlarm(Date.now() + WATCHDOG_PERIOD);
+  }
+
+  #onChange(key: string): void {
+    // A controller that fails forever keeps recording Events.
+    if (!key.startsWith("/registry/events/")) this.#restartIdlePeriod();
+  }
+
+  #restartIdlePeriod(): void {
+    this.#idleTimer?.cancel();
+    this.#idleTimer = this.#running && this.clock.after(IDLE_PERIOD, () => void this.#sleepIfIdle());
+  }
+
+  async #sleepIfIdle(): Promise<void> {
+    const cluster = await this.#running?.catch(() => undefined);
+    if (!cluster || this.#users > 0) return;
+    const delay = cluster.clock.nextDeadlineDelay;
+    if (delay !== undefined && delay < IDLE_PERIOD) return this.#restartIdlePeriod();
+    this.#running = undefined;
+    this.#asleep = this.#sleep(cluster, delay === undefined ? undefined : Date.now() + delay - START_TIME);
+  }
+
+  async #sleep(cluster: Cluster, wakeTime: number | undefined): Promise<void> {
+    try {
+      await cluster.stop();
+      await (wakeTime === undefined ? this.#storage.deleteAlarm() : this.#storage.setAlarm(Math.floor(wakeTime)));
+    } catch (error) {
+      logger("kubun").error("Failed to put the cluster to sleep; its alarm will start it again", error);
+    }
+  }
+}
