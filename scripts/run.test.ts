@@ -54,6 +54,7 @@ test("running kubun installs no development packages, and removes none", () => {
   const wanted = { ...a, "node_modules/b": { version: "2.0.0", dev: true } };
   using fresh = new Clone(wanted);
   expect(fresh.run("install")).toContain("--omit=dev");
+  expect(fresh.run("playground")).toContain("--omit=dev");
   mkdirSync(join(fresh.root, "node_modules/typescript"));
   expect(fresh.run("install")).toContain("--include=dev");
   using used = new Clone(wanted, a);

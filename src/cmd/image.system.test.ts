@@ -80,6 +80,16 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     rmSync(dir, { recursive: true, force: true });
   });
 
+  test("warns that pods do not use a built image with the tag latest", async () => {
+    const data = dataDir(join(dir, "latest"), host, "embedded");
+    const { stdout, stderr } = await kubun("build", app, "-t", "site", "--data-dir", data);
+    await kubun("rm", "site", "--data-dir", data);
+    expect([stdout, stderr]).toEqual([
+      "docker.io/library/site:latest\n",
+      expect.stringContaining("a pod pulls the tag latest from a registry"),
+    ]);
+  });
+
   test("builds on kubun.dev/bun into the running runtime, lists, and removes", async () => {
     const data = dataDir(join(dir, "data"), host, "embedded");
     const built = await kubun("build", app, "-t", "app:1", "--data-dir", data);

@@ -273,6 +273,7 @@ test("--control-plane-only needs no root, and pods run on simulated nodes, of wh
     const refused = await asUser("up", `--data-dir=${dir}/data`);
     expect(refused).toMatchObject({ code: 2 });
     expect(refused.stderr).toContain("a node needs root");
+    expect(refused.stderr).toContain("add --control-plane-only --simulated-nodes 1");
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

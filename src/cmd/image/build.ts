@@ -146,6 +146,10 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
     const context = new BuildContext(resolve(directory), dockerfile);
     if (!values.quiet)
       for (const path of context.sensitivePaths) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
+    if (values.output === "" && names.every((name) => name.endsWith(":latest")))
+      process.stderr.write(
+        "Warning: a pod pulls the tag latest from a registry, unless it sets imagePullPolicy. Use another, as in -t NAME:1.\n",
+      );
     let opening: Promise<ClusterImages> | undefined;
     const nodes = () => (opening ??= openAllNodes(values).then((target) => resources.use(target)));
     if (values.output === "") await nodes();
