@@ -1,10 +1,10 @@
 // Serves REST, gRPC-Web and Connect requests of the Fetch API, for runtimes in which the API server cannot listen.
 import { fetchThrough } from "../rpc/fetch-exchange.ts";
-import type { App } from "./app.ts";
 import type { GrpcHandlerOptions } from "./grpc/mod.ts";
 import { Dispatcher, GRPC_PATH } from "./http/dispatcher.ts";
 import type { ApiPeer } from "./http/incoming.ts";
 import type { UserInfo } from "./model/request.ts";
+import type { App } from "./routes/router.ts";
 
 export interface FetchOptions {
   /** The request's path and query, without the prefix at which the API is mounted. */
@@ -23,7 +23,6 @@ export class FetchHandler {
     this.#dispatcher = new Dispatcher({
       requestTimeout,
       handler: (request) => app.fetch(request),
-      timeoutResponse: (request) => app.timeoutResponse(request),
       createGrpcHandler: (shutdownHooks) => this.#grpcModule!.createGrpcHandler({ ...grpcOptions(), shutdownHooks }),
     });
   }

@@ -1,15 +1,15 @@
 // A fetch that reaches the handlers without a socket.
 
 import { Buffer } from "../platform/buffer.ts";
-import type { App } from "./app.ts";
 import { Incoming } from "./http/incoming.ts";
 import { responseOf } from "./http/response.ts";
 import type { UserInfo } from "./model/request.ts";
+import type { App } from "./routes/router.ts";
 
 /** A placeholder, because fetch needs absolute URLs. */
 const ORIGIN = "http://apiserver";
 
-/** Sends requests as this user. Rejects with a StatusError if this server refuses one. */
+/** Sends requests as this user. */
 export const localFetch =
   (app: App, user: UserInfo) =>
   async (url: string, { method = "GET", headers, body, signal }: RequestInit): Promise<Response> => {

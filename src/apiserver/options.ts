@@ -9,11 +9,11 @@ import type { Authentication } from "./auth/tokens/mod.ts";
 import type { Authorization } from "./auth/webhooks/mod.ts";
 import type { Encryption } from "./encryption/mod.ts";
 import type { TestControls } from "./faults/controls.ts";
-import type { ConsoleHandler } from "./http/console.ts";
 import type { Explainers } from "./model/explainers.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
 import type { ApiServerSettings } from "./model/settings.ts";
 import type { Signer } from "./model/signer.ts";
+import type { ConsoleHandler } from "./routes/console.ts";
 import type { StorageMediaType } from "./storage/codec.ts";
 
 /** The API server's options. Omitted settings have upstream's defaults. */

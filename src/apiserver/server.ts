@@ -203,7 +203,6 @@ export class ApiServer implements Component {
   /**
    * Handles an in-process request as this user.
    * @param url begins with http://apiserver
-   * @throws StatusError if this server rejects the request
    */
   async fetchAs(user: UserInfo, url: string, init: RequestInit): Promise<Response> {
     const [app, { localFetch }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);

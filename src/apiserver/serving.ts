@@ -7,7 +7,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { createRequire, lacksRequire } from "../platform/require.ts";
 import { urlPort } from "../platform/url-port.ts";
-import type { App, AppOptions } from "./app.ts";
+import type { AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { FlowController } from "./fairness/fairness.ts";
 import type { FetchHandler } from "./fetch-handler.ts";
@@ -21,6 +21,7 @@ import type { RequestHeaders } from "./model/request-headers.ts";
 import { apiServerOptions } from "./model/settings.ts";
 import type { CompleteOptions } from "./options.ts";
 import type { ServerComponents } from "./parts.ts";
+import type { App } from "./routes/router.ts";
 import { fairnessSource } from "./sources.ts";
 import { StatsRecorder } from "./usage/recorder.ts";
 
@@ -69,8 +70,8 @@ export class SecureServing {
 
   app(): Promise<App> {
     this.#app ??= import("./sockets.ts").then(
-      async ({ AggregationProxy, App, ConnectHandler, FlowController, FrontProxy, InFlight, KubeletClient, NodeRevocation }) =>
-        new App({
+      async ({ AggregationProxy, ConnectHandler, createApp, FlowController, FrontProxy, InFlight, KubeletClient, NodeRevocation }) =>
+        createApp({
           api: this.#components.api,
           audit: await this.#openAudit(),
           metricsSources: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
@@ -83,6 +84,8 @@ export class SecureServing {
             this.requestHeaders && new FrontProxy(this.requestHeaders, this.#components.registry.now, () => this.requestHeaders!.clientCa),
           allowsAnonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
           ...this.#concurrencyLimits(InFlight, FlowController),
+          requestTimeout: this.#options.requestTimeout,
+          console: this.#options.console,
           health: this.#health,
           componentInfo: componentInfo("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
           documents: this.#components.documents,
@@ -120,7 +123,7 @@ export class SecureServing {
 
   /** Opens a listener, and returns a function that closes it. Port 0 reuses the first listener's port, or else picks a free port. */
   async listen({ host, port }: { host: string; port: number }): Promise<() => Promise<void>> {
-    const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
+    const [app, { Listener }] = await Promise.all([this.app(), import("./sockets.ts")]);
     const grpcOptions = this.#grpcOptions(app);
     const origins = this.#options.corsAllowedOrigins;
     const hsts = this.#options.strictTransportSecurityDirectives.join("; ");
@@ -136,8 +139,7 @@ export class SecureServing {
       cors: origins.length > 0 ? new (await import("./http/cors.ts")).AllowedOrigins(origins) : undefined,
       goawayChance: this.#options.goawayChance,
       requestTimeout: this.#options.requestTimeout,
-      handler: withConsole(this.#options.console, (request) => app.fetch(request)),
-      timeoutResponse: (request) => app.timeoutResponse(request),
+      handler: (request) => app.fetch(request),
       handshakeFailed: () => app.metrics.handshakeFailed(),
       upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
       createGrpcHandler: (shutdownHooks) => loadGrpcServices().createGrpcHandler({ ...grpcOptions, shutdownHooks }),

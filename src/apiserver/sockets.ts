@@ -1,9 +1,8 @@
 // The HTTP layer, which is loaded lazily.
 export { AggregationProxy } from "./aggregation/proxy.ts";
-export { App } from "./app.ts";
+export { createApp } from "./app.ts";
 export { NodeRevocation } from "./auth/node-revocation.ts";
 export { FlowController } from "./fairness/fairness.ts";
-export { withConsole } from "./http/console.ts";
 export { FrontProxy } from "./http/front-proxy.ts";
 export { Incoming } from "./http/incoming.ts";
 export { InFlight } from "./http/inflight.ts";

@@ -121,6 +121,8 @@ export class AggregationProxy {
         return textReply(502, "the backend attempted to redirect this request, which is not permitted");
       }
       const reply = replyOf(response);
+      // The backend repeats the ID that this server sends too.
+      if (incoming.audit) delete reply.headerFields["audit-id"];
       if (!isDiscovery) return reply;
       // In-process controllers read discovery, and cannot consume streams.
       const { "content-length": _, ...fields } = reply.headerFields;

@@ -18,8 +18,6 @@ import { rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 export interface RestHandler {
   fetch(incoming: Incoming): Promise<Response>;
   authorize(incoming: Incoming): Promise<Grant>;
-  /** The response to a request that timed out. */
-  timeoutResponse(incoming: Incoming): Response;
   upgrade(incoming: Incoming, socket: Duplex, head: Uint8Array): Promise<void>;
 }
 
@@ -50,13 +48,6 @@ const credentialsOf = ({ requestFields: fields }: HandlerContext): string[] =>
 
 /** Disables the pretty-printing that curl and browsers get by default. */
 const withoutPretty = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
-
-/** Marks the response as consumed or abandoned. Idempotent. */
-function finish(incoming: Incoming, bytesSent: number): void {
-  const { onDone } = incoming;
-  incoming.onDone = undefined;
-  onDone?.(bytesSent);
-}
 
 export class RestBridge {
   readonly #handler: RestHandler;
@@ -161,7 +152,7 @@ export class RestBridge {
     signal.addEventListener("abort", onAbort, { once: true });
     const done = (bytesSent: number) => {
       signal.removeEventListener("abort", onAbort);
-      finish(incoming, bytesSent);
+      incoming.done(bytesSent);
     };
     return { response: responseOf(await this.#respond(incoming), incoming, this.#shutdownHooks.onShutdown), done, incoming };
   }
@@ -170,18 +161,9 @@ export class RestBridge {
     const answer = this.#handler.fetch(incoming);
     if (incoming.longRunning) return answer;
     const release = this.#shutdownHooks.trackOperation();
-    const deadline = Promise.withResolvers<Response>();
-    const timer = setTimeout(() => {
-      deadline.resolve(this.#handler.timeoutResponse(incoming));
-      // Release the flow control seats when the handler ends.
-      void answer.then(() => finish(incoming, 0));
-      // The running handler sees this as a client disconnect.
-      incoming.bodyReader.failed();
-    }, this.#timeout);
     try {
-      return await Promise.race([answer, deadline.promise]);
+      return await answer;
     } finally {
-      clearTimeout(timer);
       release();
     }
   }

@@ -1,4 +1,4 @@
-// Passes each request to the REST or the gRPC handler, and enforces the request timeout. It needs no sockets.
+// Passes each request to the REST or the gRPC handler, and sends the response. It needs no sockets.
 
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
@@ -31,9 +31,7 @@ export interface DispatcherOptions {
   cors?: AllowedOrigins | undefined;
   /** Creates the gRPC, gRPC-Web and Connect handler on first use. Without it, calls go to `handler`. */
   createGrpcHandler?(shutdownHooks: ShutdownHooks): RpcHandler;
-  /** The response to a request that timed out. Without it, the request is aborted. */
-  timeoutResponse?(request: Incoming): Response;
-  /** The timeout for handling a request and sending its response, in milliseconds. Long-running requests are exempt. */
+  /** Milliseconds after which a response that is still being sent is aborted. Long-running requests are exempt. */
   requestTimeout: number;
 }
 
@@ -139,17 +137,17 @@ export class Dispatcher {
       }
     } finally {
       this.#activeRequests.delete(active);
-      incoming.onDone?.(incoming.bytesSent);
+      incoming.done();
     }
   }
 
   /** As upstream, the timeout also covers a client that reads the response slowly. */
-  #timeOut({ exchange, incoming }: ActiveRequest): void {
-    log.error("Request timed out", undefined, { path: incoming.target, answered: incoming.headersSent });
-    const response = incoming.headersSent ? undefined : this.#options.timeoutResponse?.(incoming);
-    if (response) void send(exchange, incoming, response, this.#onShutdown);
-    else exchange.reset(ErrorCode.INTERNAL_ERROR);
-    // The running handler sees this as a client disconnect.
+  #timeOut(active: ActiveRequest): void {
+    const { exchange, incoming } = active;
+    // The handler chain is about to answer 504, which must be sent in time too.
+    if (!incoming.headersSent) return this.#activeRequests.add(active);
+    log.error("Request timed out", undefined, { path: incoming.target, answered: true });
+    exchange.reset(ErrorCode.INTERNAL_ERROR);
     incoming.bodyReader.failed();
   }
 

@@ -17,7 +17,6 @@ import type { Signer, SignerKey } from "../model/signer.ts";
 import { encoderOf, wantsPretty, withTrailingNewline } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
-import { parseRequestInfo } from "./request-info.ts";
 
 const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidiscovery.k8s.io", version: v, kind: "APIGroupDiscoveryList" }));
 
@@ -36,6 +35,11 @@ export interface DiscoveryDocumentsOptions {
   issuer: string;
   publicKeysPem: readonly string[];
   signer?: Signer | undefined;
+}
+
+export interface DocumentRequest {
+  readonly incoming: Incoming;
+  readonly query: URLSearchParams;
 }
 
 export class DiscoveryDocuments {
@@ -128,8 +132,8 @@ export class DiscoveryDocuments {
   }
 
   /** Serves /api or /apis, as aggregated or legacy discovery depending on the Accept header. */
-  async root(which: "api" | "apis", incoming: Incoming): Promise<Reply> {
-    const negotiated = negotiate(incoming.header("accept"), { formats: ["json", "yaml"], transforms: aggregated });
+  async root(which: "api" | "apis", request: DocumentRequest): Promise<Reply> {
+    const negotiated = negotiate(request.incoming.header("accept"), { formats: ["json", "yaml"], transforms: aggregated });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { as, format } = negotiated;
     const type = as ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}` : mediaTypes[format];
@@ -140,35 +144,36 @@ export class DiscoveryDocuments {
         : which === "api"
           ? this.discovery.versions(this.#options.serverAddress())
           : this.discovery.groups();
-    return this.#document(`${which} ${type} ${peers.length > 0}`, type, incoming, negotiated, document);
+    return this.#document(`${which} ${type} ${peers.length > 0}`, type, request, negotiated, document);
   }
 
   /** /apis/GROUP */
-  group(name: string, incoming: Incoming): Promise<Reply | undefined> {
-    return this.#legacyDiscovery(`group ${name}`, incoming, () => this.discovery.group(name));
+  group(name: string, request: DocumentRequest): Promise<Reply | undefined> {
+    return this.#legacyDiscovery(`group ${name}`, request, () => this.discovery.group(name));
   }
 
   /** /api/v1 and /apis/GROUP/VERSION */
-  resources(group: string, v: string, incoming: Incoming): Promise<Reply | undefined> {
-    return this.#legacyDiscovery(`resources ${group}/${v}`, incoming, () => this.discovery.resources({ group, version: v }));
+  resources(group: string, v: string, request: DocumentRequest): Promise<Reply | undefined> {
+    return this.#legacyDiscovery(`resources ${group}/${v}`, request, () => this.discovery.resources({ group, version: v }));
   }
 
-  async #legacyDiscovery(name: string, incoming: Incoming, make: () => object | undefined): Promise<Reply | undefined> {
-    const negotiated = negotiate(incoming.header("accept"), { formats: ["json", "yaml"] });
+  async #legacyDiscovery(name: string, request: DocumentRequest, make: () => object | undefined): Promise<Reply | undefined> {
+    const negotiated = negotiate(request.incoming.header("accept"), { formats: ["json", "yaml"] });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { format } = negotiated;
     if (!make()) return undefined;
-    return this.#document(`${name} ${format}`, mediaTypes[format], incoming, negotiated, make);
+    return this.#document(`${name} ${format}`, mediaTypes[format], request, negotiated, make);
   }
 
   async #document(
     name: string,
     type: string,
-    incoming: Incoming,
+    request: DocumentRequest,
     { format, as }: NegotiatedMedia,
     make: () => object | undefined,
   ): Promise<Reply> {
-    const pretty = wantsPretty(incoming, parseRequestInfo(incoming).query);
+    const { incoming, query } = request;
+    const pretty = wantsPretty(incoming, query);
     const encoder = await encoderOf(format, pretty);
     const key = `${name} ${pretty}`;
     let found = this.#cache.get(key);

@@ -18,20 +18,22 @@ function isBuiltIn(path: string): boolean {
 
 /** A Status as compact JSON. */
 export class ErrorReply extends Reply {
-  readonly #status: Status;
+  readonly apiStatus: Status;
 
   constructor(code: number, fields: Reply["headerFields"], status: Status) {
     super(code, fields, `${goEscaped(JSON.stringify(status))}\n`);
-    this.#status = status;
+    this.apiStatus = status;
   }
 
   /** Returns the Status in the format that the client asked for. */
   async inNegotiatedFormat(incoming: Incoming, { path, query }: RequestInfo): Promise<Reply> {
     const { code, headerFields } = this;
-    if (code === 404 && !isBuiltIn(path) && this.#status.message === unknownPath().message) return textReply(404, "404 page not found\n");
+    if (code === 404 && !isBuiltIn(path) && this.apiStatus.message === unknownPath().message) return textReply(404, "404 page not found\n");
     const { format = "json", pretty = true } = negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
     if (format !== "json" && code !== 406)
-      return new Reply(code, { ...headerFields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.#status));
-    return pretty || wantsPretty(incoming, query) ? new Reply(code, headerFields, goEscaped(JSON.stringify(this.#status, null, 2))) : this;
+      return new Reply(code, { ...headerFields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.apiStatus));
+    return pretty || wantsPretty(incoming, query)
+      ? new Reply(code, headerFields, goEscaped(JSON.stringify(this.apiStatus, null, 2)))
+      : this;
   }
 }

@@ -34,8 +34,6 @@ export class Incoming {
   longRunning = false;
   /** Set if the request is audited. */
   audit: AuditRecord | undefined;
-  /** Called with the body's size when the response is complete or aborted. */
-  onDone: ((bytes: number) => void) | undefined;
   /** Reports to the stall monitor that the thread is now working on this request. */
   markActive: (() => void) | undefined;
   /** On a test cluster, lets injected faults end and delay this watch. */
@@ -47,6 +45,8 @@ export class Incoming {
   readonly waitTracker = new WaitTracker();
   /** Bytes of the response body sent so far. */
   bytesSent = 0;
+  /** Undefined once the request is done. */
+  #doneCallbacks: ((bytesSent: number) => void)[] | undefined = [];
   #body: Promise<Uint8Array | undefined> | undefined;
   readonly #peer: ApiPeer | undefined;
   readonly #exchange: Exchange | undefined;
@@ -67,9 +67,17 @@ export class Incoming {
     return new Incoming([":method", "GET", ":path", target], true);
   }
 
-  /** "https://host" and the request's target. */
-  get url(): string {
-    return `https://apiserver${this.target}`;
+  /** Calls back with the body's size when the response is complete or aborted, or at once if it already is. */
+  whenDone(callback: (bytesSent: number) => void): void {
+    if (this.#doneCallbacks) this.#doneCallbacks.push(callback);
+    else callback(this.bytesSent);
+  }
+
+  /** Marks the response as complete or aborted. Whoever passes a request to the handler chain must call this. Idempotent. */
+  done(bytesSent = this.bytesSent): void {
+    const callbacks = this.#doneCallbacks ?? [];
+    this.#doneCallbacks = undefined;
+    for (const callback of callbacks) callback(bytesSent);
   }
 
   /** The user that the embedding program has authenticated, if any. */

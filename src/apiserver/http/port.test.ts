@@ -9,6 +9,8 @@ import { type KeyPair, Pki } from "../../cluster/certificates/pki.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
+import { withTimeoutForNonLongRunningRequests } from "../filters/timeout.ts";
+import { chainOf } from "../testing/filters.ts";
 import type { Incoming } from "./incoming.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { jsonReply, Reply, textReply } from "./reply.ts";
@@ -540,16 +542,16 @@ test("a random GOAWAY loses no requests", async () => {
 test("slow handlers and slow readers time out", async () => {
   let requested = 0;
   let open = 0;
+  const chain = chainOf([withTimeoutForNonLongRunningRequests(200)], (c) => handler(c.env.incoming));
   await using own = await start({
     requestTimeout: 200,
-    timeoutResponse: () => textReply(504, "too late"),
     handler(request) {
       requested++;
       open++;
-      request.onDone = () => open--;
+      request.whenDone(() => open--);
       // A long-running request has no timeout.
       request.longRunning = request.target === "/ticks";
-      return handler(request);
+      return request.longRunning ? handler(request) : chain(request);
     },
   });
   const two = await session(own.port);
@@ -557,8 +559,8 @@ test("slow handlers and slow readers time out", async () => {
   const one = await wire({ at: own.port });
   one.socket.write("GET /stuck HTTP/1.1\r\nHost: a\r\n\r\n");
   await untilTrue(() => stuck.ended && one.got.includes("\r\n\r\n"));
-  expect([stuck.status, stuck.got]).toEqual([504, "too late"]);
-  expect(one.got).toMatch(/^HTTP\/1\.1 504 [\s\S]*too late$/);
+  expect([stuck.status, JSON.parse(stuck.got).reason]).toEqual([504, "Timeout"]);
+  expect(one.got).toMatch(/^HTTP\/1\.1 504 [\s\S]*"reason":"Timeout"/);
   // The client never reads these 8 MB.
   const slow = ask(two, "/large");
   slow.stream.pause();
@@ -583,7 +585,7 @@ test("a response is done only when its client has received it", async () => {
   const done: number[] = [];
   await using own = await start({
     handler(request) {
-      request.onDone = (bytes) => done.push(bytes);
+      request.whenDone((bytes) => done.push(bytes));
       return handler(request);
     },
   });

@@ -50,6 +50,8 @@ export class Reply extends Response {
   }
 }
 
+export const statusCodeOf = (response: Response): number => (response instanceof Reply ? response.code : response.status);
+
 export const textReply = (code: number, body: string): Reply =>
   new Reply(code, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" }, body);
 export const jsonReply = (code: number, value: unknown): Reply =>

@@ -1,6 +1,6 @@
 // Derives a request's RequestInfo, authorization attributes and metric labels from its method and URL.
 import { fieldRequirements } from "../../api/rules/selectors.ts";
-import { badRequest } from "../../api/status.ts";
+import { badRequest, StatusError } from "../../api/status.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import type { Incoming } from "./incoming.ts";
 import type { RequestLabels } from "./metrics.ts";
@@ -14,6 +14,8 @@ export interface RequestInfo {
   /** Undefined for a non-resource URL. */
   readonly target: ResourcePath | undefined;
   readonly watch: boolean;
+  /** The RBAC verb of a resource request. Undefined for a non-resource URL, and for a method that has no verb. */
+  readonly verb: string | undefined;
 }
 
 const noQuery = new URLSearchParams();
@@ -21,17 +23,18 @@ const noQuery = new URLSearchParams();
 /** HEAD is handled as a GET without a response body. */
 export const isRead = (method: string): boolean => method === "GET" || method === "HEAD";
 
-/** @throws {StatusError} 400 for a malformed URL */
-export function parseRequestInfo(incoming: Incoming): RequestInfo {
+/** Returns 400 for a malformed URL. */
+export function parseRequestInfo(incoming: Incoming): RequestInfo | StatusError {
   const { target: text } = incoming;
   const at = text.indexOf("?");
   const raw = at < 0 ? text : text.slice(0, at);
   const query = at < 0 ? noQuery : decodeQuery(text.slice(at + 1), incoming.method);
   const path = decoded(raw);
+  if (path instanceof StatusError) return path;
   const target = path.startsWith("/api") ? targetOf(path, raw) : undefined;
   const watch =
     target !== undefined && isRead(incoming.method) && (isLegacyWatchPath(path) || (wantsWatch(query) && target.name === undefined));
-  return { path, query, target, watch };
+  return { path, query, target, watch, verb: target && resourceVerb(incoming.method, target, watch) };
 }
 
 /** Caches the parsed paths of collections. Paths of single objects repeat too rarely. */
@@ -49,11 +52,11 @@ function targetOf(path: string, raw: string): ResourcePath | undefined {
   return target;
 }
 
-function decoded(raw: string): string {
+function decoded(raw: string): string | StatusError {
   try {
     return decodePath(raw);
   } catch (error) {
-    throw badRequest(`parse ${JSON.stringify(raw)}: ${(error as SyntaxError).message}`);
+    return badRequest(`parse ${JSON.stringify(raw)}: ${(error as SyntaxError).message}`);
   }
 }
 
@@ -74,10 +77,9 @@ export function resourceVerb(method: string, { name }: ResourcePath, watch: bool
 }
 
 /** The authorization attributes of a request. The resource need not exist. */
-export function attributesOf({ path, query, target, watch }: RequestInfo, method: string, user: UserInfo): Attributes {
-  const lowerMethod = method.toLowerCase();
-  if (!target) return { user, verb: lowerMethod, path };
-  const verb = resourceVerb(method, target, watch) ?? lowerMethod;
+export function attributesOf(requestInfo: RequestInfo, method: string, user: UserInfo): Attributes {
+  const { path, query, target, verb = method.toLowerCase() } = requestInfo;
+  if (!target) return { user, verb, path };
   const { group, version, resource, subresource, namespace } = target;
   const isListOrWatch = verb === "list" || verb === "watch";
   const selector = isListOrWatch ? fieldRequirements(query.get("fieldSelector") ?? "") : [];

@@ -29,9 +29,8 @@ import {
 } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import type { ResourcePath } from "./path.ts";
-import { deleteOptions, listOptions, wantsWatch, watchOptions, writeOptions } from "./query.ts";
+import { deleteOptions, listOptions, watchOptions, writeOptions } from "./query.ts";
 import { Reply } from "./reply.ts";
-import { isRead, resourceVerb } from "./request-info.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** The longest delay of setTimeout. A longer one would fire immediately. */
@@ -44,8 +43,10 @@ export interface ResourceRequest {
   readonly user: UserInfo;
   readonly target: ResourcePath;
   readonly query: URLSearchParams;
-  /** The path had the old /watch/ form. */
-  readonly isLegacyWatch: boolean;
+  /** The RBAC verb, or "" for an unsupported method. */
+  readonly verb: string;
+  /** Collects warnings, which are also sent with an error. */
+  readonly warnings: Warnings;
 }
 
 const withoutTable = metaTransforms.filter((t) => t.kind !== "Table");
@@ -78,11 +79,11 @@ type Encode = (form: ResponseFormat) => Uint8Array | Uint8Array[];
 
 const joined = (payload: Uint8Array | Uint8Array[]) => (payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload));
 
-function respond(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode, warnings: Warnings): Reply | Promise<Reply> {
+function respond(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode): Reply | Promise<Reply> {
   request.incoming.markActive?.();
   const { format } = form.negotiated;
   const { audit } = request.incoming;
-  const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...warnings.headerFields };
+  const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...request.warnings.headerFields };
   const isAudited = audit?.hasLevel("RequestResponse");
   if (format !== "yaml" && !isAudited) return new Reply(code, fields, withTrailingNewline(form.negotiated, encode(form)));
   // Encode as JSON first: the audit log always records bodies as JSON, and YAML responses are converted from JSON.
@@ -92,82 +93,95 @@ function respond(request: ResourceRequest, code: number, form: ResponseFormat, e
   return jsonToYaml(json, request.user.name).then((yaml) => new Reply(code, fields, yaml));
 }
 
-/**
- * Handles a resource request.
- * @param warnings collects warnings, which are also sent with an error
- */
-export async function handleResource(api: Api, request: ResourceRequest, warnings: Warnings): Promise<Reply> {
-  const { incoming, target, query } = request;
-  const kind = api.kind(target);
-  if (kind?.deprecated) warnings.add(kind.deprecated);
-  const hasName = target.name !== undefined;
+/** A request's headers and query. */
+interface Parsed {
+  readonly kind: Kind | undefined;
+  readonly context: RequestContext;
+  readonly form: ResponseFormat;
+  readonly selection: ListOptions;
+  readonly patch: ReturnType<typeof patchOf> | undefined;
+}
+
+/** Serves one verb. The method of `Api` that it calls authorizes the request. */
+export type VerbHandler = (api: Api, request: ResourceRequest, parsed: Parsed) => Promise<Reply>;
+
+/** Parses a resource request, and passes it to the handler of its verb. */
+export async function handleResource(api: Api, request: ResourceRequest, handler: VerbHandler): Promise<Reply> {
+  const { incoming, target, query, verb, warnings } = request;
   const { audit } = incoming;
-  if (kind?.deprecated) audit?.annotate("k8s.io/deprecated", "true");
-  const baseContext: RequestContext = {
+  const kind = api.kind(target);
+  if (kind?.deprecated) {
+    warnings.add(kind.deprecated);
+    audit?.annotate("k8s.io/deprecated", "true");
+  }
+  const context: RequestContext = {
     user: request.user,
     audit,
     markActive: incoming.markActive,
     waitTracker: incoming.waitTracker,
     warn: (text) => warnings.add(text),
   };
-  const isWatch = isRead(incoming.method) && (request.isLegacyWatch || (wantsWatch(query) && !hasName));
-  const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
-  const { form, context, selection, patch } = await parse(api, request, kind, verb, baseContext).catch(async (error: unknown) => {
-    // An unauthorized user must get 403 rather than the parse error. Requests that parse are authorized in the `Api` methods.
-    await api.authorize(baseContext, verb, target, listAuthorizationTarget(target, decodeParameters(query, ["fieldSelector"])));
+  let parsed: Parsed;
+  try {
+    parsed = await parse(api, request, kind, context);
+  } catch (error) {
+    // An unauthorized user must get 403 rather than the parse error.
+    await api.authorize(context, verb, target, listAuthorizationTarget(target, decodeParameters(query, ["fieldSelector"])));
     throw error;
-  });
-  switch (incoming.method) {
-    case "GET":
-    case "HEAD": {
-      if (isWatch) return startWatch(api, request, baseContext, form, selection as WatchOptions, warnings);
-      if (!hasName) {
-        const list = await api.list(baseContext, target, selection);
-        const info = api.listKind(target);
-        await encodeItems(info, list, form, incoming.markActive);
-        return respond(request, 200, form, (f) => encodeList(info, list, f), warnings);
-      }
-      if (decodeParameters(query, ["export"]).export)
-        throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
-      const entry = await api.get(baseContext, target as Named, query.get("resourceVersion") ?? undefined);
-      return respond(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
-    }
-    case "POST": {
-      const { entry } = await api.create(context, target, () => requireBody(request, kind));
-      return respondToWrite(
-        api,
-        request,
-        entry,
-        entry.object.kind === "Status" ? ((entry.object as unknown as Status).code ?? 201) : 201,
-        form,
-        warnings,
-      );
-    }
-    case "PUT": {
-      const { entry, created } = await api.update(context, target as Named, () => requireBody(request, kind));
-      return respondToWrite(api, request, entry, created ? 201 : 200, form, warnings);
-    }
-    case "PATCH": {
-      const { entry, created } = await api.patch(context, target as Named, patch!.type, patch!.read);
-      return respondToWrite(api, request, entry, created ? 201 : 200, form, warnings);
-    }
-    default: {
-      let options: DeleteOptions = {};
-      const read = async () => {
-        const body = await readBody(request, "DeleteOptions");
-        if (body) audit?.logRequestBody(body.value);
-        options = deleteOptions(query, body);
-        return options;
-      };
-      if (hasName) {
-        const deleted = await api.delete(baseContext, target as Named, read);
-        return respondToDelete(api, request, deleted, options, form, warnings);
-      }
-      const { entries, resourceVersion } = await api.deleteCollection(baseContext, target, read, selection);
-      return respond(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
-    }
   }
+  return await handler(api, request, parsed);
 }
+
+export const getResource: VerbHandler = async (api, request, { context, form }) => {
+  const { target, query } = request;
+  if (decodeParameters(query, ["export"]).export) throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
+  const entry = await api.get(context, target as Named, query.get("resourceVersion") ?? undefined);
+  return respond(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f));
+};
+
+export const listResource: VerbHandler = async (api, request, { context, form, selection }) => {
+  const list = await api.list(context, request.target, selection);
+  const info = api.listKind(request.target);
+  await encodeItems(info, list, form, request.incoming.markActive);
+  return respond(request, 200, form, (f) => encodeList(info, list, f));
+};
+
+export const createResource: VerbHandler = async (api, request, { kind, context, form }) => {
+  const { entry } = await api.create(context, request.target, () => requireBody(request, kind));
+  const code = entry.object.kind === "Status" ? ((entry.object as unknown as Status).code ?? 201) : 201;
+  return respondToWrite(api, request, entry, code, form);
+};
+
+export const updateResource: VerbHandler = async (api, request, { kind, context, form }) => {
+  const { entry, created } = await api.update(context, request.target as Named, () => requireBody(request, kind));
+  return respondToWrite(api, request, entry, created ? 201 : 200, form);
+};
+
+export const patchResource: VerbHandler = async (api, request, { context, form, patch }) => {
+  const { entry, created } = await api.patch(context, request.target as Named, patch!.type, patch!.read);
+  return respondToWrite(api, request, entry, created ? 201 : 200, form);
+};
+
+async function readDeleteOptions(request: ResourceRequest): Promise<DeleteOptions> {
+  const body = await readBody(request, "DeleteOptions");
+  if (body) request.incoming.audit?.logRequestBody(body.value);
+  return deleteOptions(request.query, body);
+}
+
+export const deleteResource: VerbHandler = async (api, request, { context, form }) => {
+  let options: DeleteOptions = {};
+  const deleted = await api.delete(context, request.target as Named, async () => {
+    options = await readDeleteOptions(request);
+    return options;
+  });
+  return respondToDelete(api, request, deleted, options, form);
+};
+
+export const deleteCollection: VerbHandler = async (api, request, { context, form, selection }) => {
+  const { target } = request;
+  const { entries, resourceVersion } = await api.deleteCollection(context, target, () => readDeleteOptions(request), selection);
+  return respond(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f));
+};
 
 type Named = ResourcePath & { name: string };
 
@@ -177,9 +191,9 @@ const optionKinds: Readonly<Record<string, Parameters<typeof writeOptions>[0]>> 
   patch: "PatchOptions",
 };
 
-/** Validates the method and path, and parses the headers and query. @param verb the RBAC verb, or "" for an unsupported method */
-async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined, verb: string, context: RequestContext) {
-  const { incoming, target, query } = request;
+/** Validates the method and path, and parses the headers and query. */
+async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined, context: RequestContext): Promise<Parsed> {
+  const { incoming, target, query, verb } = request;
   if (!api.serves(target)) throw kind?.definition ? notFound(target, target.name!) : unknownPath();
   if (!verb || (target.name === undefined && (verb === "update" || verb === "patch"))) throw methodNotAllowed();
   const isList = verb === "list" || verb === "deletecollection";
@@ -187,7 +201,7 @@ async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined,
   const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates, isCustom(kind)) : undefined;
   const form = await negotiateFormat(api, request, kind, verb === "watch");
   const options = optionKinds[verb] && writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
-  return { form, selection, patch, context: options ? { ...context, ...options } : context };
+  return { kind, form, selection, patch, context: options ? { ...context, ...options } : context };
 }
 
 const isCustom = (kind: Kind | undefined) => kind?.schema.customShape !== undefined;
@@ -199,18 +213,11 @@ async function requireBody(request: ResourceRequest, kind: Kind | undefined) {
   return body;
 }
 
-function respondToWrite(
-  api: Api,
-  request: ResourceRequest,
-  entry: Entry,
-  code: number,
-  form: ResponseFormat,
-  warnings: Warnings,
-): Reply | Promise<Reply> {
+function respondToWrite(api: Api, request: ResourceRequest, entry: Entry, code: number, form: ResponseFormat): Reply | Promise<Reply> {
   const { target, incoming } = request;
   if (entry.object.kind === "Status") incoming.audit?.logResponseStatus(entry.object as unknown as Status);
   const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.forResponse, f);
-  return respond(request, code, form, encode, warnings);
+  return respond(request, code, form, encode);
 }
 
 function respondToDelete(
@@ -219,12 +226,11 @@ function respondToDelete(
   { entry, deletedImmediately, unreadable }: DeleteResult,
   options: DeleteOptions,
   form: ResponseFormat,
-  warnings: Warnings,
 ): Reply | Promise<Reply> {
   const resource = api.resource(request.target);
   const waiting = !deletedImmediately && options.orphanDependents === false;
   if (!deletedImmediately || (resource.info.returnDeletedObject && !unreadable))
-    return respond(request, waiting ? 202 : 200, form, (f) => encodeEntry(resource.info, entry, f), warnings);
+    return respond(request, waiting ? 202 : 200, form, (f) => encodeEntry(resource.info, entry, f));
   const { name, uid } = entry.object.metadata;
   const { group, plural } = resource.info;
   const status = {
@@ -235,18 +241,12 @@ function respondToDelete(
     details: { name, ...(group ? { group } : {}), kind: plural, uid },
   };
   request.incoming.audit?.logResponseStatus(status as Status);
-  return respond(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status), warnings);
+  return respond(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status));
 }
 
-async function startWatch(
-  api: Api,
-  request: ResourceRequest,
-  context: RequestContext,
-  form: ResponseFormat,
-  options: WatchOptions,
-  warnings: Warnings,
-): Promise<Reply> {
-  const { target } = request;
+export const watchResource: VerbHandler = async (api, request, { context, form, selection }) => {
+  const { target, warnings } = request;
+  const options = selection as WatchOptions;
   const info = api.bodyKind(target);
   let watcher: Watcher | undefined;
   let source: Pick<Watcher, "next">;
@@ -294,4 +294,4 @@ async function startWatch(
   );
   reply.isCompressible = options.sendInitialEvents === true && api.registry.gates.enabled("WatchListCompression");
   return reply;
-}
+};

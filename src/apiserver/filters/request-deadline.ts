@@ -1,7 +1,7 @@
 // The deadline that a client sets with ?timeout= (k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go).
 import { parseDuration } from "../../api/codec/time.ts";
-import { badRequest, timeout } from "../../api/status.ts";
-import { withTimeout } from "../../platform/time/wait.ts";
+import { badRequest } from "../../api/status.ts";
+import type { Filter } from "./context.ts";
 
 /** The requested timeout in milliseconds, or undefined for the server's default. Throws a StatusError for an invalid duration. */
 export function requestedTimeout(query: URLSearchParams): number | undefined {
@@ -15,7 +15,8 @@ export function requestedTimeout(query: URLSearchParams): number | undefined {
   }
 }
 
-/** Rejects with a StatusError after the deadline. The operation itself may still complete. */
-export async function withRequestDeadline<T>(limit: number | undefined, answer: Promise<T>): Promise<T> {
-  return limit === undefined ? answer : withTimeout(answer, limit, () => timeout("request did not complete within the allotted timeout"));
-}
+/** Reads the deadline, which the timeout filter enforces. */
+export const withRequestDeadline: Filter = (c, next) => {
+  if (!c.env.incoming.longRunning) c.set("requestedTimeout", requestedTimeout(c.get("requestInfo").query));
+  return next();
+};

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { chainOf, requestOf } from "../testing/filters.ts";
 import { requestedTimeout, withRequestDeadline } from "./request-deadline.ts";
 
 test("?timeout= is a duration, and empty or zero means the default", () => {
@@ -13,7 +14,8 @@ test("?timeout= is a duration, and empty or zero means the default", () => {
   expect(() => timeoutOf("timeout=invalid")).toThrow('invalid timeout specified in the request URL - time: invalid duration "invalid"');
 });
 
-test("a response within the deadline is returned", async () => {
-  expect(await withRequestDeadline(10_000, Promise.resolve("there"))).toBe("there");
-  expect(withRequestDeadline(1, new Promise(() => {}))).rejects.toThrow("request did not complete within the allotted timeout");
+test("an invalid ?timeout= gets 400, unless the request is long-running", async () => {
+  const chain = chainOf([withRequestDeadline]);
+  expect((await chain(requestOf("GET /api/v1/pods?timeout=soon"))).code).toBe(400);
+  expect((await chain(requestOf("GET /api/v1/pods?timeout=soon&watch=1"))).code).toBe(200);
 });

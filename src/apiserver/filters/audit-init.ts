@@ -1,0 +1,21 @@
+import { randomUUID } from "../../platform/uuid.ts";
+import { statusCodeOf } from "../http/reply.ts";
+import type { Filter } from "./context.ts";
+
+/**
+ * Gives every request an Audit-Id, and audits the response. `withAudit` cannot do the latter, because it does not see the response to
+ * a failed authentication or a timeout.
+ */
+export const withAuditInit: Filter = async (c, next) => {
+  const { incoming } = c.env;
+  const id = incoming.header("audit-id") || randomUUID();
+  c.set("auditId", id);
+  incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", id];
+  await next();
+  const { audit, longRunning } = incoming;
+  if (!audit) return;
+  audit.logResponseCode(statusCodeOf(c.res));
+  if (longRunning || audit.isUnauthenticated) audit.emitStage("ResponseStarted");
+  if (longRunning) incoming.whenDone(() => audit.emitStage("ResponseComplete"));
+  else audit.emitStage("ResponseComplete");
+};

@@ -1,0 +1,18 @@
+import { expect, test } from "bun:test";
+import { forbidden } from "../../api/status.ts";
+import { chainOf, requestOf } from "../testing/filters.ts";
+import type { Filter } from "./context.ts";
+
+test.each([new Error("broken"), "broken"])("throwing %p gives a Status with code 500", async (thrown) => {
+  const reply = await chainOf([], () => Promise.reject(thrown))(requestOf("GET /api"));
+  expect(JSON.parse(String(reply.payload))).toMatchObject({ code: 500, message: expect.stringContaining("broken") });
+});
+
+test("an error after the handler replaces its response, in the accepted media type", async () => {
+  const failLate: Filter = async (_, next) => {
+    await next();
+    throw forbidden({ resource: "pods" }, "a", "no");
+  };
+  const reply = await chainOf([failLate])(requestOf("GET /api", { accept: "application/yaml" }));
+  expect([reply.code, Buffer.from(reply.payload as Uint8Array).toString()]).toEqual([403, expect.stringContaining("reason: Forbidden\n")]);
+});

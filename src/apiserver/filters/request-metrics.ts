@@ -1,0 +1,34 @@
+import type { ApiMetrics } from "../http/metrics.ts";
+import { statusCodeOf } from "../http/reply.ts";
+import { dryRunOf, labelsOf, type RequestInfo } from "../http/request-info.ts";
+import type { Api } from "../verbs/api.ts";
+import type { ApiContext, Filter } from "./context.ts";
+
+/** The request info, or undefined if the URL is malformed or its resource is not served. Clients must not choose a label's value. */
+export function infoIfServed(c: ApiContext, api: Pick<Api, "serves">): RequestInfo | undefined {
+  const requestInfo: RequestInfo | undefined = c.get("requestInfo");
+  return requestInfo?.target && !api.serves(requestInfo.target) ? undefined : requestInfo;
+}
+
+/** Counts and times requests. Upstream does that in each handler (InstrumentRouteFunc), and so misses those that a filter rejects. */
+export const withRequestMetrics =
+  (metrics: ApiMetrics, api: Pick<Api, "serves" | "kind">): Filter =>
+  async (c, next) => {
+    const { incoming, purpose } = c.env;
+    const started = performance.now();
+    await next();
+    if (purpose === "authorization") return;
+    const code = statusCodeOf(c.res);
+    const served = infoIfServed(c, api);
+    const labels = labelsOf(incoming, served);
+    const isShed = !c.get("isAdmitted") && (code === 429 || code === 504);
+    if (isShed || c.get("isTimedOut")) metrics.recordTermination(labels, code);
+    if (served?.target && api.kind(served.target)?.deprecated) metrics.recordDeprecatedRequest(labels);
+    if (incoming.longRunning) incoming.whenDone(metrics.trackLongRunning(labels));
+    incoming.whenDone((bytes) => {
+      // The resource's CRD may have been deleted during the request.
+      const finalLabels = infoIfServed(c, api) ? labels : labelsOf(incoming, undefined);
+      const seconds = (performance.now() - started) / 1000;
+      metrics.observe(finalLabels, code, seconds, bytes, incoming.waitTracker.seconds, dryRunOf(c.get("requestInfo")));
+    });
+  };

@@ -1,0 +1,45 @@
+import { timeout } from "../../api/status.ts";
+import { logger } from "../../platform/log.ts";
+import { Deadlines } from "../http/deadlines.ts";
+import { type ApiContext, type Filter, replaceResponse } from "./context.ts";
+import { errorResponse } from "./panic-recovery.ts";
+
+const log = logger("kube-apiserver");
+
+function answerTimeout(c: ApiContext): void {
+  const { incoming } = c.env;
+  if (!c.get("requestedTimeout")) log.error("Request timed out", undefined, { path: incoming.target, answered: false });
+  c.set("isTimedOut", true);
+  replaceResponse(c, errorResponse(timeout("request did not complete within the allotted timeout"), incoming));
+  // The running handler sees this as a client disconnect. Any earlier, it would keep the response from being sent.
+  incoming.whenDone(() => incoming.bodyReader.failed());
+}
+
+/**
+ * Answers 504 when the server's or the client's deadline passes. A write that has begun may still be stored.
+ * @param limit milliseconds
+ */
+export function withTimeoutForNonLongRunningRequests(limit: number): Filter {
+  const deadlines = new Deadlines<() => void>(limit, (expire) => expire());
+  return (c, next) => {
+    if (c.env.incoming.longRunning) return next();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const finish = (): void => {
+      deadlines.delete(expire);
+      clearTimeout(timer);
+      resolve();
+    };
+    const expire = (): void => {
+      answerTimeout(c);
+      finish();
+    };
+    const requested = c.get("requestedTimeout");
+    const timer = requested !== undefined && requested < limit ? setTimeout(expire, requested) : undefined;
+    deadlines.add(expire);
+    next().then(finish, (error: unknown) => {
+      reject(error);
+      finish();
+    });
+    return promise;
+  };
+}

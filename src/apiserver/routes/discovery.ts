@@ -1,0 +1,54 @@
+// The documents that describe the server and its API.
+import { Hono } from "hono";
+import type { FeatureGates } from "../../api/features/gates.ts";
+import { enabledZPagePaths } from "../../api/features/z-pages.ts";
+import type { ApiContext, ApiEnv } from "../filters/context.ts";
+import type { DiscoveryDocuments, DocumentRequest } from "../http/documents.ts";
+import { jsonReply } from "../http/reply.ts";
+
+const fixedPaths = [
+  "/.well-known/openid-configuration",
+  "/api",
+  "/apis",
+  "/healthz",
+  "/livez",
+  "/metrics",
+  "/metrics/slis",
+  "/openapi/v2",
+  "/openapi/v3",
+  "/openid/v1/jwks",
+  "/readyz",
+  "/version",
+];
+
+function rootPaths({ discovery }: DiscoveryDocuments, gates: FeatureGates): string[] {
+  const versions = discovery.groupVersions().map(({ group, version }) => (group ? `/apis/${group}/${version}` : `/api/${version}`));
+  const groups = versions.filter((path) => path.startsWith("/apis/")).map((path) => path.slice(0, path.lastIndexOf("/")));
+  return [...new Set([...fixedPaths, ...enabledZPagePaths(gates), ...groups, ...versions])].sort();
+}
+
+const requestOf = (c: ApiContext): DocumentRequest => ({ incoming: c.env.incoming, query: c.get("requestInfo").query });
+
+export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGates): Hono<ApiEnv> {
+  async function openapiV3(c: ApiContext): Promise<Response> {
+    const { path, query } = c.get("requestInfo");
+    return (await documents.openapiV3(path.slice("/openapi/v3/".length), query, c.env.incoming)) ?? c.notFound();
+  }
+
+  async function resources(c: ApiContext, group: string, version: string): Promise<Response> {
+    return (await documents.resources(group, version, requestOf(c))) ?? c.notFound();
+  }
+
+  return new Hono<ApiEnv>()
+    .get("/", () => jsonReply(200, { paths: rootPaths(documents, gates) }))
+    .get("/version", () => documents.version())
+    .get("/.well-known/openid-configuration", () => documents.openid())
+    .get("/openid/v1/jwks", () => documents.jwks())
+    .get("/openapi/v2", (c) => documents.openapiV2(c.env.incoming))
+    .get("/openapi/v3/*", openapiV3)
+    .get("/api", (c) => documents.root("api", requestOf(c)))
+    .get("/api/:version", (c) => resources(c, "", c.req.param("version")))
+    .get("/apis", (c) => documents.root("apis", requestOf(c)))
+    .get("/apis/:group", async (c) => (await documents.group(c.req.param("group"), requestOf(c))) ?? c.notFound())
+    .get("/apis/:group/:version", (c) => resources(c, c.req.param("group"), c.req.param("version")));
+}

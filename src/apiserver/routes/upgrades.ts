@@ -1,0 +1,44 @@
+// Connections that change their protocol: exec, attach, port forwarding, proxied WebSockets and the tunnels of nodes.
+import type { Duplex } from "node:stream";
+import { Hono } from "hono";
+import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
+import type { ApiEnv } from "../filters/context.ts";
+import { errorResponse } from "../filters/panic-recovery.ts";
+import type { Incoming } from "../http/incoming.ts";
+import { type Reply, UpgradeReply } from "../http/reply.ts";
+import type { ConnectHandler } from "../kubelet/connect.ts";
+import { acceptTunnel, checkKubelet } from "../kubelet/tunnel-endpoint.ts";
+import { type Api, unknownPath } from "../verbs/api.ts";
+import { UPGRADE_ROUTE } from "./route-path.ts";
+
+export const upgradeRoutes = (api: Api, connect: ConnectHandler): Hono<ApiEnv> =>
+  new Hono<ApiEnv>()
+    .get(TUNNEL_PATH, (c) => checkKubelet(api.registry.resources, c.get("user")))
+    .all(UPGRADE_ROUTE, (c) => {
+      const { incoming } = c.env;
+      const { path, target, query } = c.get("requestInfo");
+      const user = c.get("user");
+      if (path === TUNNEL_PATH) return acceptTunnel(api.registry.resources, user);
+      if (!target || !connect.handles(target)) throw unknownPath();
+      return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
+    });
+
+/** Runs the session of an accepted upgrade on its socket, or writes the refusal. Never rejects. */
+export async function answerUpgrade(incoming: Incoming, reply: Reply, socket: Duplex, head: Uint8Array): Promise<void> {
+  const { rejectUpgrade } = await import("../../rpc/remotecommand/mod.ts");
+  const upgrade = { request: incoming.nodeRequest, socket, head };
+  const refuseWith = ({ code, headerFields, payload }: Reply): void => {
+    if (socket.writable) rejectUpgrade(upgrade, code, String(payload), { "Content-Type": String(headerFields["content-type"]) });
+  };
+  if (incoming.subscribeToRevocation && !socket.destroyed) {
+    const unsubscribe = incoming.subscribeToRevocation(() => socket.destroy());
+    socket.once("close", unsubscribe);
+  }
+  try {
+    if (reply instanceof UpgradeReply) await reply.session(upgrade);
+    else refuseWith(reply);
+  } catch (error) {
+    refuseWith(errorResponse(error, incoming));
+  }
+  incoming.done();
+}
