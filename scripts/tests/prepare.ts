@@ -69,8 +69,6 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
   if (differential.some(isProxyTest)) await fetchProgram("traefik", "traefik");
   if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
   if (process.env.KUBUN_WEB || jobs.some(({ env }) => env.KUBUN_WEB)) onDeno();
-  const needsNodeJs = jobs.some(({ files }) => /e2e\/(node-image|web)\.test/.test(files[0]!));
-  if (needsNodeJs && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
   helm();
@@ -85,6 +83,8 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
   }
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
+  const needsNodeJs = e2e.includes("test/e2e/web.test.ts") || (isExhaustive && e2e.includes("test/e2e/node-image.test.ts"));
+  if (needsNodeJs && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
   if (isExhaustive && e2e.includes("test/e2e/ingress.test.ts")) await fetchProgram("oauth2-proxy", "oauth2-proxy");
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();

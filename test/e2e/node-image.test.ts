@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { buildNodeImage, DockerHost, NODE_IMAGE } from "./support/docker-host.ts";
-import { nodeJsDirectory } from "./support/tools.ts";
 
 const BUILD_TIMEOUT = 1_200_000;
 const CREATE = `kind create cluster --image ${NODE_IMAGE} --config -`;
@@ -26,13 +25,13 @@ END`;
 const config = (fields: object): string => JSON.stringify({ kind: "Cluster", apiVersion: "kind.x-k8s.io/v1alpha4", ...fields });
 const roles = (...names: string[]): object[] => names.map((role) => ({ role }));
 
-describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", nodeJsDirectory))("the node image", () => {
+describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox"))("the node image", () => {
   const undo = new AsyncDisposableStack();
   let host: DockerHost;
 
   beforeAll(async () => {
     const dir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-docker-")), (path) => rmSync(path, { recursive: true, force: true }));
-    await buildNodeImage(dir, isExhaustive ? BUILD_HAPROXY : "");
+    await buildNodeImage(dir, isExhaustive ? { compiles: true, script: BUILD_HAPROXY } : {});
     host = undo.use(await DockerHost.boot(dir));
     await host.sh(IMPORT_BOX);
   }, BUILD_TIMEOUT);

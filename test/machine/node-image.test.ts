@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../src/testing/needs.ts";
 import { buildNodeImage, NODE_IMAGE } from "../e2e/support/docker-host.ts";
-import { nodeJsDirectory, realKind } from "../e2e/support/tools.ts";
+import { realKind } from "../e2e/support/tools.ts";
 import { quote, TEST_TIMEOUT, VirtualMachine, virtualMachines } from "./support/virtual-machine.ts";
 
 const PREPARE = `
@@ -27,12 +27,12 @@ const config = {
   nodes: [{ role: "control-plane" }, { role: "worker" }, { role: "worker" }],
 };
 
-test.skipIf(lacks(...virtualMachines, "containerd", "runc", nodeJsDirectory))(
+test.skipIf(lacks(...virtualMachines, "containerd", "runc"))(
   "kind creates three nodes, runs the example, loads an image, exports logs, and deletes them after a restart",
   async () => {
     await using vm = await VirtualMachine.create();
     const saveDisks = `cd ${quote(vm.dir)}; docker save -o image.tar ${NODE_IMAGE}; cp ${quote(realKind())} kind; tar -cf kind.tar kind`;
-    await buildNodeImage(join(vm.dir, "docker"), saveDisks);
+    await buildNodeImage(join(vm.dir, "docker"), { script: saveDisks });
     await vm.boot({ qemuArgs: ["image.tar", "kind.tar"].flatMap((file) => ["-drive", `file=${file},format=raw,if=virtio`]) });
     await vm.root(PREPARE);
 

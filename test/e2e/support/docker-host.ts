@@ -1,10 +1,11 @@
 // A test machine with a real Docker and the real kind, and the node image built from this checkout.
 import { copyFileSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { executable } from "../../../src/testing/executable.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { ok, type Result, type RunOptions } from "./cluster.ts";
 import { OwnMachine } from "./own-machine.ts";
-import { debianRoot, fetchEngine, nodeJsDirectory, realKind, root } from "./tools.ts";
+import { debianRoot, dockerAndKind, nodeJsDirectory, realKind, root } from "./tools.ts";
 
 export const NODE_IMAGE = "kubun-node";
 
@@ -22,7 +23,7 @@ ENV NODE_EXTRA_CA_CERTS=/etc/ca-certificates.crt npm_config_registry=$REGISTRY n
 `;
 
 function environment(dir: string): Record<string, string> {
-  const docker = fetchEngine("docker-26");
+  const docker = dockerAndKind();
   mkdirSync(join(dir, "bin"), { recursive: true });
   writeFileSync(join(dir, "config.json"), JSON.stringify({ cliPluginsExtraDirs: [join(docker, "usr/libexec/docker/cli-plugins")] }));
   writeFileSync(join(dir, "daemon.json"), JSON.stringify({ "data-root": join(dir, "data"), experimental: true }));
@@ -34,6 +35,8 @@ function environment(dir: string): Record<string, string> {
     KUBECONFIG: join(dir, "kubeconfig"),
   };
 }
+
+const commandOptions = (dir: string): RunOptions => ({ cwd: root, env: environment(dir), timeout: COMMAND_TIMEOUT });
 
 /** @param wrap returns the command that runs dockerd in its namespaces */
 async function startDaemon(dir: string, wrap: (dockerd: string[]) => string[]): Promise<Bun.Subprocess> {
@@ -47,24 +50,46 @@ async function startDaemon(dir: string, wrap: (dockerd: string[]) => string[]): 
   return daemon;
 }
 
-/**
- * Builds the node image with a daemon that has the machine's network, for packages, and changes nothing in it.
- * @param dir for Docker's data; the caller removes it
- * @param script further shell commands that need the network
- */
-export async function buildNodeImage(dir: string, script = ""): Promise<void> {
-  const untouched = ["--bridge=none", "--iptables=false", "--ip-forward=false"];
-  await using _daemon = await startDaemon(dir, (dockerd) => [...dockerd, ...untouched]);
+/** Returns the flags with which `docker build` compiles kubun, as it does for a user. */
+async function compilingFlags(dir: string): Promise<string[]> {
   const context = join(dir, "build-base");
   mkdirSync(context, { recursive: true });
   writeFileSync(join(context, "Dockerfile"), BUILD_BASE_DOCKERFILE);
   copyFileSync(process.env.NODE_EXTRA_CA_CERTS ?? "/etc/ssl/certs/ca-certificates.crt", join(context, "ca-certificates.crt"));
-  const build = `docker image inspect ${BASE} >/dev/null || docker import "$1" ${BASE}
-    docker build -t ${BUILD_BASE} --build-context nodejs="$2" --build-arg REGISTRY="$3" "$4"
-    docker build -t ${NODE_IMAGE} --network host --build-arg BASE=${BASE} --build-arg BUILD_BASE=${BUILD_BASE} .
-    ${script}`;
-  const args = [debianRoot(), nodeJsDirectory, (await ok(["npm", "config", "get", "registry"])).trim(), context];
-  await ok(["sh", "-ec", build, "sh", ...args], { cwd: root, env: environment(dir), timeout: COMMAND_TIMEOUT });
+  const registry = (await ok(["npm", "config", "get", "registry"])).trim();
+  const flags = [`--tag=${BUILD_BASE}`, `--build-context=nodejs=${nodeJsDirectory}`, `--build-arg=REGISTRY=${registry}`];
+  await ok(["docker", "build", ...flags, context], commandOptions(dir));
+  return [`--build-arg=BUILD_BASE=${BUILD_BASE}`];
+}
+
+/** Returns the flags that replace the Dockerfile's stage `executable` with what the runner has compiled. */
+function precompiledFlags(dir: string): string[] {
+  const context = join(dir, "executable");
+  mkdirSync(join(context, "release"), { recursive: true });
+  copyFileSync(executable, join(context, `release/kubun-linux-${process.arch}`));
+  // BuildKit looks up the image of the unused stage too.
+  return [`--build-context=executable=${context}`, `--build-arg=BUILD_BASE=${BASE}`];
+}
+
+export interface BuildOptions {
+  /** Whether the build compiles kubun too, which doubles its cost and needs `nodeJsDirectory`. */
+  compiles?: boolean;
+  /** Further shell commands that need the network. */
+  script?: string;
+}
+
+/**
+ * Builds the node image with a daemon that has the machine's network, for packages, and changes nothing in it.
+ * @param dir for Docker's data; the caller removes it
+ */
+export async function buildNodeImage(dir: string, { compiles = false, script = "" }: BuildOptions = {}): Promise<void> {
+  const untouched = ["--bridge=none", "--iptables=false", "--ip-forward=false"];
+  await using _daemon = await startDaemon(dir, (dockerd) => [...dockerd, ...untouched]);
+  const options = commandOptions(dir);
+  await ok(["sh", "-c", `docker image inspect ${BASE} || docker import "$0" ${BASE}`, debianRoot()], options);
+  const flags = compiles ? await compilingFlags(dir) : precompiledFlags(dir);
+  await ok(["docker", "build", `--tag=${NODE_IMAGE}`, "--network=host", `--build-arg=BASE=${BASE}`, ...flags, "."], options);
+  await ok(["sh", "-ec", script], options);
 }
 
 /** It has no route to anything outside, so a cluster that works there has pulled nothing. */
@@ -74,7 +99,7 @@ export class DockerHost implements AsyncDisposable {
 
   private constructor(machine: OwnMachine, dir: string) {
     this.#machine = machine;
-    this.#options = { env: environment(dir), timeout: COMMAND_TIMEOUT };
+    this.#options = commandOptions(dir);
   }
 
   /** @param dir that of `buildNodeImage` */

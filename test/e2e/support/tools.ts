@@ -137,9 +137,11 @@ function downloadFrom(release: string, packages: string): string {
   return `mkdir -p parts lists && echo '${source}' >sources && ${apt} update && ${apt} download ${packages}`;
 }
 
+const DOCKER_PACKAGES = "docker.io docker-cli docker-buildx";
+
 /** The packages of each container engine. They are only unpacked, because `kubun image` would use an installed one in every test. */
 const enginePackages = {
-  "docker-26": downloadFrom("trixie", "docker.io docker-cli docker-buildx"),
+  "docker-26": downloadFrom("trixie", DOCKER_PACKAGES),
   "docker-20": downloadFrom("bookworm", "docker.io"),
   podman: "apt-get download podman",
 };
@@ -150,8 +152,11 @@ export const engineNames = Object.keys(enginePackages) as EngineName[];
 export const engineDirectory = (name: EngineName): string => join(cache, name);
 export const fetchEngine = (name: EngineName): string => fromDebian(name, enginePackages[name]);
 
+/** The files of Debian 13's Docker and kind. They are downloaded together, because reading the package lists costs the most. */
+export const dockerAndKind = (): string => fromDebian("docker-and-kind", downloadFrom("trixie", `${DOCKER_PACKAGES} kind`));
+
 /** The real kind: the program that KUBUN_KIND names, or else Debian 13's. */
-export const realKind = (): string => process.env.KUBUN_KIND || join(fromDebian("kind", downloadFrom("trixie", "kind")), "usr/bin/kind");
+export const realKind = (): string => process.env.KUBUN_KIND || join(dockerAndKind(), "usr/bin/kind");
 
 /** An archive of Debian 13's root file system, which stands in for the image debian:13-slim. */
 export function debianRoot(): string {
@@ -159,11 +164,11 @@ export function debianRoot(): string {
   if (existsSync(archive)) return archive;
   const partial = join(cache, `debian-13-${process.pid}.tar`);
   const options = ["force-unsafe-io", ...["doc", "info", "locale", "man"].map((name) => `path-exclude=/usr/share/${name}/*`)];
-  const flags = ["--variant=minbase", ...options.map((option) => `--dpkgopt=${option}`)];
+  const flags = ["--variant=minbase", '--aptopt=Acquire::Languages "none"', ...options.map((option) => `--dpkgopt=${option}`)];
   must(["mmdebstrap", ...flags, "trixie", partial, "http://deb.debian.org/debian"], root);
   renameSync(partial, archive);
   return archive;
 }
 
-/** Where the test runner puts conda-forge's Node.js, which stands in for the image `node`. */
+/** Where the test runner puts conda-forge's Node.js, which runs wrangler and stands in for the image `node`. */
 export const nodeJsDirectory: string = join(cache, "nodejs");
