@@ -10,6 +10,7 @@ import { buildNodeImage, DockerHost, NODE_IMAGE } from "./support/docker-host.ts
 const BUILD_TIMEOUT = 1_200_000;
 const CREATE = `kind create cluster --image ${NODE_IMAGE} --config -`;
 const GREETING = /^Hello from hello-/;
+const REGISTRY_MIRROR = '[plugins."io.containerd.grpc.v1.cri".registry.mirrors."localhost:5000"]\nendpoint = ["http://registry:5000"]';
 
 const IMPORT_BOX = `mkdir -p ~/box/bin; cp "$(command -v busybox)" ~/box/bin; chroot ~/box /bin/busybox --list | grep -vx busybox | xargs -I@ ln -sf busybox ~/box/bin/@
   tar -C ~/box -c . | docker import - box:1`;
@@ -70,9 +71,10 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox"))("t
     beforeAll(async () => {
       const worker = { role: "worker", labels: { tier: "edge" }, extraPortMappings: [{ containerPort: 80, hostPort: 8080 }] };
       const kubeadmConfigPatches = ["kind: KubeletConfiguration\nmaxPods: 42"];
+      const containerdConfigPatches = [REGISTRY_MIRROR];
       await host.sh(
         `${CREATE} --wait 100s`,
-        config({ nodes: [{ role: "control-plane" }, worker, { role: "worker" }], kubeadmConfigPatches }),
+        config({ nodes: [{ role: "control-plane" }, worker, { role: "worker" }], kubeadmConfigPatches, containerdConfigPatches }),
       );
     });
 
@@ -87,6 +89,11 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox"))("t
       expect(await get("nodes -l tier=edge", "{..providerID} {..capacity.pods}")).toBe("kind://docker/kind/kind-worker 42");
       expect(await get("-n kube-system configmap kubeadm-config", "{.data.ClusterConfiguration}")).toContain("podSubnet: 10.244.0.0/16");
       expect(await host.sh("kubectl cluster-info dump")).toContain("--service-cluster-ip-range=10.96.0.0/16");
+    });
+
+    test("nodes are Ready although containerd deprecates the mirror of containerdConfigPatches", async () => {
+      await expectOutput("docker exec kind-worker ctr deprecations list", "cri-registry-mirrors");
+      await expectOutput("kubectl get nodes -o jsonpath='{..conditions[-1:].status}'", "True True True");
     });
 
     test("kind load docker-image imports an image once, and its pod resolves Services and nodes", async () => {

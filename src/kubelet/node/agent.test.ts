@@ -1,11 +1,13 @@
 import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { tmpdir } from "node:os";
+import { create } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { notFound } from "../../api/status.ts";
 import { nodes } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
+import { StatusResponseSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { eventually } from "../../testing/until.ts";
 import type { Cri } from "../cri/client.ts";
@@ -82,6 +84,17 @@ test("an unchanged node is not patched, whatever the order of its conditions", a
   await agent.update();
   expect(api.writes.slice(length).filter((w) => w.target.resource === "nodes")).toEqual([]);
   expect((await conditions()).length).toBe(5);
+});
+
+test.each([
+  ["RuntimeReady", "False"],
+  ["NetworkReady", "False"],
+  ["ContainerdHasNoDeprecationWarnings", "True"],
+])("while the runtime's condition %s is false, Ready is %s", async (type, expected) => {
+  const response = create(StatusResponseSchema, { status: { conditions: [{ type, status: false }] } });
+  using _status = spyOn(cri.runtime, "status").mockResolvedValue(response);
+  await agent.update();
+  expect(await ready()).toBe(expected);
 });
 
 test("a node stays ready while its runtime is slow, for half a minute", async () => {

@@ -27,6 +27,12 @@ const INITIAL_RETRY_DELAY = 20;
 const MAX_RETRY_DELAY = 2000;
 const MAX_IMAGES = 50;
 
+/** The CRI's required conditions, with the message for each. Others, such as ContainerdHasNoDeprecationWarnings, only inform. */
+const requiredConditions: ReadonlyMap<string, string> = new Map([
+  ["RuntimeReady", "container runtime not ready"],
+  ["NetworkReady", "container runtime network not ready"],
+]);
+
 export interface NodeAgentOptions {
   transport: ApiTransport;
   cri: Cri;
@@ -148,9 +154,8 @@ export class NodeAgent {
       const response = await this.#o.cri.runtime.status({}, { timeout: 5000 });
       this.#lastRuntimeResponse = this.#o.clock.elapsed();
       for (const c of response.status?.conditions ?? []) {
-        if (c.status) continue;
-        const what = c.type === "NetworkReady" ? "container runtime network not ready" : "container runtime not ready";
-        problems.push(`${what}: ${c.type}=false reason:${c.reason} message:${c.message}`);
+        const what = requiredConditions.get(c.type);
+        if (what && !c.status) problems.push(`${what}: ${c.type}=false reason:${c.reason} message:${c.message}`);
       }
       this.#handlers = response.runtimeHandlers.map((h) => ({
         name: h.name,
